@@ -44,7 +44,7 @@ pub const ELSEWHERE: &[Elsewhere] = &[
     elsewhere(
         53,
         "SecretDeleted",
-        "crates/e2e/tests/deletion.rs",
+        "crates/e2e/tests/e2e/deletion.rs",
         "fn c6_every_child_that_somebody_deletes_comes_back_while_the_database_works",
     ),
     elsewhere(

@@ -2,11 +2,6 @@
 //! real Prometheus that scrapes what the programs would tell (`exposition`). What can be
 //! caused on a real cluster is shown there, in `alerts.rs`; the rest is shown here.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test stops where its picture is wrong"
-)]
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 

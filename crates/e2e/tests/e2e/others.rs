@@ -2,12 +2,6 @@
 //! or is put right and told; nobody is fought, and nothing restarts. The long ones
 //! are in nightly.rs. The oracle for writes is the API server's audit log.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    reason = "a test stops where its picture is wrong"
-)]
-
 use std::time::{Duration, Instant};
 
 use e2e::{Field, position, stage};

@@ -3,11 +3,6 @@
 //! `shop` has three instances, `small` one beside it. What cannot be caused here is in
 //! `monitoring.rs`.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test stops where its picture is wrong"
-)]
-
 use e2e::{Alarms, Field, NOT_CAUSED, stage};
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::json;

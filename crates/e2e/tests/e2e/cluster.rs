@@ -2,12 +2,6 @@
 //! is one story; all of them share one installation and a neighbour that must
 //! notice nothing.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    reason = "a test stops where its picture is wrong"
-)]
-
 use std::sync::OnceLock;
 
 use e2e::{Field, stage};

@@ -2,12 +2,6 @@
 //! deletion ends, and afterwards nothing of it is left but what the policy says:
 //! every kind, in every namespace, volumes and processes.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    reason = "a test stops where its picture is wrong"
-)]
-
 use std::time::Instant;
 
 use api::MySQLCluster;

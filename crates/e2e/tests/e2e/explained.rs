@@ -3,12 +3,6 @@
 //! values that a person needs to act. Each fault is undone, or its cluster deleted,
 //! and nothing is left.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    reason = "a test stops where its picture is wrong"
-)]
-
 use std::sync::{Mutex, PoisonError};
 
 use e2e::{Field, stage};

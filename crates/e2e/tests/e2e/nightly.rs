@@ -1,12 +1,6 @@
 //! What takes minutes: rest, somebody who applies again and again, a namespace that
 //! is deleted in every situation. Not part of CI; `cargo xtask test --tier nightly`.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    reason = "a test stops where its picture is wrong"
-)]
-
 use std::time::{Duration, Instant};
 
 use e2e::{Field, position, situations, stage};

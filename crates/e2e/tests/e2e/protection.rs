@@ -1,12 +1,6 @@
 //! Protection from deletion, at a real API server, without an operator: the
 //! policies of deploy/25-protection.yaml alone.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    reason = "a test stops where its picture is wrong"
-)]
-
 use api::MySQLCluster;
 use kube::api::{DeleteParams, ListParams};
 use kube::{Api, CustomResourceExt};

@@ -1,12 +1,6 @@
 //! Good and bad specs against a real API server: the same files that the tests
 //! of `api` check without one. Dry runs, except where an update needs a before.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    reason = "a test stops where its picture is wrong"
-)]
-
 use std::path::{Path, PathBuf};
 
 use api::{GROUP, KIND, VERSION};

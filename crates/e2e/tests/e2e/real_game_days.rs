@@ -2,11 +2,6 @@
 //! Every drill once; a fault that does not bite; a controller that is killed in the
 //! middle. Not part of CI; `cargo xtask test --tier nightly`.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test stops where its picture is wrong"
-)]
-
 use std::sync::Once;
 use std::time::Instant;
 

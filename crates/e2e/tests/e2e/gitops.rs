@@ -1,12 +1,6 @@
 //! W6: what GitOps tools make of our resource and of its children: how healthy
 //! they call it, and what they delete when it is not in their repository any more.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    reason = "a test stops where its picture is wrong"
-)]
-
 use std::time::Duration;
 
 use e2e::{Field, position, stage};

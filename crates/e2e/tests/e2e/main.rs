@@ -1,0 +1,20 @@
+//! End-to-end tests, in one binary to save build time. `cargo xtask test` starts
+//! the local cluster and selects the modules of each tier.
+
+#![allow(
+    clippy::unwrap_used,
+    clippy::panic,
+    reason = "clippy does not recognise test helpers as test code"
+)]
+
+mod alerts;
+mod apiserver;
+mod cluster;
+mod deletion;
+mod explained;
+mod gitops;
+mod monitoring;
+mod nightly;
+mod others;
+mod protection;
+mod real_game_days;
