@@ -154,7 +154,7 @@ fn held(agent: &Agent, record: &Record, state: &AgentState) -> Option<String> {
         return Some("its Pod is being deleted".to_owned());
     }
     if let Some(job) = &state.job {
-        return Some(format!("{:?} is under way: {}", job.kind, job.stage));
+        return Some(format!("{} is under way: {}", job.kind, job.stage));
     }
     record
         .stopped

@@ -8,6 +8,8 @@ mod agent;
 mod alone;
 mod archives;
 mod audience;
+#[cfg(test)]
+mod baseline;
 mod certificate;
 mod client;
 mod faults;

@@ -325,7 +325,7 @@ fn may_boot(agent: &Agent) -> Result<(), ActError> {
     let state = agent.state();
     if let Some(job) = state.job {
         return Err(ActError::wrong_state(format!(
-            "{:?} is under way: {}",
+            "{} is under way: {}",
             job.kind, job.stage
         )));
     }

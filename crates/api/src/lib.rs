@@ -7,6 +7,7 @@
 //! Never holds a client, and never depends on how clusters are run.
 
 mod crd;
+mod display;
 mod forced;
 mod game_day;
 mod game_day_rules;

@@ -61,8 +61,9 @@ fn told(observed: &Observed, member: &Member) -> String {
                 Acknowledge::Fsynced => "relay logs",
             };
             format!(
-                "lost its {what} (recorded incarnation {}, now {now}), which with `{:?}` proves nothing",
-                member.incarnation, observed.record.acknowledge
+                "lost its {what} (recorded incarnation {}, now {now}), which with `{}` proves nothing",
+                member.incarnation,
+                observed.record.acknowledge.name()
             )
         }
         Some(Lost::Data) => "lost its data".to_owned(),

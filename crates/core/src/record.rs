@@ -29,6 +29,16 @@ pub enum Acknowledge {
     Fsynced,
 }
 
+impl Acknowledge {
+    /// The value of `spec.durability.acknowledge`.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Received => "Received",
+            Self::Fsynced => "Fsynced",
+        }
+    }
+}
+
 /// A server in one life of its memory.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Member {
@@ -66,6 +76,17 @@ pub enum Kind {
     Reconfigure,
 }
 
+impl Kind {
+    /// The value of the `transition` metric label.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Failover => "Failover",
+            Self::Switchover => "Switchover",
+            Self::Reconfigure => "Reconfigure",
+        }
+    }
+}
+
 /// How far a transition has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Step {
@@ -77,6 +98,18 @@ pub enum Step {
     Promoting,
     /// R5: members leave.
     Removing,
+}
+
+impl Step {
+    /// The value of the `step` metric label.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Fencing => "Fencing",
+            Self::Demoting => "Demoting",
+            Self::Promoting => "Promoting",
+            Self::Removing => "Removing",
+        }
+    }
 }
 
 /// A step that was begun and has to be finished or undone, whoever leads.

@@ -143,8 +143,9 @@ fn mode_held(observed: &Observed) -> Option<Judgement> {
             running.spec.mode = Mode::Run;
             let would_be = first(&running);
             let why = format!(
-                "spec.paused is true: nothing is done until it is false; seen is {:?}: {}",
-                would_be.situation, would_be.why
+                "spec.paused is true: nothing is done until it is false; seen is {}: {}",
+                would_be.situation.word(),
+                would_be.why
             );
             Some(judged(Situation::Paused, why))
         }

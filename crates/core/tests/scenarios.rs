@@ -33,8 +33,8 @@ fn outcome(given: &str) -> String {
     let judgement = judge(&observed);
     let plan = plan(&observed, &judgement);
     format!(
-        "{:?}: {}\n{}",
-        judgement.situation,
+        "{}: {}\n{}",
+        judgement.situation.word(),
         judgement.why,
         notation::plan("shop", &plan)
     )

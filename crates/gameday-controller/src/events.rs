@@ -18,7 +18,7 @@ use crate::act::MANAGER;
 const REPEAT: Duration = Duration::from_mins(5);
 
 /// What can be told. The variant's name is the event's reason.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::VariantArray)]
 pub enum Reason {
     /// A run was made by schedule.
     RunCreated,
@@ -57,7 +57,31 @@ pub enum Reason {
 }
 
 impl Reason {
-    fn kind(self) -> EventType {
+    /// The `reason` field of the Event.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::RunCreated => "RunCreated",
+            Self::RunDeleted => "RunDeleted",
+            Self::ScheduleUnreadable => "ScheduleUnreadable",
+            Self::WouldBeRefused => "WouldBeRefused",
+            Self::RunMissed => "RunMissed",
+            Self::RunStarted => "RunStarted",
+            Self::DrillStarted => "DrillStarted",
+            Self::DrillPassed => "DrillPassed",
+            Self::FaultRefused => "FaultRefused",
+            Self::RunPassed => "RunPassed",
+            Self::RunFailed => "RunFailed",
+            Self::RunAborted => "RunAborted",
+            Self::RunInvalid => "RunInvalid",
+            Self::RunRefused => "RunRefused",
+            Self::ReportNotKept => "ReportNotKept",
+            Self::TablesLeft => "TablesLeft",
+            Self::PassFailed => "PassFailed",
+        }
+    }
+
+    /// The `type` field of the Event.
+    pub fn kind(self) -> EventType {
         match self {
             Self::RunCreated
             | Self::RunDeleted
@@ -129,8 +153,8 @@ impl Voice {
         }
         let Happening { reason, note } = happening;
         let name = about.name.as_deref().unwrap_or_default();
-        tracing::info!(?reason, note, name, "told");
-        let word = format!("{reason:?}");
+        tracing::info!(reason = reason.name(), note, name, "told");
+        let word = reason.name().to_owned();
         let event = Event {
             type_: reason.kind(),
             action: action(&word, &note),

@@ -9,6 +9,8 @@
 
 mod act;
 mod agents;
+#[cfg(test)]
+mod baseline;
 pub mod context;
 mod days;
 mod error;

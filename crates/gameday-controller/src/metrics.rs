@@ -221,7 +221,7 @@ fn told(runs: &[Arc<GameDayRun>], days: &[Arc<GameDay>]) -> BTreeMap<Of, Told> {
         let active = faults.filter(|fault| fault.undone_at.is_none()).count();
         told.faults_active += i64::try_from(active).unwrap_or(i64::MAX);
         if let Some(verdict) = status.verdict.filter(|_| status.phase == Phase::Finished) {
-            *told.runs.entry(format!("{verdict:?}")).or_default() += 1;
+            *told.runs.entry(verdict.to_string()).or_default() += 1;
             finished.entry(of).or_default().push(Finished {
                 run,
                 status,
@@ -310,7 +310,7 @@ impl Collector for Runs {
             told.iter()
                 .filter_map(|(of, told)| Some((of, told.last.as_ref()?)))
         };
-        let verdicts = last().map(|(of, last)| (of, Some(format!("{:?}", last.verdict)), 1));
+        let verdicts = last().map(|(of, last)| (of, Some(last.verdict.to_string()), 1));
         let help = "1 for what came of the last run; no other verdict has a series";
         gauge(to, "last_verdict", help, verdicts)?;
         let finished = last().filter_map(|(of, last)| Some((of, None, last.finished_at?)));

@@ -14,7 +14,7 @@ use crate::error::ApiError;
 use crate::events::{Happening, Reason};
 
 /// Under which the page stands in its ConfigMap.
-const PAGE: &str = "report.md";
+pub(crate) const PAGE: &str = "report.md";
 
 /// What a new status of a run says that the former did not.
 pub(crate) fn news(before: &GameDayRunStatus, after: &GameDayRunStatus) -> Vec<Happening> {
@@ -53,7 +53,7 @@ fn begins(drill: &DrillRecord, known: usize) -> String {
     let hit = drill.faults.iter().skip(known);
     let hit: Vec<&str> = hit.map(|fault| fault.instance.as_str()).collect();
     format!(
-        "{}: {:?} hits {} on purpose",
+        "{}: {} hits {} on purpose",
         drill.name,
         drill.scenario,
         hit.join(", ")

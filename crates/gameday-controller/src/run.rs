@@ -29,7 +29,7 @@ use crate::writers::{Database, MySql, Writers};
 use crate::{days, health, runs};
 
 /// Name of the Lease.
-const LEASE: &str = "katazuke-gameday";
+pub(crate) const LEASE: &str = "katazuke-gameday";
 /// After a panic.
 const PANICKED: Duration = Duration::from_secs(30);
 

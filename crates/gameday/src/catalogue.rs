@@ -190,7 +190,7 @@ fn variants(scenario: Scenario) -> Vec<(String, Whom)> {
             RestartOrder::PrimaryFirst,
             RestartOrder::AllAtOnce,
         ]
-        .map(|order| (format!("`order: {order:?}`"), Whom::All(order)))
+        .map(|order| (format!("`order: {order}`"), Whom::All(order)))
         .to_vec(),
         Scenario::CutReplication => {
             vec![("`target: Primary`".to_owned(), Whom::One(Target::Primary))]
@@ -204,10 +204,10 @@ fn variants(scenario: Scenario) -> Vec<(String, Whom)> {
         | Scenario::FillVolume
         | Scenario::SilenceAgent
         | Scenario::ChangeSettings => [Target::Primary, Target::Replica]
-            .map(|target| (format!("`target: {target:?}`"), Whom::One(target)))
+            .map(|target| (format!("`target: {target}`"), Whom::One(target)))
             .to_vec(),
         Scenario::CrashOperator => [CrashPoint::BeforeWrite, CrashPoint::AfterWrite]
-            .map(|at| (format!("`at: {at:?}`"), Whom::Operator))
+            .map(|at| (format!("`at: {at}`"), Whom::Operator))
             .to_vec(),
         Scenario::FailApi | Scenario::SlowApi | Scenario::ConflictApi | Scenario::LoseLease => {
             vec![("the operator".to_owned(), Whom::Operator)]
@@ -222,7 +222,7 @@ pub fn page() -> String {
         let (does, needs, undone) = (does(scenario), needs(scenario), undone(scenario));
         let _ = write!(
             page,
-            "\n### {scenario:?}\n\n{does}\n\n- Needs: {needs}\n- Undone: {undone}\n\n{HEADING}"
+            "\n### {scenario}\n\n{does}\n\n- Needs: {needs}\n- Undone: {undone}\n\n{HEADING}"
         );
         for (variant, whom) in variants(scenario) {
             let Expected {
@@ -232,7 +232,7 @@ pub fn page() -> String {
             } = expected(scenario, whom);
             let _ = writeln!(
                 page,
-                "| {variant} | {} | {primary:?} | {} | {} |",
+                "| {variant} | {} | {primary} | {} | {} |",
                 blast_class(whom),
                 written(writes_unavailable_at_most),
                 written(recovered_within)

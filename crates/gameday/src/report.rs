@@ -10,8 +10,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 /// The page of one run.
 pub fn markdown(name: &str, spec: &GameDayRunSpec, status: &GameDayRunStatus) -> String {
-    let verdict = status.verdict.map(|verdict| format!("{verdict:?}"));
-    let verdict = verdict.unwrap_or_else(|| format!("{:?}", status.phase));
+    let verdict = status.verdict.map(|verdict| verdict.to_string());
+    let verdict = verdict.unwrap_or_else(|| status.phase.to_string());
     let mut page = format!("# {name}: {verdict}\n\n");
     if let Some(why) = &status.why {
         let _ = writeln!(page, "{}.\n", why.trim_end_matches('.'));
@@ -91,9 +91,9 @@ fn row(drill: &DrillRecord) -> String {
         ),
         None => "– | – | –".to_owned(),
     };
-    let verdict = drill.verdict.map(|verdict| format!("{verdict:?}"));
+    let verdict = drill.verdict.map(|verdict| verdict.to_string());
     format!(
-        "| {} | {:?} | {} | {} | {} | {writes} |\n",
+        "| {} | {} | {} | {} | {} | {writes} |\n",
         drill.name,
         drill.scenario,
         hit.join(", "),
@@ -139,7 +139,7 @@ fn timeline(drills: &[DrillRecord]) -> Vec<(Timestamp, &str, String)> {
             ),
         ];
         let faults = drill.faults.iter().flat_map(|fault| {
-            let hit = format!("{:?} hits {}", drill.scenario, fault.instance);
+            let hit = format!("{} hits {}", drill.scenario, fault.instance);
             let over = format!("nothing is broken in {} any more", fault.instance);
             [(&fault.injected_at, hit), (&fault.undone_at, over)]
         });

@@ -40,6 +40,10 @@ enum Agent {
 }
 
 fn main() -> ExitCode {
+    if let Err(error) = nss::use_builtin_services() {
+        eprintln!("katazuke: {error}");
+        return ExitCode::FAILURE;
+    }
     match Command::parse() {
         Command::Operator(options) => operator::main(*options),
         Command::Explain(question) => operator::explain::ask(&question),
@@ -60,5 +64,11 @@ mod tests {
     #[test]
     fn the_command_line_is_consistent() {
         super::Command::command().debug_assert();
+    }
+
+    #[test]
+    fn command_line_matches_baseline() {
+        let current = compat::describe::command_line(super::Command::command());
+        compat::assert_lines("cli/katazuke.txt", current);
     }
 }

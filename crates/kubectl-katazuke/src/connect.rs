@@ -63,7 +63,17 @@ fn problem(doing: &str, of: Named<'_>, error: &kube::Error) -> Problem {
     match answer {
         Some(status) if status.code == 404 => Problem::not_there(format!("{what}: there is none")),
         Some(status) => Problem::failed(format!("{what}: {}", status.message)),
-        None => Problem::failed(format!("{what}: {error}")),
+        None => Problem::failed(format!("{what}: {}", with_root_cause(error))),
+    }
+}
+
+/// The HTTP client reports DNS, TCP and TLS failures alike as "client error (Connect)".
+fn with_root_cause(error: &dyn std::error::Error) -> String {
+    let message = error.to_string();
+    let causes = std::iter::successors(error.source(), |cause| cause.source());
+    match causes.last().map(ToString::to_string) {
+        Some(cause) if !message.contains(&cause) => format!("{message}: {cause}"),
+        Some(_) | None => message,
     }
 }
 
@@ -318,5 +328,16 @@ impl World for Connected {
             Problem::failed(format!("asking the API server its version: {error}"))
         })?;
         Ok(version.git_version)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn field_manager_matches_baseline() {
+        compat::assert_lines(
+            "kubernetes/plugin-field-manager.txt",
+            [super::FIELD_MANAGER],
+        );
     }
 }

@@ -157,7 +157,7 @@ fn record_words(cluster: &str, record: &HaRecord) -> String {
         .transition
         .as_ref()
         .map_or_else(String::new, |change| {
-            format!("; {:?} {} is at {:?}", change.kind, change.id, change.step)
+            format!("; {} {} is at {}", change.kind, change.id, change.step)
         });
     let HaRecord {
         epoch, version, k, ..

@@ -8,6 +8,7 @@
     reason = "a failed step ends the test"
 )]
 
+mod baseline;
 mod world;
 
 use std::fmt::Write as _;

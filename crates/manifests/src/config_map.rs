@@ -34,6 +34,7 @@ const DEFAULTS: [(&str, &str, &str); 4] = [
 ];
 
 /// What follows is the user's.
+/// Stored in the ConfigMap and parsed again, so this text must not be reworded.
 const CHOSEN: &str = "# From spec.config.";
 
 /// The ConfigMap with my.cnf.

@@ -12,9 +12,12 @@ use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
+use crate::metrics::ErrorStep;
 
 /// What the API server publishes of our definitions; everybody who is logged in may read it.
 const PUBLISHED: &str = "/openapi/v3/apis/mysql.katazuke.dev/v1alpha1";
+/// The `reason` label of the error counter while the installed CRD is outdated.
+pub(crate) const OUTDATED: &str = "DefinitionOlder";
 /// Between two looks at an older definition.
 const AGAIN: Duration = Duration::from_secs(5);
 /// An API server that is busy is asked so often before a process leads for the first time,
@@ -96,7 +99,7 @@ pub async fn is_known(context: &Context, stop: &CancellationToken) -> bool {
             Known::Whole => return !stop.is_cancelled(),
             Known::NotYet => Duration::from_secs(1),
             Known::Lacks(unknown) => {
-                context.metrics.failed("lead", "DefinitionOlder");
+                context.metrics.failed(ErrorStep::Lead, OUTDATED);
                 if is_news {
                     tracing::error!(why = %unknown, "does not lead");
                 }

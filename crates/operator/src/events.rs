@@ -33,7 +33,7 @@ const WAITING_MAX: usize = 1024;
 const PUBLISH: Duration = Duration::from_secs(5);
 
 /// What can be told. The variant's name is the event's reason.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::VariantArray)]
 pub enum Reason {
     /// The first primary was recorded.
     ClusterBootstrapped,
@@ -178,8 +178,9 @@ pub enum Reason {
 }
 
 impl Reason {
+    /// The `type` field of the Event.
     #[expect(clippy::too_many_lines, reason = "one line for each reason")]
-    fn kind(self) -> EventType {
+    pub fn kind(self) -> EventType {
         match self {
             Self::ClusterBootstrapped
             | Self::ClusterHealthy
@@ -255,8 +256,80 @@ impl Reason {
     }
 
     /// The word in `kubectl describe`.
-    pub fn name(self) -> String {
-        format!("{self:?}")
+    #[expect(clippy::too_many_lines, reason = "one line for each reason")]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::ClusterBootstrapped => "ClusterBootstrapped",
+            Self::ClusterHealthy => "ClusterHealthy",
+            Self::ClusterDegraded => "ClusterDegraded",
+            Self::PrimarySuspected => "PrimarySuspected",
+            Self::FailoverStarted => "FailoverStarted",
+            Self::AckersFenced => "AckersFenced",
+            Self::PrimaryElected => "PrimaryElected",
+            Self::PrimaryPromoted => "PrimaryPromoted",
+            Self::PrimaryOpened => "PrimaryOpened",
+            Self::WritersLed => "WritersLed",
+            Self::PrimaryFenced => "PrimaryFenced",
+            Self::FailoverCompleted => "FailoverCompleted",
+            Self::ResumeStarted => "ResumeStarted",
+            Self::SwitchoverStarted => "SwitchoverStarted",
+            Self::SwitchoverCompleted => "SwitchoverCompleted",
+            Self::SwitchoverRefused => "SwitchoverRefused",
+            Self::TransitionAborted => "TransitionAborted",
+            Self::InstanceRejoined => "InstanceRejoined",
+            Self::AckerRemoved => "AckerRemoved",
+            Self::InstanceCreated => "InstanceCreated",
+            Self::InstanceDeleted => "InstanceDeleted",
+            Self::InstanceLeaves => "InstanceLeaves",
+            Self::InstanceFenced => "InstanceFenced",
+            Self::InstanceUnfenced => "InstanceUnfenced",
+            Self::FenceRefused => "FenceRefused",
+            Self::AnnotationUnknown => "AnnotationUnknown",
+            Self::VolumeKept => "VolumeKept",
+            Self::VolumeStillProtected => "VolumeStillProtected",
+            Self::VolumeUsedAgain => "VolumeUsedAgain",
+            Self::VolumeGivenUp => "VolumeGivenUp",
+            Self::VolumeDeleted => "VolumeDeleted",
+            Self::VolumeBeingDeleted => "VolumeBeingDeleted",
+            Self::InstanceCloning => "InstanceCloning",
+            Self::InstanceCloned => "InstanceCloned",
+            Self::JobFailed => "JobFailed",
+            Self::TailArchived => "TailArchived",
+            Self::TailTrimmed => "TailTrimmed",
+            Self::TailKept => "TailKept",
+            Self::TailDropped => "TailDropped",
+            Self::ErrantUnproven => "ErrantUnproven",
+            Self::Blocked => "Blocked",
+            Self::Diverged => "Diverged",
+            Self::AckedDataMissing => "AckedDataMissing",
+            Self::AckedDataUncertain => "AckedDataUncertain",
+            Self::ConsentHandled => "ConsentHandled",
+            Self::ConsentRefused => "ConsentRefused",
+            Self::ApplierBroken => "ApplierBroken",
+            Self::StatusBehind => "StatusBehind",
+            Self::RecordUnreadable => "RecordUnreadable",
+            Self::WritesWaiting => "WritesWaiting",
+            Self::DiskFull => "DiskFull",
+            Self::Unprotected => "Unprotected",
+            Self::DurabilityChanged => "DurabilityChanged",
+            Self::ReadsLetThrough => "ReadsLetThrough",
+            Self::OrderRefused => "OrderRefused",
+            Self::ActionFailed => "ActionFailed",
+            Self::FieldConflict => "FieldConflict",
+            Self::FieldTaken => "FieldTaken",
+            Self::FieldPutBack => "FieldPutBack",
+            Self::ReconcileUnstable => "ReconcileUnstable",
+            Self::SettingPutBack => "SettingPutBack",
+            Self::SpecRefused => "SpecRefused",
+            Self::SettingsNotTried => "SettingsNotTried",
+            Self::ReferenceMissing => "ReferenceMissing",
+            Self::ReconcileFailed => "ReconcileFailed",
+            Self::CertificateRenewed => "CertificateRenewed",
+            Self::ObjectCreated => "ObjectCreated",
+            Self::ObjectDeleted => "ObjectDeleted",
+            Self::InstanceTrouble => "InstanceTrouble",
+            Self::PrimaryResumedAlone => "PrimaryResumedAlone",
+        }
     }
 }
 
@@ -334,7 +407,7 @@ async fn publish_one(recorder: &Recorder, told: Told) {
         happening,
         span: _,
     } = told;
-    let reason = happening.reason.name();
+    let reason = happening.reason.name().to_owned();
     let event = Event {
         type_: happening.reason.kind(),
         action: action(&reason, &happening.note),

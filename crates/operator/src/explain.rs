@@ -206,7 +206,7 @@ mod tests {
         let text = explanations.text(&key).unwrap();
         let (picture, below) = text.split_once("---\n").unwrap();
         assert_eq!(notation::observed(picture).unwrap(), observed);
-        assert!(below.starts_with(&format!("{:?}: ", judgement.situation)));
+        assert!(below.starts_with(&format!("{}: ", judgement.situation)));
         let told: Vec<&str> = below
             .lines()
             .filter(|line| line.contains("it is"))

@@ -18,6 +18,7 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
 
 use crate::writes::Writes;
+pub(crate) use labels::ErrorStep;
 use labels::quoted;
 pub use labels::{
     ActLabels, ClusterLabels, ConditionLabels, ConflictLabels, ErrorLabels, InstanceLabels,
@@ -127,7 +128,8 @@ impl Metrics {
     }
 
     /// A step that failed, with the variant of its error.
-    pub(crate) fn failed(&self, step: &'static str, reason: &'static str) {
+    pub(crate) fn failed(&self, step: ErrorStep, reason: &'static str) {
+        let step = step.name();
         let labels = ErrorLabels { step, reason };
         self.errors.get_or_create(&labels).inc();
     }

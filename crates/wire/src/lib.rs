@@ -6,6 +6,7 @@
 //! `core`, whose types must stay free to change; never does I/O.
 
 pub mod archive_exit;
+mod display;
 mod fault;
 pub mod layout;
 pub mod operator_fault;

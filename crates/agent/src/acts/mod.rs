@@ -184,7 +184,7 @@ pub(crate) fn under_way(agent: &Agent, kind: JobKind) -> Result<bool, ActError> 
         None => Ok(false),
         Some(job) if job.kind == kind => Ok(true),
         Some(job) => Err(ActError::wrong_state(format!(
-            "{:?} is under way: {}",
+            "{} is under way: {}",
             job.kind, job.stage
         ))),
     }

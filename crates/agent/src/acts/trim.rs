@@ -42,7 +42,7 @@ pub(crate) async fn trim(
     gated(agent)?;
     if let Some(job) = state.job {
         return Err(ActError::wrong_state(format!(
-            "{:?} is under way: {}",
+            "{} is under way: {}",
             job.kind, job.stage
         )));
     }

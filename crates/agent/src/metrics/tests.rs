@@ -92,3 +92,11 @@ fn what_is_known_is_told_in_numbers() {
     }
     assert!(text.ends_with("# EOF\n"));
 }
+
+#[test]
+fn metrics_match_baseline() {
+    compat::assert_lines(
+        "metrics/agent.txt",
+        compat::describe::metrics(&own(replica())),
+    );
+}

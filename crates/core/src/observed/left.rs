@@ -49,6 +49,7 @@ pub enum KeptBecause {
 }
 
 /// Never to be changed: claims that were marked before have these words.
+/// Stored in a PVC annotation and parsed again, so this text must not be reworded.
 const REPLACED_BY: &str = "it was replaced by generation ";
 
 impl KeptBecause {

@@ -73,7 +73,9 @@ pub(crate) fn lacks(observed: &Observed) -> Option<String> {
         (Acknowledge::Received | Acknowledge::Fsynced, _) => String::new(),
     };
     Some(format!(
-        "spec.durability.acknowledge asks for {:?}; recorded is {:?}, the servers are told {:?}{why}",
-        spec.acknowledge, record.acknowledge, record.enforce
+        "spec.durability.acknowledge asks for {}; recorded is {}, the servers are told {}{why}",
+        spec.acknowledge.name(),
+        record.acknowledge.name(),
+        record.enforce.name()
     ))
 }

@@ -173,3 +173,11 @@ fn the_page_lists_every_metric_of_game_days_and_no_other() {
     listed.sort();
     assert_eq!(given, listed);
 }
+
+#[test]
+fn metrics_match_baseline() {
+    compat::assert_lines(
+        "metrics/gameday.txt",
+        compat::describe::metrics(&filled().text()),
+    );
+}

@@ -247,7 +247,7 @@ impl Writers {
 }
 
 /// Of a record.
-const SUFFIX: &str = ".writes.jsonl";
+pub(crate) const SUFFIX: &str = ".writes.jsonl";
 
 /// What the task of one writer has.
 struct Work {

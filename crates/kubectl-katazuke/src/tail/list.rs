@@ -86,7 +86,7 @@ fn from_volume(instance: &str, listing: ArchiveListing) -> Row {
         instance: instance.to_owned(),
         id: archive.name,
         at: at.map(|at| at.to_string()),
-        reason: format!("{:?}", archive.reason),
+        reason: archive.reason.to_string(),
         bytes: archive.bytes,
         gtids: archive.gtids.to_string(),
         files,

@@ -240,26 +240,31 @@ async fn give(
     let act = directive.name();
     let took = metrics.order.get_or_create(&ActLabels { act });
     took.observe(asked.elapsed().as_secs_f64());
-    let (outcome, result) = match reply {
-        Ok(reply) => match reply.outcome {
-            Outcome::Done => ("done", Ok(Effect::Done)),
-            Outcome::Started => ("started", Ok(Effect::Started)),
-            Outcome::Refused { refusal, message } => (
-                "refused",
-                Ok(Effect::Refused {
-                    gate: refusal,
-                    message,
-                }),
-            ),
-            Outcome::Failed { message } => ("failed", Ok(Effect::Failed(message))),
-        },
-        Err(error) => ("unreachable", Err(ActError::Order(error))),
-    };
+    let outcome = outcome_label(reply.as_ref().ok().map(|reply| &reply.outcome));
     metrics
         .orders
         .get_or_create(&OrderLabels { act, outcome })
         .inc();
-    result
+    Ok(match reply?.outcome {
+        Outcome::Done => Effect::Done,
+        Outcome::Started => Effect::Started,
+        Outcome::Refused { refusal, message } => Effect::Refused {
+            gate: refusal,
+            message,
+        },
+        Outcome::Failed { message } => Effect::Failed(message),
+    })
+}
+
+/// The `outcome` metric label; `None` means that the agent did not reply.
+pub(super) fn outcome_label(outcome: Option<&Outcome>) -> &'static str {
+    match outcome {
+        Some(Outcome::Done) => "done",
+        Some(Outcome::Started) => "started",
+        Some(Outcome::Refused { .. }) => "refused",
+        Some(Outcome::Failed { .. }) => "failed",
+        None => "unreachable",
+    }
 }
 
 /// The role label is a safety field: taken if another manager holds it.

@@ -14,7 +14,7 @@ use super::act::{Effect, Performed};
 use super::error::ActError;
 use super::{Clustering, Decided, report, story};
 use crate::ending::News;
-use crate::metrics::RefusalLabels;
+use crate::metrics::{ErrorStep, RefusalLabels};
 
 /// What a pass hands to its report.
 #[derive(Default)]
@@ -107,7 +107,7 @@ impl Clustering {
                         taken.base = Arc::new((**cluster).clone());
                     }
                     taken.refused |= error.is_refused_by_api();
-                    self.context.metrics.failed("act", error.reason());
+                    self.context.metrics.failed(ErrorStep::Act, error.reason());
                 }
                 (
                     Action::Record(_)
@@ -230,7 +230,7 @@ impl Clustering {
     }
 }
 
-fn gate_name(refusal: wire::Refusal) -> &'static str {
+pub(super) fn gate_name(refusal: wire::Refusal) -> &'static str {
     match refusal {
         wire::Refusal::Stale => "Stale",
         wire::Refusal::NotMe => "NotMe",

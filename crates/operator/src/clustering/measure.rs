@@ -82,8 +82,8 @@ impl Clustering {
         let (before, after) = (before.transition.as_ref(), after.transition.as_ref());
         if let Some(Ended { kind, step, took }) = self.steps.recorded(before, after, at) {
             let of = StepLabels {
-                transition: format!("{kind:?}"),
-                step: format!("{step:?}"),
+                transition: kind.name().to_owned(),
+                step: step.name().to_owned(),
             };
             let histogram = self.context.metrics.step.of(&self.labels, of);
             histogram.observe(took.as_secs_f64());

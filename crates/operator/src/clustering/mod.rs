@@ -43,7 +43,7 @@ use crate::agents::{Agents, Said};
 use crate::cache::Key;
 use crate::context::{Context, Findings, Shared};
 use crate::ending::Ending;
-use crate::metrics::ClusterLabels;
+use crate::metrics::{ClusterLabels, ErrorStep};
 use crate::trials::Verdict;
 use act::{Performed, Stage, act};
 use addresses::addresses;
@@ -230,7 +230,8 @@ impl Clustering {
             Ok(next) => return next,
             Err(error) => error,
         };
-        self.context.metrics.failed("clustering", error.reason());
+        let metrics = &self.context.metrics;
+        metrics.failed(ErrorStep::Clustering, error.reason());
         span.in_scope(|| {
             if error.needs_human() {
                 tracing::error!(%error, "the pass failed");
@@ -493,3 +494,6 @@ fn actions(plan: &Plan, has_valid_spec: bool) -> Vec<Action> {
         .cloned()
         .collect()
 }
+
+#[cfg(test)]
+mod baseline;

@@ -100,8 +100,9 @@ pub(super) fn record(observed: &Observed, judgement: &Judgement, after: &Record)
 fn level(before: &Record, after: &Record) -> Option<Told> {
     (before.primary.is_some() && before.acknowledge != after.acknowledge).then(|| {
         let note = format!(
-            "an acknowledgement proves {:?} from now on, {:?} before",
-            after.acknowledge, before.acknowledge
+            "an acknowledgement proves {} from now on, {} before",
+            after.acknowledge.name(),
+            before.acknowledge.name()
         );
         cluster(Reason::DurabilityChanged, note)
     })
@@ -294,7 +295,7 @@ pub(super) fn performed(observed: &Observed, performed: &Performed<'_>) -> Optio
         Ok(Effect::Refused { gate, message }) => Some(instance(
             of,
             Reason::OrderRefused,
-            format!("{name} refused {text} ({gate:?}): {message}"),
+            format!("{name} refused {text} ({gate}): {message}"),
         )),
         Ok(Effect::Failed(message)) => Some(instance(
             of,

@@ -96,7 +96,7 @@ impl Clustering {
         let reports = conditions::instances(observed);
         let said = |base: &MySQLCluster| base.status.as_ref()?.situation.clone();
         let former = match self.situation {
-            Some(former) => Some(format!("{former:?}")),
+            Some(former) => Some(former.word().to_owned()),
             None => said(base),
         };
         events.extend(story::situation(former.as_deref(), observed, judgement));
@@ -137,13 +137,7 @@ impl Clustering {
         };
         let new: Vec<Refused> = refused.iter().filter(is_new).cloned().collect();
         for one in &new {
-            let gate = match one.asked {
-                Asked::Consent(_) => "Consent",
-                Asked::Fence => "Fence",
-                Asked::Switchover => "Switchover",
-                Asked::Unknown => "Annotation",
-            };
-            self.count_refusal(one.asked.word(), gate);
+            self.count_refusal(one.asked.word(), annotation_gate(one.asked));
         }
         self.annotations_refused = refused;
         new.iter().map(story::refused_consent).collect()
@@ -224,5 +218,15 @@ impl Clustering {
         }
         self.context.metrics.forget(&self.labels);
         self.context.explanations.forget(&self.key);
+    }
+}
+
+/// The `gate` metric label for a refused annotation.
+pub(super) fn annotation_gate(asked: Asked) -> &'static str {
+    match asked {
+        Asked::Consent(_) => "Consent",
+        Asked::Fence => "Fence",
+        Asked::Switchover => "Switchover",
+        Asked::Unknown => "Annotation",
     }
 }

@@ -128,3 +128,11 @@ const fn is_at_rest(situation: Situation) -> bool {
         | Situation::Unprotected => false,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn field_manager_matches_baseline() {
+        compat::assert_lines("kubernetes/fault-field-manager.txt", [super::MANAGER]);
+    }
+}

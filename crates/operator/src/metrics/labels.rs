@@ -1,7 +1,7 @@
 //! What series are told apart by. Never holds a text that was not quoted, unless it
 //! is a name of Kubernetes or a word of ours.
 
-use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue};
+use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue, LabelValueEncoder};
 
 /// One cluster.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, EncodeLabelSet)]
@@ -38,12 +38,22 @@ pub struct RoleLabels {
 }
 
 /// Role of an instance.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, EncodeLabelValue)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RoleLabel {
     /// Takes writes.
     Primary,
     /// Takes reads.
     Replica,
+}
+
+impl EncodeLabelValue for RoleLabel {
+    fn encode(&self, encoder: &mut LabelValueEncoder<'_>) -> std::fmt::Result {
+        let value = match self {
+            Self::Primary => "Primary",
+            Self::Replica => "Replica",
+        };
+        EncodeLabelValue::encode(&value, encoder)
+    }
 }
 
 /// One step of a kind of transition.
@@ -117,4 +127,25 @@ pub(super) fn quoted(text: &str) -> String {
     text.replace('\\', "\\\\")
         .replace('"', "\\\"")
         .replace('\n', "\\n")
+}
+
+/// The part of the operator in which an error occurred.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum ErrorStep {
+    Lead,
+    Resources,
+    Clustering,
+    Act,
+}
+
+impl ErrorStep {
+    /// The value of the `step` label.
+    pub(super) const fn name(self) -> &'static str {
+        match self {
+            Self::Lead => "lead",
+            Self::Resources => "resources",
+            Self::Clustering => "clustering",
+            Self::Act => "act",
+        }
+    }
 }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use katazuke_core::Situation;
 use tokio::time::Instant;
 
@@ -70,7 +71,7 @@ const ORDER: OrderLabels = OrderLabels {
     outcome: "done",
 };
 const ERROR: ErrorLabels = ErrorLabels {
-    step: "act",
+    step: ErrorStep::Act.name(),
     reason: "RecordConflict",
 };
 
@@ -208,4 +209,37 @@ fn the_name_of_another_manager_spoils_nothing() {
     let text = metrics.text();
     let told = r#"manager="a \"b\"\\\n","#;
     assert!(text.contains(told), "{text}");
+}
+
+#[test]
+fn metrics_match_baseline() {
+    let metrics = Metrics::new();
+    fill(&metrics);
+    let replica = RoleLabels {
+        role: RoleLabel::Replica,
+        ..role_labels()
+    };
+    metrics.role.of(&shop(), replica).set(1);
+    metrics.conflict("Service", "spec.type", "helm", OnConflict::Take);
+    let condition = Condition {
+        type_: "Ready".into(),
+        status: "True".into(),
+        reason: String::new(),
+        message: String::new(),
+        observed_generation: None,
+        last_transition_time: Time(jiff::Timestamp::UNIX_EPOCH),
+    };
+    metrics.set_conditions(&shop(), &[condition]);
+    for step in [
+        ErrorStep::Lead,
+        ErrorStep::Resources,
+        ErrorStep::Clustering,
+        ErrorStep::Act,
+    ] {
+        metrics.failed(step, crate::definition::OUTDATED);
+    }
+    compat::assert_lines(
+        "metrics/operator.txt",
+        compat::describe::metrics(&metrics.text()),
+    );
 }

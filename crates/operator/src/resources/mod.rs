@@ -45,6 +45,7 @@ use crate::cache::Key;
 use crate::context::{Caches, Context, Findings, Shared, reference};
 use crate::ending::{Ending, News};
 use crate::events::{Happening, Reason};
+use crate::metrics::ErrorStep;
 use crate::pass;
 use crate::pki::Pair;
 use apply::{Applied, Memory};
@@ -195,7 +196,7 @@ impl Owned {
         }
         for error in &errors {
             tracing::warn!(%error, "cannot bring about an owned object");
-            context.metrics.failed("resources", error.reason());
+            context.metrics.failed(ErrorStep::Resources, error.reason());
         }
         // No Pod of a cluster that cannot have its names.
         let may_begin = !errors.iter().any(ReconcileError::forbids_to_begin);
@@ -399,3 +400,6 @@ impl Owned {
         }
     }
 }
+
+#[cfg(test)]
+mod baseline;

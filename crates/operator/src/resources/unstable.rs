@@ -123,4 +123,24 @@ mod tests {
         }
         assert_eq!(condition(&[]).status, Some(false));
     }
+
+    #[test]
+    fn condition_matches_baseline() {
+        let object = Object {
+            resource: "services".into(),
+            namespace: "db".into(),
+            name: "shop".into(),
+        };
+        let conditions = [
+            condition(&[]),
+            condition(&[Fight {
+                object,
+                put_back: None,
+            }]),
+        ];
+        compat::assert_lines(
+            "status/unstable.txt",
+            conditions.map(|condition| format!("{} {}", condition.kind, condition.reason)),
+        );
+    }
 }

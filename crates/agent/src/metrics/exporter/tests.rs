@@ -140,3 +140,31 @@ fn a_replica_is_told_under_the_new_names_and_the_former_ones() {
     let told = told(Some(&answers), "mysql_slave_status");
     assert_eq!(told, wanted.concat());
 }
+
+#[test]
+fn metrics_match_baseline() {
+    let status = [
+        "Com_select",
+        "Connection_errors_internal",
+        "Handler_commit",
+        "Innodb_buffer_pool_pages_data",
+        "Innodb_buffer_pool_pages_dirty",
+        "Innodb_buffer_pool_pages_flushed",
+        "Innodb_rows_read",
+        "Performance_schema_users_lost",
+        "Uptime",
+    ];
+    let answers = Answers {
+        status: pairs(&status.map(|name| (name, "1"))),
+        variables: pairs(&[
+            ("innodb_version", "9.7.4"),
+            ("max_connections", "151"),
+            ("transaction_isolation", "REPEATABLE-READ"),
+            ("version", "9.7.4"),
+            ("version_comment", "MySQL"),
+        ]),
+        replica: Some(pairs(&[("Seconds_Behind_Source", "2")])),
+    };
+    let page = told(Some(&answers), "mysql");
+    compat::assert_lines("metrics/mysql.txt", compat::describe::metrics(&page));
+}

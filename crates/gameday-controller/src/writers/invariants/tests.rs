@@ -139,3 +139,13 @@ fn a_row_that_an_instance_alone_has_is_a_disagreement_once_the_primary_said_so_a
     let late = agree(Ok(BTreeSet::new()));
     assert!(late.starts_with("InstancesAgree holds"), "{late}");
 }
+
+#[test]
+fn invariant_names_match_baseline() {
+    let history = history("a").end().unwrap();
+    let result = found(&history, &three([&[1]; 3]), None, Writes::default());
+    compat::assert_lines(
+        "status/invariants.txt",
+        result.invariants.iter().map(|invariant| &invariant.name),
+    );
+}

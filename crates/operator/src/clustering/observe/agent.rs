@@ -32,7 +32,7 @@ pub(super) fn agent(cluster: &str, uids: &[&str], fresh: &Fresh, now_seconds: u6
         job: state
             .job
             .as_ref()
-            .map(|job| format!("{:?}: {}", job.kind, job.stage)),
+            .map(|job| format!("{}: {}", job.kind, job.stage)),
         job_failure: state.job_failure.clone(),
         settled_milliseconds: fresh.settled_milliseconds,
         unanswered_milliseconds: fresh.unanswered_milliseconds,
@@ -91,7 +91,7 @@ fn volume(volume: &wire::Volume) -> Volume {
         } => Volume::PartialClone,
         wire::Volume::Partial {
             what: what @ wire::JobKind::CatchUp,
-        } => Volume::Unreadable(format!("half of a {what:?}, which never empties a volume")),
+        } => Volume::Unreadable(format!("half of a {what}, which never empties a volume")),
         wire::Volume::Data { on_disk } => Volume::Data(OnDisk {
             uuid: on_disk.uuid,
             binlog: on_disk.binlog.clone(),

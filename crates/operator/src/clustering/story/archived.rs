@@ -82,7 +82,7 @@ fn listed(archive: &wire::Archive) -> api::Archive {
         at: at.map(Time),
         gtids: short(&archive.gtids),
         bytes: archive.bytes,
-        reason: format!("{:?}", archive.reason),
+        reason: archive.reason.to_string(),
     }
 }
 

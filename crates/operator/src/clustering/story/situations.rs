@@ -45,8 +45,7 @@ pub(in crate::clustering) fn situation(
 /// The first primary is started for the first time, as it has to be. What a lost
 /// record is rebuilt from has served before.
 fn is_first_start(former: Option<&str>, observed: &Observed) -> bool {
-    let was = format!("{:?}", Situation::Bootstrapping);
-    former == Some(was.as_str()) && observed.record.adopted.is_none()
+    former == Some(Situation::Bootstrapping.word()) && observed.record.adopted.is_none()
 }
 
 #[cfg(test)]

@@ -1,0 +1,10 @@
+- {kind: Done}
+- {kind: Started}
+- {kind: Refused, refusal: Stale, message: example-message}
+- {kind: Refused, refusal: NotMe, message: example-message}
+- {kind: Refused, refusal: WrongState, message: example-message}
+- {kind: Refused, refusal: Errant, message: example-message}
+- {kind: Refused, refusal: Blocked, message: example-message}
+- {kind: Refused, refusal: NoSpace, message: example-message}
+- {kind: Refused, refusal: Unknown, message: example-message}
+- {kind: Failed, message: example-message}

@@ -1,0 +1,49 @@
+//! What the agent stores on the data volume, against the compatibility baseline.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use crate::sql::accounts;
+use crate::volume::incarnation;
+use crate::volume::lock::VolumeLock;
+use crate::volume::record::{self, Record};
+
+#[test]
+fn records_are_read_and_written_without_loss() {
+    let released = compat::path("volume");
+    let directory = tempfile::tempdir().unwrap();
+    Record::read(&released)
+        .unwrap()
+        .write(directory.path())
+        .unwrap();
+    let undo = record::read_undo(&released).unwrap().unwrap();
+    record::write_undo(directory.path(), &undo).unwrap();
+    for file in ["record.json", "undo.json"] {
+        let written = fs::read(directory.path().join(file)).unwrap();
+        let written: Value = serde_json::from_slice(&written).unwrap();
+        compat::assert_document(&format!("volume/{file}"), &written);
+    }
+}
+
+#[test]
+fn stored_names() {
+    let directory = tempfile::tempdir().unwrap();
+    let _lock = VolumeLock::take(directory.path()).unwrap();
+    let lock_file = directory
+        .path()
+        .read_dir()
+        .unwrap()
+        .next()
+        .unwrap()
+        .unwrap();
+    let peers = ["shop-1.2", "a-cluster-with-a-very-long-name-0"];
+    let current = json!({
+        "lock-file": lock_file.file_name().to_str(),
+        "agent-account": accounts::AGENT,
+        "admin-user": accounts::ADMINISTRATOR,
+        "replication-users": peers.map(accounts::user),
+        "incarnation-after-losses": incarnation::after("boot:token", 2),
+    });
+    compat::assert_document("volume-names.yaml", &current);
+}

@@ -1,0 +1,107 @@
+//! Assertions against the compatibility baseline in `compat/`; see docs/compatibility.md.
+//! Each one allows additions, and panics if something was removed or changed.
+#![expect(clippy::panic, clippy::missing_panics_doc, reason = "test assertions")]
+
+pub mod describe;
+
+use std::collections::BTreeSet;
+use std::fmt::Display;
+use std::path::{Path, PathBuf};
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+const RELEASE: &str = "791a27b";
+
+/// The location of a baseline file or directory.
+pub fn path(file: &str) -> PathBuf {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat");
+    root.join(RELEASE).join(file)
+}
+
+/// The content of a baseline file.
+pub fn read(file: &str) -> String {
+    std::fs::read_to_string(path(file))
+        .unwrap_or_else(|error| panic!("cannot read compat/{RELEASE}/{file}: {error}"))
+}
+
+/// Deserializes a YAML or JSON baseline file, by the rules of JSON.
+pub fn load<T: DeserializeOwned>(file: &str) -> T {
+    let value = serde_yaml_ng::from_str(&read(file))
+        .unwrap_or_else(|error| panic!("cannot parse compat/{RELEASE}/{file}: {error}"));
+    deserialize(file, &value)
+}
+
+fn deserialize<T: DeserializeOwned>(file: &str, value: &Value) -> T {
+    T::deserialize(value).unwrap_or_else(|error| fail(file, &format!("{error} in {value}")))
+}
+
+/// Asserts that `current` includes every line of `file`.
+pub fn assert_lines(file: &str, current: impl IntoIterator<Item = impl Display>) {
+    let current: BTreeSet<String> = current.into_iter().map(|line| line.to_string()).collect();
+    let released: BTreeSet<String> = read(file).lines().map(str::to_owned).collect();
+    if released.is_empty() || !released.is_subset(&current) {
+        let removed = released
+            .difference(&current)
+            .map(|line| format!("- {line}"));
+        let added = current
+            .difference(&released)
+            .map(|line| format!("+ {line}"));
+        fail(file, &removed.chain(added).collect::<Vec<_>>().join("\n"));
+    }
+}
+
+/// Asserts that `current` serializes to a superset of the document in `file`.
+pub fn assert_document(file: &str, current: &impl Serialize) {
+    assert_superset(file, &load(file), &json!(current));
+}
+
+/// Asserts that each sample in the list in `file` deserializes as `T`, and serializes
+/// again with all its fields and values.
+pub fn assert_round_trip<T: Serialize + DeserializeOwned>(file: &str) {
+    let samples: Vec<Value> = load(file);
+    assert!(!samples.is_empty(), "{file} has no samples");
+    for sample in samples {
+        assert_superset(file, &sample, &json!(deserialize::<T>(file, &sample)));
+    }
+}
+
+fn assert_superset(file: &str, released: &Value, current: &Value) {
+    let changes = changes("", released, current);
+    if !changes.is_empty() {
+        fail(file, &changes.join("\n"));
+    }
+}
+
+/// Lists the parts of `released` that `current` lacks, with their paths below `path`.
+/// The order of array elements is ignored.
+pub fn changes(path: &str, released: &Value, current: &Value) -> Vec<String> {
+    match (released, current) {
+        (Value::Object(released), Value::Object(current)) => released
+            .iter()
+            .flat_map(|(key, value)| match current.get(key) {
+                Some(current) => changes(&format!("{path}.{key}"), value, current),
+                None => vec![format!("{path}.{key} is missing")],
+            })
+            .collect(),
+        (Value::Array(released), Value::Array(current)) => released
+            .iter()
+            .enumerate()
+            .flat_map(|(index, value)| {
+                let path = format!("{path}[{index}]");
+                let candidates = current.iter().map(|other| changes(&path, value, other));
+                let closest = candidates.min_by_key(Vec::len);
+                closest.unwrap_or_else(|| vec![format!("{path} is missing")])
+            })
+            .collect(),
+        _ if released == current => Vec::new(),
+        _ => vec![format!("{path} was {released}, is {current}")],
+    }
+}
+
+fn fail(file: &str, details: &str) -> ! {
+    panic!(
+        "incompatible with compat/{RELEASE}/{file}; restore the released spelling (docs/compatibility.md):\n{details}\n"
+    )
+}

@@ -1,0 +1,122 @@
+//! Formats that two releases exchange: the agent protocol, archives and `verify` records.
+
+use std::collections::BTreeSet;
+use std::process::Command;
+
+use compat::{assert_document, assert_round_trip};
+use serde_json::{Value, json};
+use wire::{archive_exit, layout, operator_fault};
+
+#[test]
+fn wire_messages_match_baseline() {
+    assert_round_trip::<wire::Order>("wire/order.yaml");
+    assert_round_trip::<wire::Act>("wire/act.yaml");
+    assert_round_trip::<wire::Reply>("wire/reply.yaml");
+    assert_round_trip::<wire::Outcome>("wire/outcome.yaml");
+    assert_round_trip::<wire::Frame>("wire/frame.yaml");
+    assert_round_trip::<wire::Volume>("wire/volume.yaml");
+    assert_round_trip::<wire::Mysqld>("wire/mysqld.yaml");
+    assert_round_trip::<wire::RelayLog>("wire/relay-log.yaml");
+    assert_round_trip::<wire::Receiver>("wire/receiver.yaml");
+    assert_round_trip::<wire::Question>("wire/peer-request.yaml");
+    assert_round_trip::<wire::Testimony>("wire/peer-reply.yaml");
+    assert_round_trip::<wire::Trial>("wire/trial-request.yaml");
+    assert_round_trip::<wire::Tried>("wire/trial-reply.yaml");
+    assert_round_trip::<wire::FaultRequest>("wire/fault-request.yaml");
+    assert_round_trip::<wire::FaultReply>("wire/fault-reply.yaml");
+    assert_round_trip::<wire::Injection<wire::OperatorFault>>("wire/operator-fault.yaml");
+    assert_round_trip::<wire::ArchiveListing>("wire/archive-listing.yaml");
+}
+
+#[test]
+fn paths_ports_and_certificate_names_match_baseline() {
+    let current = json!({
+        "volume": layout::VOLUME,
+        "datadir": layout::DATADIR,
+        "agent-dir": layout::AGENT_DIR,
+        "archive-dir": layout::ARCHIVE_DIR,
+        "run-dir": layout::RUN_DIR,
+        "log-socket": layout::LOG_SOCKET,
+        "bin-dir": layout::BIN_DIR,
+        "agent-bin": layout::AGENT_BIN,
+        "config-dir": layout::CONFIG_DIR,
+        "my-cnf-file": layout::MY_CNF_FILE,
+        "tls-dir": layout::TLS_DIR,
+        "tls-ca": layout::TLS_CA,
+        "tls-cert": layout::TLS_CERT,
+        "tls-key": layout::TLS_KEY,
+        "tls-gameday": layout::TLS_GAMEDAY,
+        "app-dir": layout::APP_DIR,
+        "tmp-dir": layout::TMP_DIR,
+        "mysql-port": layout::MYSQL_PORT,
+        "agent-port": layout::AGENT_PORT,
+        "probe-port": layout::PROBE_PORT,
+        "binlog-basename": layout::BINLOG_BASENAME,
+        "relay-log-basename": layout::RELAY_LOG_BASENAME,
+        "operator-common-name": layout::OPERATOR_COMMON_NAME,
+        "gameday-common-name": layout::GAMEDAY_COMMON_NAME,
+        "instance-organisation": layout::INSTANCE_ORGANISATION,
+    });
+    assert_document("wire/layout.yaml", &current);
+}
+
+#[test]
+fn protocol_constants_match_baseline() {
+    let current = json!({
+        "archive-exit-failed": archive_exit::FAILED,
+        "archive-exit-no-mysqlbinlog": archive_exit::NO_MYSQLBINLOG,
+        "archive-exit-not-there": archive_exit::NOT_THERE,
+        "fault-variable": operator_fault::VARIABLE,
+        "fault-config-map": operator_fault::CONFIG_MAP,
+        "fault-allowed": operator_fault::ALLOWED,
+        "fault-told": operator_fault::TOLD,
+        "fault-asked": operator_fault::ASKED,
+        "no-client-exit": wire::NO_CLIENT,
+        "peer-names": [wire::peer_name("shop-1", 0), wire::peer_name("shop-1", 2)],
+    });
+    assert_document("wire/constants.yaml", &current);
+}
+
+#[test]
+fn archive_list_reads_the_baseline_volume() {
+    let output = Command::new(env!("CARGO_BIN_EXE_katazuke"))
+        .args(["agent", "archive", "list", "--agent-dir"])
+        .arg(compat::path("volume"))
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let listed: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_document("cli/archive-list.json", &listed);
+}
+
+#[test]
+fn verify_records_match_baseline() {
+    assert_round_trip::<verify::Line>("verify/history.yaml");
+    assert_round_trip::<verify::Reading>("verify/readings.yaml");
+}
+
+#[test]
+fn verify_report_matches_baseline() {
+    let mut history = verify::History::default();
+    for line in compat::load::<Vec<Value>>("verify/history.yaml") {
+        history.extend(&format!("{line}\n")).unwrap();
+    }
+    let readings: Vec<verify::Reading> = compat::load("verify/readings.yaml");
+    let readings = readings
+        .into_iter()
+        .map(Ok)
+        .chain([Err("unreachable".to_owned())]);
+    let reports = readings.map(|reading| {
+        let copy = verify::Copy {
+            address: "shop-0".to_owned(),
+            standing: verify::Standing::Endpoint,
+            reading,
+            beyond: Ok(BTreeSet::new()),
+        };
+        json!(verify::judge(&history, &[copy]))
+    });
+    compat::assert_lines(
+        "verify/report.txt",
+        reports.flat_map(|report| compat::describe::json("$", &report)),
+    );
+}

@@ -1,0 +1,185 @@
+//! What is stored in the Kubernetes API: CRDs, owned objects, labels and annotations.
+
+use std::collections::BTreeMap;
+
+use api::MySQLCluster;
+use compat::assert_document;
+use katazuke_core::consent;
+use katazuke_core::observed::{KeptBecause, Request};
+use manifests::{AppCredentials, FieldManager, InstancePlace, KeyPair, ValidatedCluster, labels};
+use serde_json::{Value, json};
+
+const INSTANCE: InstancePlace = InstancePlace {
+    ordinal: 0,
+    generation: 2,
+};
+const IMAGE: &str = "localhost/katazuke/katazuke:0.1.0";
+
+fn cluster(name: &str) -> ValidatedCluster {
+    let resource: MySQLCluster = compat::load(&format!("clusters/{name}.yaml"));
+    manifests::validate(&resource).unwrap()
+}
+
+#[test]
+fn crds_match_baseline() {
+    let [game_day, run] = api::game_day_crds();
+    for crd in [api::crd(), game_day, run] {
+        let file = format!("crds/{}.yaml", crd.spec.names.plural);
+        assert_document(&file, &crd);
+        let schema = |crd: Value| crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"].clone();
+        assert_no_new_required_field(&file, &schema(compat::load(&file)), &schema(json!(crd)));
+    }
+}
+
+/// A new required field is an addition that makes existing resources invalid.
+fn assert_no_new_required_field(path: &str, released: &Value, current: &Value) {
+    let Some(fields) = released.as_object() else {
+        return;
+    };
+    for field in current["required"].as_array().into_iter().flatten() {
+        let was_required = released["required"]
+            .as_array()
+            .is_some_and(|all| all.contains(field));
+        assert!(was_required, "{path}: {field} is now required");
+    }
+    for (key, value) in fields {
+        assert_no_new_required_field(&format!("{path}/{key}"), value, &current[key]);
+    }
+}
+
+/// The operator restarts every Pod whose hash differs from the one it computes.
+#[test]
+fn pod_spec_hashes_match_baseline() {
+    let hashes = ["minimal", "example", "full"].map(|name| {
+        let pod = manifests::pod(&cluster(name), INSTANCE, "katazuke:newer");
+        format!("{name} {}", manifests::spec_hash(&pod).unwrap())
+    });
+    compat::assert_lines("kubernetes/pod-spec-hashes.txt", hashes);
+}
+
+#[test]
+fn owned_objects_match_baseline() {
+    let cluster = &cluster("example");
+    let pair = KeyPair {
+        certificate: "certificate".into(),
+        key: "key".into(),
+        trust: "ca".into(),
+    };
+    let app = AppCredentials {
+        user: "shop".into(),
+        password: "s3cr+t".into(),
+        database: "shop".into(),
+    };
+    let services = manifests::services(cluster);
+    let current = json!({
+        "config-map": manifests::config_map(cluster),
+        "disruption-budget": manifests::disruption_budget(cluster, 3),
+        "pod": manifests::pod(cluster, INSTANCE, IMAGE),
+        "secret-app": manifests::app_secret(cluster, &app, &pair.trust),
+        "secret-ca": manifests::ca_secret(cluster, &pair),
+        "secret-gameday": manifests::game_day_secret(cluster, &pair),
+        "secret-tls-0": manifests::tls_secret(cluster, 0, &pair, None),
+        "service-headless": services.headless,
+        "service-primary": services.primary,
+        "service-replica": services.replica,
+        "volume-claim": manifests::volume_claim(cluster, INSTANCE),
+    });
+    assert_document("kubernetes/owned-objects.yaml", &current);
+}
+
+#[test]
+fn installed_object_names_and_selectors_match_baseline() {
+    let files = [
+        manifests::install(IMAGE),
+        manifests::game_days::install(IMAGE),
+    ];
+    let objects: Vec<Value> = files
+        .into_iter()
+        .flat_map(Result::unwrap)
+        .flat_map(|file| file.documents)
+        .collect();
+    assert_document("kubernetes/installed-objects.yaml", &objects);
+}
+
+/// The operator finds `spec.config` in the ConfigMap by the comment that precedes it.
+#[test]
+fn settings_are_read_from_the_baseline_config_map() {
+    let settings = manifests::config_in(&compat::read("kubernetes/my.cnf"));
+    assert_eq!(settings, cluster("example").config);
+}
+
+#[test]
+fn labels_and_annotations_match_baseline() {
+    let current = json!({
+        "cluster": labels::CLUSTER,
+        "cluster-uid": labels::CLUSTER_UID,
+        "ordinal": labels::ORDINAL,
+        "generation": labels::GENERATION,
+        "role": labels::ROLE,
+        "role-primary": labels::ROLE_PRIMARY,
+        "role-replica": labels::ROLE_REPLICA,
+        "reads": labels::READS,
+        "protected": labels::PROTECTED,
+        "game-days": labels::GAME_DAYS,
+        "game-days-allowed": labels::GAME_DAYS_ALLOWED,
+        "kept-since": labels::KEPT_SINCE,
+        "kept-because": labels::KEPT_BECAUSE,
+        "kept-gtids": labels::KEPT_GTIDS,
+        "retained-since": labels::RETAINED_SINCE,
+        "retained-gtids": labels::RETAINED_GTIDS,
+        "switchover": labels::SWITCHOVER,
+        "fenced": labels::FENCED,
+        "managed-by": labels::MANAGED_BY,
+        "katazuke": labels::KATAZUKE,
+        "component": labels::COMPONENT,
+        "template": manifests::TEMPLATE,
+        "spec-hash": manifests::SPEC_HASH,
+        "managed": operator::labels::MANAGED,
+        "prefix": operator::labels::PREFIX,
+        "out-of-service": operator::labels::OUT_OF_SERVICE,
+        "applied": operator::labels::APPLIED,
+    });
+    assert_document("kubernetes/labels-and-annotations.yaml", &current);
+}
+
+#[test]
+fn field_managers_match_baseline() {
+    let managers = [
+        FieldManager::Pods,
+        FieldManager::Services,
+        FieldManager::Routing,
+        FieldManager::Volumes,
+        FieldManager::Retention,
+        FieldManager::Secrets,
+        FieldManager::Config,
+        FieldManager::Disruption,
+        FieldManager::Status,
+    ];
+    compat::assert_lines(
+        "kubernetes/field-managers.txt",
+        managers.map(FieldManager::name),
+    );
+}
+
+#[test]
+fn baseline_annotation_values_are_parsed() {
+    let mut values: BTreeMap<String, String> = compat::load("kubernetes/annotation-values.yaml");
+
+    let kept = values.remove(labels::KEPT_BECAUSE).unwrap();
+    assert_eq!(KeptBecause::parse(&kept), KeptBecause::Replaced(3));
+    assert_eq!(KeptBecause::Replaced(3).to_string(), kept);
+
+    let switchover = values.remove(labels::SWITCHOVER).unwrap();
+    let request = Request::parse("shop", &switchover).unwrap().unwrap();
+    assert_eq!((request.id.as_str(), request.to.unwrap().0), ("m1", 2));
+
+    for (key, value) in values {
+        let name = key.strip_prefix(operator::labels::PREFIX).unwrap();
+        let kind = consent::Kind::ALL
+            .into_iter()
+            .find(|kind| kind.word() == name);
+        consent::parse("shop", kind.expect(&key), &value)
+            .subject
+            .expect(&key);
+    }
+}

@@ -1,0 +1,13 @@
+//! Compatibility baseline: the checks that need only public APIs and the binary.
+//! See docs/compatibility.md.
+#![allow(
+    clippy::unwrap_used,
+    clippy::panic,
+    reason = "a failed step ends the test"
+)]
+
+mod comparison;
+mod formats;
+mod kubernetes;
+mod routes;
+mod status;

@@ -1,0 +1,168 @@
+//! Enumerated strings in status and Events.
+
+use std::path::Path;
+
+use gameday::calendar::{self, Calendar};
+use katazuke_core::{Action, Observed, Plan, Record, conditions, judge, notation, plan};
+use serde_json::json;
+use strum::VariantArray;
+
+/// The inputs of the core's scenario tests, and states that none of those reaches.
+fn observations() -> Vec<Observed> {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let read = |path: &Path| std::fs::read_to_string(path).unwrap();
+    let parse = |text: &str| notation::observed(text).expect(text);
+    let files = root.join("../core/tests/scenarios").read_dir().unwrap();
+    let scenarios = files.map(|file| {
+        let text = read(&file.unwrap().path());
+        parse(text.split_once("\n---\n").unwrap().0)
+    });
+    let extra = read(&root.join("tests/compat/states.txt"));
+    scenarios.chain(extra.split("\n\n").map(parse)).collect()
+}
+
+#[test]
+fn situations_and_conditions_match_baseline() {
+    let mut lines = Vec::new();
+    for observed in observations() {
+        let judgement = judge(&observed);
+        lines.push(format!("cluster {}", judgement.situation.word()));
+        for condition in conditions::conditions(&observed, &judgement) {
+            lines.push(format!("condition {} {}", condition.kind, condition.reason));
+        }
+        for instance in conditions::instances(&observed) {
+            lines.push(format!("instance {}", instance.situation));
+        }
+    }
+    compat::assert_lines("status/cluster.txt", lines);
+}
+
+#[test]
+fn planned_actions_match_baseline() {
+    let mut lines = Vec::new();
+    for observed in observations() {
+        let Plan::Do(actions) = plan(&observed, &judge(&observed)) else {
+            continue;
+        };
+        for action in actions {
+            if let Action::Order { directive, .. } = &action {
+                lines.push(format!("label act={}", directive.name()));
+            } else if let Action::Record(record) = &action {
+                lines.extend(record_strings(record));
+            }
+        }
+    }
+    compat::assert_lines("status/actions.txt", lines);
+}
+
+/// A newer operator compares these strings of `status.ha` with its own. A different
+/// format would make it carry out an annotation a second time.
+fn record_strings(record: &Record) -> Vec<String> {
+    let mut lines = Vec::new();
+    lines.extend(
+        record
+            .handled_consents
+            .iter()
+            .map(|text| format!("handledConsents {text}")),
+    );
+    lines.extend(
+        record
+            .handled_requests
+            .iter()
+            .map(|text| format!("handledRequests {text}")),
+    );
+    if let Some(transition) = &record.transition {
+        let prefix = transition.id.trim_end_matches(char::is_numeric);
+        lines.push(format!("transition.id {prefix}"));
+        lines.push(format!(
+            "label transition={} step={}",
+            transition.kind.name(),
+            transition.step.name()
+        ));
+    }
+    lines
+}
+
+/// The released kubectl plugin parses the output of `katazuke explain`.
+#[test]
+fn explain_keywords_match_baseline() {
+    let key = operator::cache::Key {
+        namespace: "db".to_owned(),
+        name: "shop".to_owned(),
+    };
+    let explanations = operator::explain::Explanations::default();
+    let mut lines = Vec::new();
+    for observed in observations() {
+        let judgement = judge(&observed);
+        let explanation = operator::explain::Explanation {
+            at: "2026-01-01T00:00:00Z".parse().unwrap(),
+            plan: Plan::Settled,
+            observed,
+            judgement,
+            found: Vec::new(),
+        };
+        explanations.note(&key, explanation);
+        let text = explanations.text(&key).unwrap();
+        let (header, rest) = text.split_once('\n').unwrap();
+        lines.push(header.to_owned());
+        let state = rest.split_once("---\n").unwrap().0;
+        for (subject, fields) in state.lines().filter_map(|line| line.split_once(": ")) {
+            let subject = if subject.starts_with("shop-") {
+                "instance"
+            } else {
+                subject
+            };
+            let unquoted = fields.split('"').step_by(2).flat_map(str::split_whitespace);
+            let keys = unquoted
+                .take_while(|word| *word != "#")
+                .filter_map(|word| word.split('=').next());
+            lines.extend(keys.map(|key| format!("{subject} {key}")));
+        }
+    }
+    compat::assert_lines("cli/explain.txt", lines);
+}
+
+#[test]
+fn event_reasons_match_baseline() {
+    let operator = operator::events::Reason::VARIANTS
+        .iter()
+        .map(|reason| format!("operator {} {:?}", reason.name(), reason.kind()));
+    let game_days = gameday_controller::events::Reason::VARIANTS
+        .iter()
+        .map(|reason| format!("gameday {} {:?}", reason.name(), reason.kind()));
+    compat::assert_lines("status/events.txt", operator.chain(game_days));
+}
+
+#[test]
+fn game_day_conditions_match_baseline() {
+    let cases = [
+        (json!({}), None),
+        (json!({}), Some("not allowed".to_owned())),
+        (json!({"schedule": "invalid"}), None),
+        (json!({"schedule": "0 3 * * *"}), None),
+        (json!({"schedule": "0 3 * * *", "suspend": true}), None),
+        (json!({"schedule": "0 3 30 2 *"}), None),
+    ];
+    let now = "2026-01-01T00:00:00Z".parse().unwrap();
+    let conditions = cases.into_iter().flat_map(|(mut spec, refusal)| {
+        spec["run"] = json!({"cluster": "shop", "drills": []});
+        let step = calendar::plan(&Calendar {
+            now,
+            name: "daily".to_owned(),
+            created: now,
+            generation: 1,
+            spec: serde_json::from_value(spec).unwrap(),
+            status: api::GameDayStatus::default(),
+            runs: Vec::new(),
+            refusal,
+        });
+        let gameday::Step::Do(gameday::Action::RecordDay(status)) = step else {
+            panic!("expected a status update, got {step:?}");
+        };
+        status.conditions
+    });
+    compat::assert_lines(
+        "status/game-day.txt",
+        conditions.map(|condition| format!("{} {}", condition.type_, condition.reason)),
+    );
+}
