@@ -1,35 +1,12 @@
-// Command localkube is every Go program of the local cluster in one binary:
-// the Kubernetes components, etcd, kubectl, CoreDNS, and the small parts that
-// this project adds (volumes, forward, kstatus). It is for tests and the demo; the
-// product never needs it.
+// Command localkube is the entry point of every Go program of the local cluster.
+// It contains this project's programs (volumes, forward, kstatus). Kubernetes,
+// etcd and CoreDNS are prebuilt binaries (prebuilt.go) or, with the build tag
+// "kubernetes", linked in (linked.go).
 package main
 
 import (
-	"context"
-	"fmt"
 	"os"
 	"path/filepath"
-
-	"github.com/coredns/coredns/coremain"
-	_ "github.com/coredns/coredns/plugin/cache"
-	_ "github.com/coredns/coredns/plugin/errors"
-	_ "github.com/coredns/coredns/plugin/health"
-	_ "github.com/coredns/coredns/plugin/kubernetes"
-	_ "github.com/coredns/coredns/plugin/loadbalance"
-	_ "github.com/coredns/coredns/plugin/metrics"
-	_ "github.com/coredns/coredns/plugin/ready"
-	"github.com/spf13/cobra"
-	"go.etcd.io/etcd/server/v3/etcdmain"
-	"k8s.io/component-base/cli"
-	_ "k8s.io/component-base/logs/json/register"
-	_ "k8s.io/component-base/metrics/prometheus/clientgo"
-	_ "k8s.io/component-base/metrics/prometheus/version"
-	kubectl "k8s.io/kubectl/pkg/cmd"
-	apiserver "k8s.io/kubernetes/cmd/kube-apiserver/app"
-	controllers "k8s.io/kubernetes/cmd/kube-controller-manager/app"
-	proxy "k8s.io/kubernetes/cmd/kube-proxy/app"
-	scheduler "k8s.io/kubernetes/cmd/kube-scheduler/app"
-	kubelet "k8s.io/kubernetes/cmd/kubelet/app"
 
 	"katazuke.dev/local-cluster/forward"
 	"katazuke.dev/local-cluster/kstatus"
@@ -49,10 +26,6 @@ func program() string {
 
 func main() {
 	switch name := program(); name {
-	case "etcd":
-		etcdmain.Main(os.Args)
-	case "coredns":
-		coremain.Run()
 	case "volume-provisioner":
 		volumes.Provisioner()
 	case "volume-node":
@@ -62,26 +35,6 @@ func main() {
 	case "kstatus":
 		kstatus.Main()
 	default:
-		os.Exit(cli.Run(component(name)))
+		runUpstream(name)
 	}
-}
-
-func component(name string) *cobra.Command {
-	switch name {
-	case "kube-apiserver":
-		return apiserver.NewAPIServerCommand()
-	case "kube-controller-manager":
-		return controllers.NewControllerManagerCommand()
-	case "kube-scheduler":
-		return scheduler.NewSchedulerCommand()
-	case "kube-proxy":
-		return proxy.NewProxyCommand()
-	case "kubelet":
-		return kubelet.NewKubeletCommand(context.Background())
-	case "kubectl":
-		return kubectl.NewDefaultKubectlCommand()
-	}
-	fmt.Fprintf(os.Stderr, "localkube: there is no program named %q in it\n", name)
-	os.Exit(2)
-	return nil
 }

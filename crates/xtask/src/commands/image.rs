@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use xtask::cluster::Cluster;
-use xtask::host::{Progress, ensure_packages};
+use xtask::host::Progress;
 use xtask::image;
 
 use super::Done;
@@ -17,8 +17,15 @@ pub(crate) struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Action {
-    /// Make the MySQL image and print where it is.
-    Mysql,
+    /// Build a MySQL test image and print the path of its archive.
+    Mysql {
+        /// The MySQL series.
+        #[arg(value_enum, default_value_t)]
+        series: image::MysqlImage,
+        /// Unpack the image and print the path of its root file system instead.
+        #[arg(long)]
+        root: bool,
+    },
     /// Build katazuke and load it into the running cluster.
     Load,
 }
@@ -26,9 +33,13 @@ enum Action {
 pub(crate) fn run(arguments: &Arguments) -> Done {
     let progress = Progress::shown();
     match arguments.action {
-        Action::Mysql => {
-            ensure_packages(&progress)?;
-            println!("{}", image::mysql_archive(&progress)?.display());
+        Action::Mysql { series, root } => {
+            let path = if root {
+                image::mysql_root(series, &progress)?
+            } else {
+                series.archive(&progress)?
+            };
+            println!("{}", path.display());
         }
         Action::Load => {
             image::build_katazuke(image::Build::Debug)?;

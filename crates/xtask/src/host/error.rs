@@ -49,7 +49,21 @@ pub enum HostError {
         /// The Debian packages that have it.
         packages: String,
     },
-    /// Go builds the local Kubernetes from its module cache.
+    /// Something from conda-forge was requested, and micromamba is not installed.
+    #[error(
+        "{needed_for} needs packages from conda-forge, but micromamba is not in PATH; install it, see https://mamba.readthedocs.io"
+    )]
+    NoMicromamba {
+        /// What was requested.
+        needed_for: &'static str,
+    },
+    /// `KATAZUKE_KUBERNETES` has an unknown value.
+    #[error("KATAZUKE_KUBERNETES is `{value}`; set it to `prebuilt` or `source`, or unset it")]
+    KubernetesSource {
+        /// The value.
+        value: String,
+    },
+    /// Go is missing or too old.
     #[error(
         "Go {wanted} or newer is needed to build the local Kubernetes (found: {found}); see https://go.dev/doc/install"
     )]

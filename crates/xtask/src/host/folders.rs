@@ -1,7 +1,7 @@
 //! Where things are kept. Never the system's own folders: what a task makes is
 //! in the project or in the user's cache.
 
-use std::fs::OpenOptions;
+use std::fs::{File, OpenOptions};
 use std::path::{Path, PathBuf};
 
 use super::{HostError, create_folder};
@@ -45,18 +45,24 @@ pub fn made_once<E: From<HostError>>(
     if thing.exists() {
         return Ok(());
     }
-    if let Some(folder) = thing.parent() {
+    let _lock = lock(&thing.with_extension("lock"))?;
+    if thing.exists() { Ok(()) } else { make() }
+}
+
+/// Waits for an exclusive lock, which is held until the file is dropped. It
+/// excludes other threads as well as other processes.
+pub(super) fn lock(path: &Path) -> Result<File, HostError> {
+    if let Some(folder) = path.parent() {
         create_folder(folder)?;
     }
-    let path = thing.with_extension("lock");
     let failed = |source| HostError::File {
         doing: "lock",
-        path: path.clone(),
+        path: path.into(),
         source,
     };
     let mut options = OpenOptions::new();
-    let lock = options.create(true).truncate(false).write(true).open(&path);
-    let lock = lock.map_err(failed)?;
-    lock.lock().map_err(failed)?;
-    if thing.exists() { Ok(()) } else { make() }
+    let file = options.create(true).truncate(false).write(true).open(path);
+    let file = file.map_err(failed)?;
+    file.lock().map_err(failed)?;
+    Ok(file)
 }

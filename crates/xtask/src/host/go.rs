@@ -1,14 +1,21 @@
-//! Builds hack/local-cluster: Kubernetes, etcd, CoreDNS and the project's own
-//! small programs. Ten minutes when nothing is cached, so the result is kept by
-//! the hash of its sources and shared by every checkout on the machine.
+//! Builds hack/local-cluster, with prebuilt or compiled Kubernetes, etcd and
+//! CoreDNS. The result is cached by the hash of its inputs and shared by every
+//! checkout on the machine.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::{HostError, Progress, cache_folder, key_of, made_once, project_root, read, run};
+use super::kubernetes::{KubernetesSource, PREBUILT_PACKAGES};
+use super::run::symlink;
+use super::{
+    HostError, Progress, cache_folder, conda_environment, key_of, made_once, project_root, read,
+    rename, run,
+};
 
-/// Kubernetes without the clouds' own code.
-const TAGS: &str = "providerless";
+/// The project's own programs are mostly idle, and compile faster unoptimized.
+const UNOPTIMIZED: &str = "-gcflags=all=-N -l -dwarf=false";
+/// Links in Kubernetes, without cloud provider code.
+const WITH_KUBERNETES: &str = "-tags=kubernetes,providerless";
 
 /// The programs built from hack/local-cluster.
 #[derive(Debug, Clone)]
@@ -19,68 +26,120 @@ pub struct LocalKube {
     pub pause: PathBuf,
 }
 
-/// Builds, or finds what was built from the same sources.
+/// Builds the programs, or finds them in the cache.
 pub fn local_kube(progress: &Progress) -> Result<LocalKube, HostError> {
-    let module = project_root().join("hack/local-cluster");
-    let folder = cache_folder().join(format!("localkube-{}", hash_of(&module)?));
+    let source = KubernetesSource::detect()?;
+    let prebuilt = match source {
+        KubernetesSource::Prebuilt => {
+            Some(conda_environment("kubernetes", &PREBUILT_PACKAGES, progress)?.join("bin"))
+        }
+        KubernetesSource::Compiled => None,
+    };
+    let key = key_of(&[
+        &hash_of(&module())?,
+        build_flag(source),
+        &PREBUILT_PACKAGES.join(" "),
+    ]);
+    let folder = cache_folder().join(format!("localkube-{key}"));
     let built = LocalKube {
         localkube: folder.join("localkube"),
         pause: folder.join("pause"),
     };
-    made_once(&built.localkube, || build_both(&module, &built, progress))?;
+    made_once(&built.localkube, || {
+        if let Some(prebuilt) = &prebuilt {
+            symlink(prebuilt, &folder.join("prebuilt"))?;
+        }
+        build_both(source, &built, progress)
+    })?;
     Ok(built)
 }
 
-fn build_both(module: &Path, built: &LocalKube, progress: &Progress) -> Result<(), HostError> {
-    check_go(module)?;
-    progress.step("building the local Kubernetes with Go (about ten minutes the first time)");
-    let kubernetes = required_version(module, "k8s.io/kubernetes")?;
-    download(module, progress)?;
-    build(module, "./pause", &built.pause, "-s -w")?;
-    build(module, ".", &built.localkube, &version_flags(&kubernetes))?;
-    progress.step("built the local Kubernetes");
+/// `go SUBCOMMAND` (`vet`, `test`, `build` or `list`) in hack/local-cluster. It has the
+/// flags of the default build, so it shares Go's build cache with [`local_kube`].
+pub fn go_command(subcommand: &str) -> Command {
+    let mut go = go_command_for(KubernetesSource::Prebuilt, subcommand);
+    if subcommand == "test" {
+        // Its built-in subset of `go vet` would analyze all dependencies a second time.
+        go.arg("-vet=off");
+    }
+    go
+}
+
+fn go_command_for(source: KubernetesSource, subcommand: &str) -> Command {
+    let mut go = Command::new("go");
+    go.current_dir(module())
+        .env("CGO_ENABLED", "0")
+        .env("GOWORK", "off")
+        .args([
+            subcommand,
+            "-trimpath",
+            "-buildvcs=false",
+            build_flag(source),
+        ]);
+    go
+}
+
+fn build_flag(source: KubernetesSource) -> &'static str {
+    match source {
+        KubernetesSource::Prebuilt => UNOPTIMIZED,
+        KubernetesSource::Compiled => WITH_KUBERNETES,
+    }
+}
+
+fn module() -> PathBuf {
+    project_root().join("hack/local-cluster")
+}
+
+fn build_both(
+    source: KubernetesSource,
+    built: &LocalKube,
+    progress: &Progress,
+) -> Result<(), HostError> {
+    check_go()?;
+    let linker_flags = match source {
+        KubernetesSource::Prebuilt => {
+            progress.step("compiling the local cluster's volume driver with Go (a few minutes the first time)");
+            "-s -w".to_owned()
+        }
+        KubernetesSource::Compiled => {
+            let version = required_version("k8s.io/kubernetes")?;
+            progress.step(&format!(
+                "compiling Kubernetes {version} with Go (10 to 25 minutes the first time; \
+                 with micromamba in PATH, prebuilt binaries are the default)"
+            ));
+            version_flags(&version)
+        }
+    };
+    download(source, progress)?;
+    build(source, "./pause", &built.pause, "-s -w")?;
+    build(source, ".", &built.localkube, &linker_flags)?;
+    progress.step("compiled the local cluster's programs");
     Ok(())
 }
 
-/// What the build needs and is not here. Go asks for each module once, and ends at the
-/// first one that does not answer in time; cargo and apt ask again by themselves.
-fn download(module: &Path, progress: &Progress) -> Result<(), HostError> {
+/// Downloads the modules that the build needs. Unlike cargo and apt, Go does not retry.
+fn download(source: KubernetesSource, progress: &Progress) -> Result<(), HostError> {
     let mut tries_left = 3;
     loop {
         tries_left -= 1;
-        let mut list = Command::new("go");
-        list.current_dir(module)
-            .env("CGO_ENABLED", "0")
-            .env("GOWORK", "off");
-        list.args(["list", "-deps", "-tags", TAGS, "./..."]);
-        match run(&mut list) {
-            Err(error) if tries_left > 0 => progress.step(&format!("again, since {error}")),
+        match run(go_command_for(source, "list").args(["-deps", "./..."])) {
+            Err(error) if tries_left > 0 => progress.step(&format!("retrying: {error}")),
             last => return last.map(drop),
         }
     }
 }
 
-fn build(module: &Path, package: &str, to: &Path, linker_flags: &str) -> Result<(), HostError> {
+fn build(
+    source: KubernetesSource,
+    package: &str,
+    to: &Path,
+    linker_flags: &str,
+) -> Result<(), HostError> {
     let unfinished = to.with_extension("unfinished");
-    let mut go = Command::new("go");
-    go.current_dir(module)
-        .env("CGO_ENABLED", "0")
-        .env("GOWORK", "off");
-    go.args([
-        "build",
-        "-trimpath",
-        "-tags",
-        TAGS,
-        "-ldflags",
-        linker_flags,
-        "-o",
-    ]);
+    let mut go = go_command_for(source, "build");
+    go.args(["-ldflags", linker_flags, "-o"]);
     run(go.arg(&unfinished).arg(package))?;
-    std::fs::rename(&unfinished, to).map_err(|source| HostError::File {
-        doing: "rename",
-        path: unfinished,
-        source,
-    })
+    rename(&unfinished, to)
 }
 
 /// Kubernetes compares its own version with that of others; an unset one is 0.0.
@@ -96,8 +155,8 @@ fn version_flags(version: &str) -> String {
     )
 }
 
-fn required_version(module: &Path, name: &str) -> Result<String, HostError> {
-    let text = read(&module.join("go.mod"))?;
+fn required_version(name: &str) -> Result<String, HostError> {
+    let text = read(&module().join("go.mod"))?;
     let line = text
         .lines()
         .map(str::trim)
@@ -110,12 +169,12 @@ fn required_version(module: &Path, name: &str) -> Result<String, HostError> {
         .to_owned())
 }
 
-fn check_go(module: &Path) -> Result<(), HostError> {
+pub(super) fn check_go() -> Result<(), HostError> {
     // Run in the module: go itself compares its version with that in go.mod.
-    match run(Command::new("go").current_dir(module).args(["list", "-m"])) {
+    match run(go_command("list").arg("-m")) {
         Ok(_) => Ok(()),
         Err(error) => {
-            let wanted = required_version(module, "go")?;
+            let wanted = required_version("go")?;
             Err(HostError::Go {
                 wanted,
                 found: error.to_string(),

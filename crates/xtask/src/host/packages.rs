@@ -1,12 +1,16 @@
 //! Debian packages that the local cluster runs on. Installs only what is
 //! missing, and only as root; anybody else is told the exact command.
 
+use std::fs::File;
+use std::path::Path;
 use std::process::Command;
 
-use super::{HostError, Progress, run, succeed};
+use super::folders::lock;
+use super::run::is_installed;
+use super::{HostError, Progress, cache_folder, run};
 
 /// A program and the Debian package that has it.
-const PROGRAMS: [(&str, &str); 18] = [
+const PROGRAMS: [(&str, &str); 19] = [
     ("containerd", "containerd"),
     ("ctr", "containerd"),
     ("runc", "runc"),
@@ -16,6 +20,10 @@ const PROGRAMS: [(&str, &str); 18] = [
     ("mkfs.xfs", "xfsprogs"),
     ("xfs_io", "xfsprogs"),
     ("mmdebstrap", "mmdebstrap"),
+    (
+        "/usr/share/keyrings/debian-archive-keyring.gpg",
+        "debian-archive-keyring",
+    ),
     ("ip", "iproute2"),
     ("losetup", "mount"),
     ("findmnt", "util-linux"),
@@ -27,48 +35,71 @@ const PROGRAMS: [(&str, &str); 18] = [
     ("sysctl", "procps"),
 ];
 
-/// Makes sure that all programs are there.
+/// Installs the local cluster's missing packages. Concurrent calls are safe.
 pub fn ensure_packages(progress: &Progress) -> Result<(), HostError> {
-    let missing = missing();
-    if missing.is_empty() {
+    ensure_programs(&PROGRAMS, progress)
+}
+
+/// Installs the package of each missing `(program, package)`. Concurrent calls are safe.
+pub fn ensure_programs(programs: &[(&str, &str)], progress: &Progress) -> Result<(), HostError> {
+    // Lock first: during an installation, a program exists before it is usable.
+    let _lock = lock_apt()?;
+    let packages = packages_to_install(programs)?;
+    if packages.is_empty() {
         return Ok(());
-    }
-    let mut packages: Vec<&str> = missing.iter().map(|(_, package)| *package).collect();
-    packages.sort_unstable();
-    packages.dedup();
-    let can_install = nix::unistd::geteuid().is_root() && is_there("apt-get");
-    if !can_install {
-        let programs: Vec<&str> = missing.iter().map(|(program, _)| *program).collect();
-        return Err(HostError::MissingPrograms {
-            programs: programs.join(", "),
-            packages: packages.join(" "),
-        });
     }
     progress.step(&format!("installing {} with apt-get", packages.join(", ")));
-    install(&packages)
-}
-
-fn missing() -> Vec<(&'static str, &'static str)> {
-    PROGRAMS
-        .into_iter()
-        .filter(|(program, _)| !is_there(program))
-        .collect()
-}
-
-fn is_there(program: &str) -> bool {
-    succeed(Command::new("sh").args(["-c", "command -v \"$1\"", "sh", program]))
-}
-
-fn install(packages: &[&str]) -> Result<(), HostError> {
     let mut install = Command::new("apt-get");
-    install.env("DEBIAN_FRONTEND", "noninteractive");
     install
+        .env("DEBIAN_FRONTEND", "noninteractive")
         .args(["install", "--yes", "--quiet", "--no-install-recommends"])
+        .args(["-o", "DPkg::Lock::Timeout=600"])
         .args(packages);
-    if run(&mut install).is_ok() {
+    run_with_current_lists(&mut install)
+}
+
+/// Downloads the `.deb` file of `package` into `folder`. Concurrent calls are safe.
+pub fn download_package(package: &str, folder: &Path) -> Result<(), HostError> {
+    let _lock = lock_apt()?;
+    let mut download = Command::new("apt-get");
+    download
+        .current_dir(folder)
+        .args(["download", "--quiet", package]);
+    run_with_current_lists(&mut download)
+}
+
+/// Fails if [`ensure_packages`] would need root or apt-get and does not have it.
+pub(super) fn check_packages() -> Result<(), HostError> {
+    packages_to_install(&PROGRAMS).map(drop)
+}
+
+fn packages_to_install<'a>(programs: &[(&str, &'a str)]) -> Result<Vec<&'a str>, HostError> {
+    let (missing, mut packages): (Vec<&str>, Vec<&str>) = programs
+        .iter()
+        .copied()
+        .filter(|(program, _)| !is_installed(program))
+        .unzip();
+    packages.sort_unstable();
+    packages.dedup();
+    if missing.is_empty() || (nix::unistd::geteuid().is_root() && is_installed("apt-get")) {
+        return Ok(packages);
+    }
+    Err(HostError::MissingPrograms {
+        programs: missing.join(", "),
+        packages: packages.join(" "),
+    })
+}
+
+/// `apt-get update` fails instead of waiting when another one is running.
+fn lock_apt() -> Result<File, HostError> {
+    lock(&cache_folder().join("apt.lock"))
+}
+
+fn run_with_current_lists(apt_get: &mut Command) -> Result<(), HostError> {
+    if run(apt_get).is_ok() {
         return Ok(());
     }
-    // The lists may be missing or older than what the mirror has.
+    // The package lists may be missing or older than the mirror.
     run(Command::new("apt-get").args(["update", "--quiet"]))?;
-    run(&mut install).map(drop)
+    run(apt_get).map(drop)
 }

@@ -91,6 +91,14 @@ pub fn succeed(command: &mut Command) -> bool {
     status.is_ok_and(|status| status.success())
 }
 
+/// Whether `program` is in `PATH` or is the path of an existing file.
+pub(super) fn is_installed(program: &str) -> bool {
+    if program.starts_with('/') {
+        return Path::new(program).exists();
+    }
+    succeed(Command::new("sh").args(["-c", "command -v \"$1\"", "sh", program]))
+}
+
 fn end_of(text: &str) -> String {
     let mut start = text.len().saturating_sub(OUTPUT_SHOWN_BYTES);
     while !text.is_char_boundary(start) {
@@ -148,6 +156,25 @@ pub fn create_folder(path: &Path) -> Result<(), HostError> {
     std::fs::create_dir_all(path).map_err(|source| HostError::File {
         doing: "create",
         path: path.into(),
+        source,
+    })
+}
+
+/// Renames a file or directory.
+pub fn rename(from: &Path, to: &Path) -> Result<(), HostError> {
+    std::fs::rename(from, to).map_err(|source| HostError::File {
+        doing: "rename",
+        path: from.into(),
+        source,
+    })
+}
+
+/// Creates or replaces a symbolic link.
+pub(super) fn symlink(target: &Path, link: &Path) -> Result<(), HostError> {
+    remove_file(link)?;
+    std::os::unix::fs::symlink(target, link).map_err(|source| HostError::File {
+        doing: "create",
+        path: link.into(),
         source,
     })
 }

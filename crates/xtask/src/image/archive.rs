@@ -4,12 +4,13 @@
 use std::fs::File;
 use std::io::{Read, Write};
 use std::path::Path;
+use std::process::Command;
 
 use serde_json::json;
 use sha2::{Digest, Sha256};
 
 use super::ImageError;
-use crate::host::sha256;
+use crate::host::{run, sha256};
 
 /// What an image is, apart from its files.
 pub(super) struct Recipe<'a> {
@@ -62,6 +63,15 @@ fn pack(recipe: &Recipe, layer: &Path, digest: &str, to: &Path) -> std::io::Resu
     let file = File::open(layer)?;
     append(&mut archive, &layer_name, file.metadata()?.len(), file)?;
     archive.into_inner()?.flush()
+}
+
+/// Unpacks the layer of an archive from [`write_archive`] into the new directory `to`.
+pub(super) fn unpack_layer(archive: &Path, to: &Path) -> Result<(), ImageError> {
+    let script = r#"set -o pipefail; mkdir "$2" && tar --extract --to-stdout --file "$1" --wildcards '*.tar' | tar --extract --ignore-zeros --numeric-owner --directory "$2""#;
+    run(Command::new("bash")
+        .args(["-c", script, "bash"])
+        .args([archive, to]))?;
+    Ok(())
 }
 
 fn append(

@@ -19,16 +19,26 @@ pub enum ImageError {
         /// Why.
         source: std::io::Error,
     },
-    /// apt knows no mirror to take MySQL from.
-    #[error("apt on this machine has no Debian mirror configured, and MySQL is taken from there")]
-    NoMirror,
-    /// Debian moved on: tests are written for one series.
-    #[error("Debian's mysqld is `{found}`, but the tests are written for MySQL {wanted}")]
-    MysqlVersion {
-        /// Output of `mysqld --version`.
-        found: String,
-        /// The series wanted.
-        wanted: &'static str,
+    /// Building a MySQL image uses chroot.
+    #[error("building the image {image} needs root; run the command with sudo")]
+    NotRoot {
+        /// The image reference.
+        image: &'static str,
+    },
+    /// No package source has a usable MySQL.
+    #[error(
+        "cannot build the MySQL image: Debian sid has no mysql-server-core 8.4 or newer; install micromamba to use conda-forge's MySQL instead"
+    )]
+    NoMysqlPackage,
+    /// The Git history does not contain the last release.
+    #[error(
+        "cannot read release commit {commit}, from which the upgrade test starts; use a full Git clone, or run `git fetch --unshallow` in a shallow one"
+    )]
+    NoReleaseCommit {
+        /// The commit ID.
+        commit: &'static str,
+        /// Git's error.
+        source: HostError,
     },
     /// There is no binary to make an image of.
     #[error("{path} is missing; build it with `cargo build --workspace --bin katazuke`")]

@@ -7,10 +7,10 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use super::archive::{Recipe, write_archive, write_program_layer};
-use super::{ImageError, PAUSE, mysql_archive};
+use super::{ImageError, MysqlImage, PAUSE};
 use crate::host::{
     HostError, LocalKube, Progress, bound, cache_folder, create_folder, key_of, made_once,
-    remove_folder, run, sha256, start, write,
+    remove_folder, rename, run, sha256, start, write,
 };
 
 const CONTAINERD_START_SECONDS_MAX: u64 = 20;
@@ -29,7 +29,11 @@ pub struct Golden {
 
 /// Unpacks the images, or finds them unpacked.
 pub fn golden(programs: &LocalKube, progress: &Progress) -> Result<Golden, ImageError> {
-    let mysql = mysql_archive(progress)?;
+    let mut mysql = vec![MysqlImage::V9_7.archive(progress)?];
+    match MysqlImage::V8_4.check_available() {
+        Ok(()) => mysql.push(MysqlImage::V8_4.archive(progress)?),
+        Err(reason) => progress.step(&format!("skipping an optional image: {reason}")),
+    }
     let folder = cache_folder().join(format!("images-{}", key(&mysql, programs)?));
     let root = folder.join("root");
     made_once(&root, || {
@@ -43,25 +47,23 @@ fn unpack(
     folder: &Path,
     root: &Path,
     programs: &LocalKube,
-    mysql: &PathBuf,
+    mysql: &[PathBuf],
 ) -> Result<(), ImageError> {
     let work = folder.with_extension("unfinished");
     remove_folder(&work)?;
     create_folder(&work)?;
     let pause = pause_archive(&programs.pause, &work)?;
-    import(&work, &[&pause, mysql])?;
-    let from = work.join("root");
-    std::fs::rename(&from, root).map_err(|source| HostError::File {
-        doing: "rename",
-        path: from,
-        source,
-    })?;
+    import(&work, &[&[pause], mysql].concat())?;
+    rename(&work.join("root"), root)?;
     Ok(remove_folder(&work)?)
 }
 
-fn key(mysql: &Path, programs: &LocalKube) -> Result<String, ImageError> {
+fn key(mysql: &[PathBuf], programs: &LocalKube) -> Result<String, ImageError> {
     let containerd = run(Command::new("containerd").arg("--version"))?;
-    let mysql = mysql.file_name().unwrap_or_default().to_string_lossy();
+    let mysql = mysql
+        .iter()
+        .filter_map(|archive| archive.file_name()?.to_str())
+        .collect::<String>();
     Ok(key_of(&[&containerd, &mysql, &sha256(&programs.pause)?]))
 }
 
@@ -81,7 +83,7 @@ fn pause_archive(pause: &Path, folder: &Path) -> Result<PathBuf, ImageError> {
 
 /// Runs a containerd of its own in namespaces of its own: the host never sees
 /// the mounts that unpacking needs.
-fn import(folder: &Path, archives: &[&PathBuf]) -> Result<(), ImageError> {
+fn import(folder: &Path, archives: &[PathBuf]) -> Result<(), ImageError> {
     let (socket, log) = (folder.join("s"), folder.join("log"));
     let config = folder.join("containerd.toml");
     let text = format!(

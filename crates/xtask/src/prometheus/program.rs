@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::host::{
-    HostError, Progress, cache_folder, create_folder, made_once, remove_folder, run,
+    HostError, Progress, cache_folder, create_folder, download_package, made_once, remove_folder,
+    run,
 };
 
 const PACKAGE: &str = "prometheus";
@@ -35,15 +36,7 @@ fn unpack(to: &Path, progress: &Progress) -> Result<(), HostError> {
     let unfinished = to.with_extension("unfinished");
     remove_folder(&unfinished)?;
     create_folder(&unfinished)?;
-    let mut download = Command::new("apt-get");
-    download
-        .current_dir(&unfinished)
-        .args(["download", "--quiet", PACKAGE]);
-    if run(&mut download).is_err() {
-        // The lists may be missing or older than what the mirror has.
-        run(Command::new("apt-get").args(["update", "--quiet"]))?;
-        run(&mut download)?;
-    }
+    download_package(PACKAGE, &unfinished)?;
     let script = "dpkg --extract *.deb files && rm *.deb";
     run(Command::new("sh")
         .current_dir(&unfinished)

@@ -1,0 +1,44 @@
+//! Installs conda-forge packages into the cache directory with micromamba.
+
+use std::path::PathBuf;
+use std::process::Command;
+
+use super::folders::lock;
+use super::run::is_installed;
+use super::{HostError, Progress, cache_folder, key_of, made_once, remove_folder, run, write};
+
+/// Whether [`conda_environment`] can be used on this machine.
+pub fn has_micromamba() -> bool {
+    is_installed("micromamba")
+}
+
+/// Returns the prefix of an environment with `packages`, creating it if it is not cached.
+pub fn conda_environment(
+    name: &str,
+    packages: &[&str],
+    progress: &Progress,
+) -> Result<PathBuf, HostError> {
+    let root = cache_folder().join("conda");
+    let prefix = root.join(format!("{name}-{}", key_of(packages)));
+    // An environment contains its own path, so it cannot be renamed into place.
+    let marker = prefix.with_extension("complete");
+    made_once(&marker, || {
+        // All environments share one package cache.
+        let _lock = lock(&root.with_extension("lock"))?;
+        progress.step(&format!(
+            "installing {} from conda-forge",
+            packages.join(", ")
+        ));
+        remove_folder(&prefix)?;
+        run(Command::new("micromamba")
+            .args(["create", "--yes", "--quiet"])
+            .args(["--override-channels", "--channel", "conda-forge"])
+            .arg("--root-prefix")
+            .arg(&root)
+            .arg("--prefix")
+            .arg(&prefix)
+            .args(packages))?;
+        write(&marker, "")
+    })?;
+    Ok(prefix)
+}

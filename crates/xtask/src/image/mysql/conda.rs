@@ -1,0 +1,82 @@
+//! Builds a MySQL image layer from conda-forge packages; `conda-root.sh` lays out the files.
+
+use std::path::Path;
+use std::process::Command;
+
+use super::debian;
+use crate::host::{
+    HostError, Progress, conda_environment, create_folder, key_of, remove_folder, run, write,
+};
+
+const SCRIPT: &str = include_str!("conda-root.sh");
+/// glibc 2.34 is that of Oracle Linux 9, the base of the official images.
+const BASE_PACKAGES: [&str; 3] = ["sysroot_linux-64=2.34", "bash", "coreutils"];
+/// This Debian release's libnss-myhostname runs on glibc 2.34.
+const NSS_SUITE: &str = "bookworm";
+
+/// What differs between the images.
+pub(super) struct CondaImage {
+    packages: [&'static str; 2],
+    removed_programs: &'static [&'static str],
+}
+
+/// Like the official image, it has no mysqlbinlog.
+pub(super) const MYSQL_8_4: CondaImage = CondaImage {
+    packages: ["mysql-server=8.4.2", "mysql-client=8.4.2"],
+    removed_programs: &["mysqlbinlog"],
+};
+
+/// The substitute for Debian's 9.7.
+pub(super) const MYSQL_9: CondaImage = CondaImage {
+    packages: ["mysql-server>=9.6,<9.8", "mysql-client>=9.6,<9.8"],
+    removed_programs: &[],
+};
+
+impl CondaImage {
+    pub(super) fn cache_key(&self) -> String {
+        key_of(
+            &[
+                &[SCRIPT, NSS_SUITE],
+                self.removed_programs,
+                &self.all_packages(),
+            ]
+            .concat(),
+        )
+    }
+
+    /// Writes the layer and returns the output of its `mysqld --version`.
+    pub(super) fn write_layer(
+        &self,
+        layer: &Path,
+        progress: &Progress,
+    ) -> Result<String, HostError> {
+        let environment = conda_environment("mysql", &self.all_packages(), progress)?;
+        let work = layer.with_extension("work");
+        remove_folder(&work)?;
+        create_folder(&work)?;
+        let (script, nss, root) = (
+            work.join("conda-root.sh"),
+            work.join("nss"),
+            work.join("root"),
+        );
+        debian::extract(NSS_SUITE, "libnss-myhostname", &nss)?;
+        write(&script, SCRIPT)?;
+        run(Command::new("bash")
+            .args([&script, &environment, &nss, &root])
+            .args(self.removed_programs))?;
+        let version = run(Command::new("chroot")
+            .arg(&root)
+            .args(["/usr/sbin/mysqld", "--version"]))?;
+        run(Command::new("tar")
+            .current_dir(&root)
+            .args(["--create", "--numeric-owner", "--file"])
+            .arg(layer)
+            .arg("."))?;
+        remove_folder(&work)?;
+        Ok(version)
+    }
+
+    fn all_packages(&self) -> Vec<&'static str> {
+        [self.packages.as_slice(), &BASE_PACKAGES].concat()
+    }
+}
