@@ -88,7 +88,7 @@ fn chroot_plugin_reports_an_unknown_api_server() {
         "current-context": "test",
         "contexts": [{"name": "test", "context": {"cluster": "test"}}],
         "clusters": [{"name": "test", "cluster": {
-            "server": "https://unknown.localhost",
+            "server": "https://unknown.example",
             "certificate-authority": "/etc/ca.crt",
         }}],
     });
