@@ -46,7 +46,7 @@ fn copy_tree(tree: &Path) -> Result<(), ImageError> {
 }
 
 fn build(tree: &Path, target: &Path) -> Result<PathBuf, ImageError> {
-    let mut cargo = Command::new("cargo");
+    let mut cargo = crate::host::cargo_command();
     cargo
         .current_dir(tree)
         .env("CARGO_TARGET_DIR", target)

@@ -84,7 +84,7 @@ impl Copy {
     }
 
     fn cargo(&self) -> Command {
-        let mut command = Command::new("cargo");
+        let mut command = crate::host::cargo_command();
         command
             .current_dir(self.tree())
             .env("CARGO_TARGET_DIR", self.folder.join("target"));
