@@ -129,6 +129,17 @@ fn a_game_day_breaks_everything_that_it_can_and_passes() {
 }
 
 #[test]
+fn a_run_of_one_drill_passes() {
+    let field = field("gameday-one-drill");
+    let kill = json!({"scenario": "KillMysqld", "target": "Primary"});
+    apply(&field, "GameDayRun", "kill", &run_of("kill", &kill));
+    let status = ends(&field, "kill");
+    assert_eq!(status.verdict, Some(Verdict::Pass), "{:?}", status.why);
+    let held = status.invariants.iter().filter(|it| it.holds == Some(true));
+    assert_eq!(held.count(), 4, "{:#?}", status.invariants);
+}
+
+#[test]
 fn a_fault_that_does_not_bite_shows_nothing() {
     let field = field("gameday-invalid");
     // Whoever owns the namespace lets Pods be seen, and not deleted.

@@ -3,8 +3,8 @@
 //! life must bring about what a life without a crash does: the same objects,
 //! each made and deleted as often, and then no more writes.
 //!
-//! `KATAZUKE_CRASHES=all` runs all of them (`cargo xtask crashes`); else every
-//! few calls, from a first one that is printed, are taken.
+//! `KATAZUKE_CRASHES` is the number of calls sampled per scenario, or `all`
+//! (`cargo xtask crashes`). The default is one call.
 
 mod game_days;
 mod scaling;
@@ -27,8 +27,6 @@ const LONGEST: Duration = Duration::from_mins(4);
 const SETTLES: Duration = Duration::from_secs(12);
 /// Then nothing is written for so long.
 const QUIET: Duration = Duration::from_secs(20);
-/// About so many calls of a story are taken where not all are.
-const FEW: usize = 10;
 /// A look at the whole scene costs as much as the operator's own work of this time.
 const STEP: Duration = Duration::from_secs(1);
 
@@ -221,12 +219,16 @@ fn lasting(object: &Value) -> Value {
     object
 }
 
-/// The calls that are taken, and whether that is all of them.
+/// The calls to crash at: evenly spaced, with an offset that differs by scenario.
 fn taken(calls: usize, story: &str) -> Vec<usize> {
-    if std::env::var("KATAZUKE_CRASHES").is_ok_and(|which| which == "all") {
-        return (0..calls).collect();
-    }
-    let apart = (calls / FEW).max(1);
+    let samples = match std::env::var("KATAZUKE_CRASHES").as_deref() {
+        Ok("all") => calls,
+        Ok(count) => count
+            .parse()
+            .expect("KATAZUKE_CRASHES is a number or `all`"),
+        Err(_) => 1,
+    };
+    let apart = (calls / samples).max(1);
     let first = story.len() % apart;
     println!("{story}: {calls} calls, every {apart}th from {first} is taken");
     (first..calls).step_by(apart).collect()

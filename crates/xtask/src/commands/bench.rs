@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use xtask::bench::{Part, bench, table};
-use xtask::tests::{Ended, measure_rejoin};
+use xtask::tests::measure_rejoin;
 
 use super::Done;
 
@@ -29,12 +29,8 @@ enum What {
 
 pub(crate) fn run(arguments: &Arguments) -> Done {
     if let Some(What::Rejoin { megabytes }) = arguments.what {
-        let ended = measure_rejoin(megabytes);
-        println!("{ended}");
-        return Ok(match ended {
-            Ended::Passed => ExitCode::SUCCESS,
-            Ended::Failed(_) => ExitCode::FAILURE,
-        });
+        measure_rejoin(megabytes)?;
+        return Ok(ExitCode::SUCCESS);
     }
     let rows = bench(&arguments.parts)?;
     println!("\n{}", table(&rows));

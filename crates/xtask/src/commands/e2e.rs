@@ -13,7 +13,7 @@ pub(crate) struct Arguments {
     /// The drill with this number; may be given again.
     #[arg(long, conflicts_with_all = ["all", "random"])]
     scenario: Vec<u16>,
-    /// Every drill, also those that are too long for CI.
+    /// Every drill instead of the default selection.
     #[arg(long)]
     all: bool,
     /// What there is.

@@ -3,21 +3,30 @@
 use std::process::ExitCode;
 
 use clap::Args;
-use xtask::tests::{Tier, all_passed, run_tiers, table};
+use xtask::tests::{Scope, Tier, all_passed, run_tiers, table};
+
+use super::Done;
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// Run this tier only; may be repeated. All of them without it.
+    /// Run only this tier; may be repeated.
     #[arg(long = "tier", value_enum)]
     tiers: Vec<Tier>,
+    /// Run every test, not only the selection that CI runs. Takes hours without --tier.
+    #[arg(long)]
+    full: bool,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> ExitCode {
-    let lines = run_tiers(&arguments.tiers);
-    println!("\n{}", table(&lines));
-    if all_passed(&lines) {
-        ExitCode::SUCCESS
+pub(crate) fn run(arguments: &Arguments) -> Done {
+    let scope = if arguments.full {
+        Scope::Full
     } else {
-        ExitCode::FAILURE
-    }
+        Scope::Quick
+    };
+    let reports = run_tiers(&arguments.tiers, scope)?;
+    println!("\n{}", table(&reports));
+    Ok(match all_passed(&reports) {
+        true => ExitCode::SUCCESS,
+        false => ExitCode::FAILURE,
+    })
 }

@@ -26,10 +26,10 @@ impl Setup {
     }
 }
 
-/// Whether it is run in CI or by hand and by night.
+/// When a drill is selected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Often {
-    /// In every CI run.
+    /// By `cargo xtask e2e` without arguments.
     Always,
     /// With `--all`.
     Nightly,

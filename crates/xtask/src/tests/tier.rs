@@ -1,80 +1,60 @@
-//! The tiers, cheapest first. See docs/testing.md.
+//! The test tiers, cheapest first. See docs/testing.md.
 
-/// Use the least powerful that can show a bug.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
+use clap::ValueEnum;
+
+/// A group of tests with the same prerequisites.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Tier {
-    /// Format, lints, tidy, values in and values out.
+    /// rustfmt, clippy, tidy and plain `cargo test`.
     Pure,
-    /// The core against a model of everything else, with faults.
+    /// The failover logic in the simulator.
     Sim,
-    /// The agent, and the verifying workload, with real mysqld processes on loopback.
+    /// The agent and `katazuke verify` against real mysqld processes.
     Mysqld,
-    /// The simulator's model of MySQL, compared with real mysqld processes.
+    /// The simulator's MySQL model, compared with real mysqld processes.
     Conformance,
-    /// Rules and dashboard with promtool and a real Prometheus.
+    /// Alert rules and the dashboard, with promtool and Prometheus.
     Alerts,
-    /// The local Kubernetes itself.
+    /// The local Kubernetes cluster itself, and its Go code.
     LocalCluster,
-    /// Real Kubernetes API, no instances.
+    /// CRD validation and admission policies on a real API server.
     Apiserver,
-    /// Everything, broken on purpose.
+    /// The operator and MySQL on the local cluster.
     Cluster,
-    /// What the README promises.
+    /// `cargo xtask demo`.
     Demo,
-    /// The faults of the catalogue, one after another.
+    /// Injected faults under write load.
     Drills,
-    /// What takes minutes each; only where it is named.
+    /// An upgrade from the last release.
+    Upgrade,
+    /// The local cluster on cgroup v2, in a virtual machine.
+    CgroupV2,
+    /// Long-running tests: idle behaviour, every alert, complete game days.
     Nightly,
 }
 
 impl Tier {
-    /// In order; the last one is not part of a run that names none.
-    pub const ALL: [Self; 11] = [
-        Self::Pure,
-        Self::Sim,
-        Self::Mysqld,
-        Self::Conformance,
-        Self::Alerts,
-        Self::LocalCluster,
-        Self::Apiserver,
-        Self::Cluster,
-        Self::Demo,
-        Self::Drills,
-        Self::Nightly,
-    ];
-
-    /// Whether a run that names no tier includes it.
-    pub fn is_usual(self) -> bool {
-        self != Self::Nightly
-    }
-
+    /// Whether the tier needs root and Go for the local cluster.
     pub(super) fn needs_kubernetes(self) -> bool {
-        match self {
-            Self::Pure | Self::Sim | Self::Mysqld | Self::Conformance | Self::Alerts => false,
-            Self::LocalCluster
-            | Self::Apiserver
-            | Self::Cluster
-            | Self::Demo
-            | Self::Drills
-            | Self::Nightly => true,
-        }
+        !matches!(
+            self,
+            Self::Pure | Self::Sim | Self::Mysqld | Self::Conformance | Self::Alerts
+        )
     }
 }
 
 impl std::fmt::Display for Tier {
-    fn fmt(&self, to: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        to.write_str(match self {
-            Self::Pure => "pure",
-            Self::Sim => "sim",
-            Self::Mysqld => "mysqld",
-            Self::Conformance => "conformance",
-            Self::Alerts => "alerts",
-            Self::LocalCluster => "local-cluster",
-            Self::Apiserver => "apiserver",
-            Self::Cluster => "cluster",
-            Self::Demo => "demo",
-            Self::Drills => "drills",
-            Self::Nightly => "nightly",
-        })
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let value = self.to_possible_value().ok_or(std::fmt::Error)?;
+        formatter.write_str(value.get_name())
     }
+}
+
+/// How much of each tier to run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Scope {
+    /// One representative path per capability, as in CI.
+    Quick,
+    /// Every test.
+    Full,
 }

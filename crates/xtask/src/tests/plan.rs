@@ -1,0 +1,212 @@
+//! The steps of each tier, in a quick run and in a full run.
+
+use clap::ValueEnum;
+
+use super::step::Action::{Cargo, Go, Xtask};
+use super::step::{Action, Fixture, Step, Tests};
+use super::tier::{Scope, Tier};
+
+type Filters = &'static [&'static str];
+
+/// One test per capability of the agent.
+const QUICK_AGENT_TESTS: Filters = &[
+    "alone::a_primary_that_is_killed_without_an_operator",
+    "bootstrap::a_user_without_a_passwd_entry",
+    "certificates::",
+    "client::",
+    "failover::no_acknowledged_write_is_lost",
+    "faults::a_frozen_mysqld_goes_on",
+    "fence_at_source::a_member_that_is_locked_out",
+    "gate::nobody_enters_without",
+    "levels::a_running_receiver_fsyncs",
+    "logs::a_slow_statement_is_a_line",
+    "metrics::dashboards_made_for_mysqld_exporter",
+    "replica::damaged_relay_logs_are_named",
+    "settings::whatever_is_changed_by_hand",
+    "switchover::sigterm_never_answers_ok",
+    "trim::a_killed_primary_with_a_hundred_waiters",
+];
+
+/// One test per capability of the operator. The demo covers failover and switchover.
+const QUICK_CLUSTER_TESTS: Filters = &[
+    "cluster::scaling_up_and_down_loses_nothing",
+    "deletion::c9_a_new_cluster_goes_on_with_the_volumes",
+    "explained::a_setting_that_mysqld_refuses",
+    "mysql_image::",
+    "others::w4_a_field_that_another_manager_takes",
+    "real_game_days::a_run_of_one_drill_passes",
+];
+
+/// The steps to run, in order. An empty `tiers` selects all tiers. A tier that has no
+/// quick steps runs in full when it is named.
+pub(super) fn plan(tiers: &[Tier], scope: Scope) -> Vec<(Tier, Step)> {
+    let mut plan = Vec::new();
+    for &tier in Tier::value_variants() {
+        let is_named = tiers.contains(&tier);
+        if !is_named && !tiers.is_empty() {
+            continue;
+        }
+        let mut steps = quick(tier);
+        if scope == Scope::Full || (is_named && steps.is_empty()) {
+            steps = full(tier);
+        }
+        if tier.needs_kubernetes() && !plan.iter().any(|(_, step)| *step == BUILD_PROGRAMS) {
+            plan.push((tier, BUILD_PROGRAMS));
+        }
+        plan.extend(steps.into_iter().map(|step| (tier, step)));
+    }
+    plan
+}
+
+const BUILD_PROGRAMS: Step = step("build programs", 40, Cargo("build --workspace --bins"));
+/// `--all-targets` and `--tests` omit targets with `test = false`; `--test *` adds them.
+const CLIPPY: &str = "clippy --workspace --all-targets --test * -- -D warnings";
+const BUILD_TESTS: &str = "test --workspace --no-run --lib --bins --test *";
+
+fn quick(tier: Tier) -> Vec<Step> {
+    match tier {
+        Tier::Pure => vec![
+            step("rustfmt", 5, Cargo("fmt --all --check")),
+            step("tidy", 5, Xtask("tidy")),
+            step("clippy", 30, Cargo(CLIPPY)),
+            step("build tests", 40, Cargo(BUILD_TESTS)),
+            step("cargo test", 30, Cargo("test --workspace --no-fail-fast")),
+        ],
+        Tier::Sim => vec![step("100 seeds", 10, Xtask("sim --seeds 100"))],
+        Tier::Mysqld => vec![
+            step("agent", 15, mysqld("mysqld", QUICK_AGENT_TESTS, 2)),
+            step("verify", 10, mysqld("lost_writes", &["loses_writes"], 2)),
+        ],
+        Tier::Conformance => vec![step("GTID sets", 10, mysqld("gtid", &[], 1))],
+        Tier::Alerts => {
+            let monitoring = tests("e2e", &["monitoring::"], 2, Fixture::None);
+            vec![step("promtool and Prometheus", 15, monitoring)]
+        }
+        Tier::LocalCluster => vec![
+            step("go vet", 20, Go("vet")),
+            step("go test", 20, Go("test")),
+        ],
+        Tier::Apiserver => vec![
+            step("CRD validation", 10, e2e(&["apiserver::"], 2)),
+            step("deletion protection", 10, e2e(&["protection::"], 2)),
+        ],
+        Tier::Cluster => vec![step("operator", 25, e2e(QUICK_CLUSTER_TESTS, 1))],
+        Tier::Demo => vec![step("demo on MySQL 9.7", 60, Xtask("demo"))],
+        Tier::Drills => vec![step("isolated primary", 60, Xtask("e2e --scenario 6"))],
+        Tier::Upgrade | Tier::CgroupV2 | Tier::Nightly => Vec::new(),
+    }
+}
+
+fn full(tier: Tier) -> Vec<Step> {
+    let quick_and = |more: &[Step]| [&quick(tier), more].concat();
+    match tier {
+        Tier::Pure => {
+            let crashes = Xtask("crashes --calls 10 --storms 4");
+            quick_and(&[step("operator crashes", 40, crashes)])
+        }
+        Tier::Sim => vec![
+            step("2,000 seeds", 60, Xtask("sim --seeds 2000")),
+            step("fault catalogue", 60, Xtask("sim --catalogue")),
+            step("exhaustive search", 60, Xtask("sim --exhaustive")),
+        ],
+        Tier::Mysqld => vec![
+            step("agent", 40, mysqld("mysqld", &[], 2)),
+            step("verify", 10, mysqld("lost_writes", &[], 2)),
+        ],
+        Tier::Conformance => quick_and(&[step("MySQL model", 20, mysqld("model", &[], 1))]),
+        Tier::Alerts | Tier::Apiserver => quick(tier),
+        Tier::LocalCluster => {
+            let lifecycle = tests("local_cluster", &[], 1, Fixture::None);
+            quick_and(&[step("up, faults and down", 60, lifecycle)])
+        }
+        Tier::Cluster => vec![
+            step("invalid specs and scaling", 30, e2e(&["cluster::"], 1)),
+            step("deletion", 30, e2e(&["deletion::"], 1)),
+            step("other controllers", 30, e2e(&["others::", "gitops::"], 1)),
+            step("status messages", 20, e2e(&["explained::"], 3)),
+            step("MySQL 8.4 image", 15, e2e(&["mysql_image::"], 1)),
+        ],
+        Tier::Demo => quick_and(&[
+            step("demo on MySQL 8.4", 20, Xtask("demo --mysql 8.4")),
+            step("demo --context", 30, e2e(&["demo_context::"], 1)),
+        ]),
+        Tier::Drills => vec![
+            step("fault catalogue", 90, Xtask("e2e")),
+            step("random faults", 20, Xtask("soak --minutes 3 --seed 1")),
+        ],
+        Tier::Upgrade => vec![step("upgrade", 60, e2e(&["upgrade::"], 1))],
+        Tier::CgroupV2 => vec![step("guest kernel", 90, Xtask("cgroup-v2-test"))],
+        Tier::Nightly => vec![
+            step("idle clusters", 40, e2e(&["nightly::"], 1)),
+            step("alerts fire and clear", 20, e2e(&["alerts::"], 1)),
+            step("game days", 90, e2e(&["real_game_days::"], 1)),
+        ],
+    }
+}
+
+const fn step(title: &'static str, timeout_minutes: u64, action: Action) -> Step {
+    Step {
+        title,
+        timeout_minutes,
+        action,
+    }
+}
+
+fn tests(target: &'static str, filters: Filters, threads: u8, fixture: Fixture) -> Action {
+    Action::Tests(Tests {
+        target,
+        filters,
+        threads,
+        fixture,
+    })
+}
+
+fn mysqld(target: &'static str, filters: Filters, threads: u8) -> Action {
+    tests(target, filters, threads, Fixture::Mysqld)
+}
+
+fn e2e(filters: Filters, threads: u8) -> Action {
+    tests("e2e", filters, threads, Fixture::Cluster)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn titles(tiers: &[Tier], scope: Scope) -> Vec<&'static str> {
+        let steps = plan(tiers, scope);
+        steps.iter().map(|(_, step)| step.title).collect()
+    }
+
+    #[test]
+    fn a_tier_without_quick_steps_runs_when_named_or_in_a_full_run() {
+        assert!(!titles(&[], Scope::Quick).contains(&"upgrade"));
+        assert!(titles(&[], Scope::Full).contains(&"upgrade"));
+        let named = titles(&[Tier::Upgrade], Scope::Quick);
+        assert_eq!(named, ["build programs", "upgrade"]);
+    }
+
+    #[test]
+    fn a_full_run_includes_every_test_that_plain_cargo_test_omits() {
+        let steps = plan(&[], Scope::Full);
+        let is_run = |target: &str, filter: &str| {
+            steps.iter().any(|(_, step)| {
+                matches!(step.action, Action::Tests(tests) if tests.target == target
+                    && (tests.filters.is_empty() || tests.filters.contains(&filter)))
+            })
+        };
+        let metadata = cargo_metadata::MetadataCommand::new().no_deps().exec();
+        let packages = metadata.unwrap().packages;
+        let targets = packages.iter().flat_map(|package| &package.targets);
+        let omitted: Vec<_> = targets.filter(|it| it.is_test() && !it.test).collect();
+        assert!(!omitted.is_empty());
+        for target in omitted.iter().filter(|target| !is_run(&target.name, "")) {
+            let root = std::fs::read_to_string(&target.src_path).unwrap();
+            assert!(!root.contains("fn "), "no tier runs {}", target.name);
+            for module in root.lines().filter_map(|line| line.strip_prefix("mod ")) {
+                let filter = module.replace(';', "::");
+                assert!(is_run(&target.name, &filter), "no tier runs {filter}");
+            }
+        }
+    }
+}
