@@ -51,7 +51,7 @@ pub enum HostError {
     },
     /// Something from conda-forge was requested, and micromamba is not installed.
     #[error(
-        "{needed_for} needs packages from conda-forge, but micromamba is not in PATH; install it, see https://mamba.readthedocs.io"
+        "{needed_for} needs packages from conda-forge, but micromamba is not in PATH; install micromamba or add its directory to PATH"
     )]
     NoMicromamba {
         /// What was requested.
