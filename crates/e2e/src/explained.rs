@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use xtask::host::run;
+use xtask::image::{self, Build};
 
 use crate::{Field, SAID_SECONDS_MAX, stage};
 
@@ -49,10 +50,9 @@ impl Field {
     }
 }
 
-/// Where cargo puts programs: beside the folder of this test.
+/// The folder that contains the plugin.
 fn programs() -> PathBuf {
-    let this = std::env::current_exe().unwrap();
-    let folder = this.ancestors().nth(2).unwrap().to_path_buf();
+    let folder = image::programs(Build::Debug);
     assert!(
         folder.join(PLUGIN).exists(),
         "the plugin is not built: cargo build -p {PLUGIN}"

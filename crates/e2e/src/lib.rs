@@ -22,8 +22,8 @@ pub use situations::situations;
 use std::sync::{Mutex, OnceLock, PoisonError};
 
 use k8s_openapi::api::core::v1::Namespace;
-use kube::Api;
 use kube::api::DeleteParams;
+use kube::{Api, CustomResourceExt};
 use serde_json::{Value, json};
 use xtask::cluster::{CLIENT_NAMESPACE, Cluster};
 use xtask::host::project_root;
@@ -39,6 +39,8 @@ const SAID_SECONDS_MAX: u64 = 120;
 /// Until nothing is left.
 const GONE_SECONDS_MAX: u64 = 180;
 
+static STAGE: OnceLock<Stage> = OnceLock::new();
+
 /// A local Kubernetes, without Katazuke.
 pub fn bare_stage() -> Stage {
     let up = "these tests need the local cluster: cargo xtask cluster up";
@@ -47,12 +49,28 @@ pub fn bare_stage() -> Stage {
 
 /// A local Kubernetes with Katazuke on it, installed once.
 pub fn stage() -> &'static Stage {
-    static STAGE: OnceLock<Stage> = OnceLock::new();
     STAGE.get_or_init(|| {
         let stage = bare_stage();
         stage.install(&mut Terminal::new()).unwrap();
         stage
     })
+}
+
+/// Installs the last release; [`stage`] then does not install this checkout.
+pub fn install_release() {
+    let stage = bare_stage();
+    let crd = api::MySQLCluster::crd_name();
+    let installed = stage
+        .cluster
+        .kubectl(["get", "crd", crd, "--ignore-not-found"]);
+    assert!(
+        installed.unwrap().is_empty() && STAGE.set(stage).is_ok(),
+        "Katazuke is already installed, but the upgrade test must run alone on a fresh \
+         cluster: cargo xtask test --tier upgrade"
+    );
+    if let Err(error) = self::stage().install_release(&mut Terminal::new()) {
+        panic_with(&format!("{error}\n{error:?}"));
+    }
 }
 
 /// One MySQLCluster in a namespace of its own, both gone after the test.

@@ -3,6 +3,9 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::LazyLock;
+
+use cargo_metadata::MetadataCommand;
 
 use super::archive::{Recipe, write_archive, write_program_layer};
 use super::{ImageError, KATAZUKE};
@@ -20,14 +23,28 @@ pub enum Build {
     Release,
 }
 
-/// The folder in which cargo leaves programs.
+impl Build {
+    /// Where Cargo puts the binaries of this profile within a target directory.
+    pub(super) fn output_folder(self, target: &Path) -> PathBuf {
+        let profile = match self {
+            Self::Debug => "debug",
+            Self::Release => "release",
+        };
+        target.join("x86_64-unknown-linux-gnu").join(profile)
+    }
+}
+
+/// The folder with this checkout's binaries: in the target directory that Cargo is
+/// configured to use, or in the default one if Cargo cannot be run.
 pub fn programs(build: Build) -> PathBuf {
-    let folder = match build {
-        Build::Debug => "debug",
-        Build::Release => "release",
-    };
-    let target = project_root().join("target/x86_64-unknown-linux-gnu");
-    target.join(folder)
+    static TARGET: LazyLock<PathBuf> = LazyLock::new(|| {
+        let root = project_root();
+        match MetadataCommand::new().current_dir(&root).no_deps().exec() {
+            Ok(metadata) => metadata.target_directory.into(),
+            Err(_) => root.join("target"),
+        }
+    });
+    build.output_folder(&TARGET)
 }
 
 fn binary(build: Build) -> PathBuf {
@@ -36,18 +53,23 @@ fn binary(build: Build) -> PathBuf {
 
 /// Compiles the binary; cargo shows its own progress.
 pub fn build_katazuke(build: Build) -> Result<(), ImageError> {
-    let mut cargo = Command::new("cargo");
-    cargo.current_dir(project_root()).args([
-        "build",
-        "--quiet",
-        "--workspace",
-        "--bin",
-        "katazuke",
-    ]);
+    run_build(&mut build_command(&project_root(), build))
+}
+
+pub(super) fn build_command(source: &Path, build: Build) -> Command {
+    let mut cargo = crate::host::cargo_command();
+    cargo
+        .current_dir(source)
+        .args(["build", "--workspace", "--bin", "katazuke"]);
     if build == Build::Release {
         cargo.arg("--release");
     }
-    let command = line_of(&cargo);
+    cargo
+}
+
+/// Runs Cargo without capturing its output.
+pub(super) fn run_build(cargo: &mut Command) -> Result<(), ImageError> {
+    let command = line_of(cargo);
     let status = cargo.status().map_err(|source| HostError::Start {
         command: command.clone(),
         source,
@@ -69,6 +91,14 @@ pub fn load_katazuke(cluster: &Cluster, build: Build) -> Result<(), ImageError> 
 }
 
 pub(super) fn load_program(cluster: &Cluster, binary: &Path) -> Result<(), ImageError> {
+    load_program_as(cluster, binary, KATAZUKE)
+}
+
+pub(super) fn load_program_as(
+    cluster: &Cluster,
+    binary: &Path,
+    image: &'static str,
+) -> Result<(), ImageError> {
     if !binary.exists() {
         let path = binary.to_path_buf();
         return Err(ImageError::NoBinary { path });
@@ -76,17 +106,12 @@ pub(super) fn load_program(cluster: &Cluster, binary: &Path) -> Result<(), Image
     let folder = cluster.images_folder();
     create_folder(&folder)?;
     let stripped = folder.join("katazuke");
-    // Symbols are half of the file; a panic names its file and line without.
-    run(Command::new("strip")
-        .arg("--strip-all")
-        .arg("-o")
-        .arg(&stripped)
-        .arg(binary))?;
+    strip(binary, &stripped)?;
     let (layer, archive) = (folder.join("katazuke.layer"), folder.join("katazuke.tar"));
     write_program_layer(&stripped, AT, &layer)?;
     write_archive(
         &Recipe {
-            name: KATAZUKE,
+            name: image,
             entrypoint: &[AT],
         },
         &layer,
@@ -95,7 +120,13 @@ pub(super) fn load_program(cluster: &Cluster, binary: &Path) -> Result<(), Image
     let loaded = cluster.import_image(&archive);
     remove_file(&layer)?;
     loaded.map_err(|source| ImageError::Load {
-        image: KATAZUKE,
+        image,
         source: Box::new(source),
     })
+}
+
+/// Symbols are half of the file, and a panic reports its file and line without them.
+pub(super) fn strip(binary: &Path, output: &Path) -> Result<(), HostError> {
+    let mut strip = Command::new("strip");
+    run(strip.args(["--strip-all", "-o"]).arg(output).arg(binary)).map(drop)
 }

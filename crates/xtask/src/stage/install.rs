@@ -9,6 +9,7 @@ use wire::operator_fault;
 
 use super::{Name, Stage, StageError, Wait};
 use crate::host::project_root;
+use crate::image::{load_release, release_manifests};
 use crate::terminal::Terminal;
 
 const DEPLOYED_SECONDS_MAX: u64 = 120;
@@ -17,6 +18,13 @@ impl Stage {
     /// Applies deploy/ and waits until both operators are there.
     pub fn install(&self, terminal: &mut Terminal) -> Result<(), StageError> {
         self.apply(&project_root().join("deploy"))?;
+        self.operators(2, terminal)
+    }
+
+    /// Installs the last release and waits until both operators are available.
+    pub fn install_release(&self, terminal: &mut Terminal) -> Result<(), StageError> {
+        load_release(&self.cluster)?;
+        self.apply_text(&release_manifests()?)?;
         self.operators(2, terminal)
     }
 
