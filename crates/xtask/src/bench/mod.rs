@@ -5,7 +5,7 @@
 use crate::demo::{
     AtTheEnd, DemoError, Fault, LeaderWas, Measured, Play, begin, finish, raise_the_curtain,
 };
-use crate::image::Build;
+use crate::image::{Build, MysqlImage};
 use crate::terminal::{Table, Terminal};
 
 /// How often each fault is measured.
@@ -44,7 +44,7 @@ impl Part {
 pub fn bench(parts: &[Part]) -> Result<Vec<Row>, DemoError> {
     let mut terminal = Terminal::new();
     let stage = raise_the_curtain(Build::Release, &mut terminal)?;
-    let mut play = begin(&stage, &mut terminal)?;
+    let mut play = begin(&stage, MysqlImage::default(), &mut terminal)?;
     let played = parts
         .iter()
         .try_for_each(|part| measure(*part, &mut play, &mut terminal));

@@ -25,7 +25,7 @@ pub(super) fn agreement(
         .first()
         .map(|copy| copy.reading.executed.replace('\n', ""));
     terminal.say(&format!(
-        "{} instances hold the same: rows, checksum, gtid_executed = {}",
+        "{} instances have identical rows, checksums and gtid_executed = {}",
         agreement.copies.len(),
         executed.unwrap_or_default()
     ));

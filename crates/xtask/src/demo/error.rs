@@ -1,5 +1,6 @@
 //! Why a demo or a bench ended early, or what did not hold.
 
+use super::ContextError;
 use crate::cluster::ClusterError;
 use crate::host::HostError;
 use crate::image::ImageError;
@@ -24,14 +25,23 @@ pub enum DemoError {
     /// The writer.
     #[error(transparent)]
     Workload(#[from] WorkloadError),
-    /// There is no primary to break.
-    #[error("{cluster} names no primary: {sentence}")]
-    NoPrimary {
-        /// Which.
-        cluster: String,
-        /// Situation and why.
-        sentence: String,
+    /// The existing cluster.
+    #[error(transparent)]
+    Context(#[from] ContextError),
+    /// The example manifest does not parse.
+    #[error("examples/shop.yaml is not a valid MySQLCluster")]
+    Example(#[from] serde_yaml_ng::Error),
+    /// The primary did not change, so there is no switchover to measure.
+    #[error("the operator refused {requests} switchover requests:\n{details}")]
+    SwitchoverRefused {
+        /// How many were made.
+        requests: u32,
+        /// The cluster's status and events.
+        details: String,
     },
+    /// A step needs a running writer.
+    #[error("cannot measure a step after the writer has stopped")]
+    WriterStopped,
     /// There is no other instance to go to.
     #[error("{cluster} has no instance that would do: {wanted}")]
     NoInstance {

@@ -3,14 +3,19 @@
 //! which things happen. It asserts as it goes; exit status 0 means that all of
 //! it held.
 
+mod completion;
+mod context;
 mod ending;
 mod error;
+mod example;
+mod measure;
 mod nuisance;
 mod score;
 mod step;
 
 use std::path::PathBuf;
 
+pub use context::{ContextError, ContextOptions, demo_in_context};
 pub use ending::{delete, lower_the_curtain};
 pub use error::DemoError;
 pub use score::{Measured, Score};
@@ -19,17 +24,14 @@ pub use step::{Fault, LeaderWas, Play};
 use nuisance::Nuisance;
 
 use crate::cluster::{CLIENT_NAMESPACE, Cluster, Existing, Options, up};
-use crate::host::project_root;
-use crate::image::{Build, build_katazuke, load_katazuke};
-use crate::stage::{Name, Picture, Stage, Wait};
+use crate::host::{check_prerequisites, project_root};
+use crate::image::{Build, MysqlImage, build_katazuke, load_katazuke};
+use crate::stage::{Name, Stage};
 use crate::terminal::Terminal;
 use crate::workload::{History, RunArguments, Writer};
 
 /// The table that the writer fills.
 pub const TABLE: &str = "katazuke_writes";
-/// Three instances, from nothing to Ready.
-const READY_SECONDS_MAX: u64 = 240;
-const FLOW_SECONDS_MAX: u64 = 30;
 /// The writer stops by itself after this, whatever happens.
 const WRITER_SECONDS_MAX: u64 = 5400;
 
@@ -57,14 +59,19 @@ pub enum Operator {
 }
 
 /// The whole demo.
-pub fn demo(at_the_end: AtTheEnd, operator: Operator) -> Result<Score, DemoError> {
+pub fn demo(
+    at_the_end: AtTheEnd,
+    operator: Operator,
+    mysql: MysqlImage,
+) -> Result<Score, DemoError> {
+    mysql.check_available()?;
     let mut terminal = Terminal::new();
     let stage = raise_the_curtain(Build::Debug, &mut terminal)?;
     let nuisance = match operator {
         Operator::Undisturbed => None,
         Operator::KilledAgainAndAgain => Some(Nuisance::start()),
     };
-    let mut play = begin(&stage, &mut terminal)?;
+    let mut play = begin(&stage, mysql, &mut terminal)?;
     let played = act_by_act(&mut play, &mut terminal);
     let history = play.end(&mut terminal)?;
     if let Some(nuisance) = nuisance {
@@ -97,7 +104,9 @@ pub fn finish(
 
 /// A Kubernetes with Katazuke on it.
 pub fn raise_the_curtain(build: Build, terminal: &mut Terminal) -> Result<Stage, DemoError> {
-    terminal.say("building katazuke");
+    terminal.say("checking prerequisites");
+    check_prerequisites()?;
+    terminal.say("building katazuke (several minutes the first time)");
     build_katazuke(build)?;
     let progress = terminal.progress();
     let cluster: Cluster = up(&Options {
@@ -106,7 +115,7 @@ pub fn raise_the_curtain(build: Build, terminal: &mut Terminal) -> Result<Stage,
         progress,
     })?;
     load_katazuke(&cluster, build)?;
-    terminal.say("image of katazuke in every node");
+    terminal.say("loaded the Katazuke image into every node");
     let stage = Stage::on(cluster)?;
     stage.install(terminal)?;
     terminal.say("installed deploy/: two operators are available");
@@ -114,25 +123,17 @@ pub fn raise_the_curtain(build: Build, terminal: &mut Terminal) -> Result<Stage,
 }
 
 /// The cluster and its writer.
-pub fn begin<'a>(stage: &'a Stage, terminal: &mut Terminal) -> Result<Play<'a>, DemoError> {
+pub fn begin<'a>(
+    stage: &'a Stage,
+    mysql: MysqlImage,
+    terminal: &mut Terminal,
+) -> Result<Play<'a>, DemoError> {
     let name = shop();
-    let applied = terminal.seconds();
     stage.make_namespace(&name.namespace)?;
-    stage.apply(&project_root().join("examples/shop.yaml"))?;
-    let wait = Wait {
-        what: "shop to be Healthy",
-        seconds_max: READY_SECONDS_MAX,
-    };
-    stage.wait_until(&wait, terminal, &name, Picture::is_settled)?;
-    let seconds = terminal.seconds() - applied;
-    terminal.say(&format!(
-        "examples/shop.yaml is Healthy, {seconds:.1} s after it was applied"
-    ));
+    let ready_seconds = example::create(stage, &name, mysql.reference(), terminal)?;
     let writer = Writer::start(CLIENT_NAMESPACE, &writing(stage, &name)?)?;
-    let mut play = Play::new(stage, name, writer, seconds);
-    play.wait_for_flow(FLOW_SECONDS_MAX, terminal)?;
-    terminal.say("four clients and a probe are writing through Service shop-primary");
-    Ok(play)
+    terminal.say("started the writer: four clients and a probe use Service shop-primary");
+    Ok(Play::new(stage, name, writer, ready_seconds))
 }
 
 fn writing(stage: &Stage, name: &Name) -> Result<RunArguments, DemoError> {

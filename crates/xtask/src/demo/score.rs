@@ -95,15 +95,15 @@ impl Score {
             return "writes were not compared".to_owned();
         };
         format!(
-            "{} writes tried: {} acknowledged, of which {} lost; {} without an answer, of which {} are there; \
-             {} refused or not begun. Acknowledged in {} terms of a primary, one after another",
+            "{} writes attempted: {} acknowledged ({} lost), {} with an unknown outcome ({} committed), \
+             {} failed. The acknowledging primary changed {} times.",
             verdict.attempted,
             verdict.acknowledged,
             verdict.lost.len(),
             verdict.unknown,
             verdict.recovered,
             verdict.attempted - verdict.acknowledged - verdict.unknown,
-            self.terms.len(),
+            self.terms.len().saturating_sub(1),
         )
     }
 }

@@ -1,6 +1,7 @@
 //! The handle: the local cluster and a client of its API server. Blocking,
 //! because its callers do one thing after another.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use api::MySQLCluster;
@@ -17,15 +18,16 @@ use tokio::task::JoinHandle;
 use super::{Name, Picture, StageError};
 use crate::cluster::Cluster;
 
-/// A local Kubernetes with Katazuke on it.
-pub struct Stage {
-    /// The local cluster.
-    pub cluster: Cluster,
+/// A Kubernetes cluster with Katazuke on it. Methods that need access to the nodes
+/// exist only for the local cluster.
+pub struct Stage<C = Cluster> {
+    /// The cluster.
+    pub cluster: C,
     client: Client,
     runtime: tokio::runtime::Runtime,
 }
 
-impl std::fmt::Debug for Stage {
+impl<C: std::fmt::Debug> std::fmt::Debug for Stage<C> {
     fn fmt(&self, to: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         to.debug_struct("Stage")
             .field("cluster", &self.cluster)
@@ -36,12 +38,29 @@ impl std::fmt::Debug for Stage {
 impl Stage {
     /// The stage on a running cluster.
     pub fn on(cluster: Cluster) -> Result<Self, StageError> {
+        let path = cluster.kubeconfig();
+        Self::connect(cluster, load_kubeconfig(path))
+    }
+}
+
+impl<C> Stage<C> {
+    /// Creates a client from the configuration that `config` loads.
+    pub fn connect<E: From<StageError>>(
+        cluster: C,
+        config: impl Future<Output = Result<Config, E>>,
+    ) -> Result<Self, E> {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .enable_all()
             .build()
             .map_err(|source| StageError::Runtime { source })?;
-        let client = runtime.block_on(connect(&cluster))?;
+        let mut config = runtime.block_on(config)?;
+        config.read_timeout = Some(Duration::from_secs(15));
+        let client = runtime.block_on(async { Client::try_from(config) });
+        let client = client.map_err(|source| StageError::Api {
+            doing: "connect to the API server".to_owned(),
+            source: Box::new(source),
+        })?;
         Ok(Self {
             cluster,
             client,
@@ -154,20 +173,14 @@ impl Stage {
     }
 }
 
-async fn connect(cluster: &Cluster) -> Result<Client, StageError> {
-    let path = cluster.kubeconfig();
+async fn load_kubeconfig(path: PathBuf) -> Result<Config, StageError> {
     let unusable = |source| StageError::Kubeconfig {
         path: path.clone(),
         source: Box::new(source),
     };
     let file = Kubeconfig::read_from(&path).map_err(unusable)?;
     let options = KubeConfigOptions::default();
-    let mut config = Config::from_custom_kubeconfig(file, &options)
+    Config::from_custom_kubeconfig(file, &options)
         .await
-        .map_err(unusable)?;
-    config.read_timeout = Some(Duration::from_secs(15));
-    Client::try_from(config).map_err(|source| StageError::Api {
-        doing: "connect to the API server".to_owned(),
-        source: Box::new(source),
-    })
+        .map_err(unusable)
 }

@@ -94,6 +94,17 @@ pub enum StageError {
         /// How long.
         seconds: u64,
     },
+    /// A Pod could not start, or its command failed.
+    #[error("Pod {pod}: {problem}")]
+    Pod {
+        /// The Pod's name.
+        pod: String,
+        /// What went wrong.
+        problem: String,
+    },
+    /// The user asked to stop.
+    #[error("interrupted by a signal")]
+    Interrupted,
     /// Something did not happen in time.
     #[error("{what}: not within {seconds} s\n{seen}")]
     InVain {

@@ -6,12 +6,12 @@ use std::path::Path;
 use k8s_openapi::api::core::v1::{Event, Pod};
 use kube::api::ListParams;
 
-use super::{Name, Stage, StageError, container_logs};
+use super::{Environment, Name, Stage, StageError, container_logs};
 use crate::host::{remove_folder, write};
 
 const EVENTS_SHOWN: usize = 20;
 
-impl Stage {
+impl<C: Environment> Stage<C> {
     /// Situation, why, conditions, instances, Pods, events, and where logs are.
     /// What cannot be read is left out and said so: it must not hide the rest.
     pub fn explain(&self, name: &Name) -> String {
@@ -21,36 +21,12 @@ impl Stage {
             Err(error) => lines.push(error.to_string()),
         }
         lines.extend(self.event_lines(&name.namespace));
-        lines.push(format!(
-            "logs of the cluster: {}",
-            self.cluster.logs().display()
-        ));
-        for node in self.cluster.nodes() {
-            lines.push(format!("logs of Pods: {}", node.pod_logs().display()));
-        }
+        lines.extend(self.cluster.log_locations());
         lines
             .iter()
             .map(|line| format!("    {line}"))
             .collect::<Vec<_>>()
             .join("\n")
-    }
-
-    /// Leaves in a folder what there is to see now: the same, and the logs of operators
-    /// and instances as long as their Pods are there.
-    pub fn keep_evidence(&self, name: &Name, folder: &Path) -> Result<(), StageError> {
-        remove_folder(folder)?;
-        write(&folder.join("cluster.txt"), self.explain(name))?;
-        for node in self.cluster.nodes() {
-            let logs = node.pod_logs();
-            for log in container_logs(&logs, &["operator", "mysqld"]) {
-                let own = log.strip_prefix(&logs).unwrap_or(&log);
-                // Gone since it was listed: its Pod was deleted.
-                if let Ok(text) = std::fs::read(&log) {
-                    write(&folder.join(own), text)?;
-                }
-            }
-        }
-        Ok(())
     }
 
     fn resource_lines(&self, name: &Name) -> Vec<String> {
@@ -102,6 +78,26 @@ impl Stage {
         let mut lines: Vec<String> = recent.collect();
         lines.reverse();
         lines
+    }
+}
+
+impl Stage {
+    /// Leaves in a folder what there is to see now: the same, and the logs of operators
+    /// and instances as long as their Pods are there.
+    pub fn keep_evidence(&self, name: &Name, folder: &Path) -> Result<(), StageError> {
+        remove_folder(folder)?;
+        write(&folder.join("cluster.txt"), self.explain(name))?;
+        for node in self.cluster.nodes() {
+            let logs = node.pod_logs();
+            for log in container_logs(&logs, &["operator", "mysqld"]) {
+                let own = log.strip_prefix(&logs).unwrap_or(&log);
+                // Gone since it was listed: its Pod was deleted.
+                if let Ok(text) = std::fs::read(&log) {
+                    write(&folder.join(own), text)?;
+                }
+            }
+        }
+        Ok(())
     }
 }
 

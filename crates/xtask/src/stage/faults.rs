@@ -17,25 +17,7 @@ use super::{Name, Picture, Stage, StageError};
 /// The operator's Lease.
 const LEASE: &str = "katazuke-operator";
 
-impl Stage {
-    /// SIGKILL to the mysqld of a Pod, from outside.
-    pub fn kill_mysqld(&self, namespace: &str, pod: &str) -> Result<(), StageError> {
-        self.processes(namespace, pod)?
-            .signal_mysqld(Signal::SIGKILL)
-    }
-
-    /// SIGKILL to the operator that leads: it lets go of nothing. Its Pod goes
-    /// as well, so that the kubelet's back-off does not spare it the next time.
-    pub fn kill_operator(&self) -> Result<(), StageError> {
-        let pod = self.leader()?;
-        let uid = pod.metadata.uid.clone().unwrap_or_default();
-        if let Some(pid) = by_pod(KATAZUKE).remove(&uid) {
-            send(pid, Signal::SIGKILL)?;
-        }
-        let name = pod.metadata.name.unwrap_or_default();
-        self.force_delete(OPERATOR_NAMESPACE, &name)
-    }
-
+impl<C> Stage<C> {
     /// Deletes a Pod without any grace: its object is gone at once, whatever
     /// its processes do.
     pub fn force_delete(&self, namespace: &str, pod: &str) -> Result<(), StageError> {
@@ -68,6 +50,26 @@ impl Stage {
         let patch = Patch::Merge(patch);
         let patched = clusters.patch(&name.name, &parameters, &patch);
         self.ask("change the resource", patched).map(drop)
+    }
+}
+
+impl Stage {
+    /// SIGKILL to the mysqld of a Pod, from outside.
+    pub fn kill_mysqld(&self, namespace: &str, pod: &str) -> Result<(), StageError> {
+        self.processes(namespace, pod)?
+            .signal_mysqld(Signal::SIGKILL)
+    }
+
+    /// SIGKILL to the operator that leads: it lets go of nothing. Its Pod goes
+    /// as well, so that the kubelet's back-off does not spare it the next time.
+    pub fn kill_operator(&self) -> Result<(), StageError> {
+        let pod = self.leader()?;
+        let uid = pod.metadata.uid.clone().unwrap_or_default();
+        if let Some(pid) = by_pod(KATAZUKE).remove(&uid) {
+            send(pid, Signal::SIGKILL)?;
+        }
+        let name = pod.metadata.name.unwrap_or_default();
+        self.force_delete(OPERATOR_NAMESPACE, &name)
     }
 
     /// Puts another record into the status, as one who restores an older copy does.

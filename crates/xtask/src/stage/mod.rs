@@ -11,6 +11,7 @@
 mod admin;
 mod agreement;
 mod client;
+mod environment;
 mod error;
 mod explain;
 mod faults;
@@ -27,6 +28,7 @@ mod writes;
 pub use admin::Admin;
 pub use agreement::{Agreement, Copy};
 pub use client::Stage;
+pub use environment::Environment;
 pub use error::StageError;
 pub use faults::mysqld_processes;
 pub use leftovers::Leftover;

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::{Name, Picture, Stage, StageError};
+use super::{Environment, Name, Picture, Stage, StageError};
 use crate::terminal::Terminal;
 
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -16,7 +16,7 @@ pub struct Wait<'a> {
     pub seconds_max: u64,
 }
 
-impl Stage {
+impl<C: Environment> Stage<C> {
     /// Looks until `found` answers. An API server that is away for a moment is
     /// looked at again; a failure tells all that can be seen about `about`.
     pub fn wait<T>(
@@ -24,10 +24,13 @@ impl Stage {
         wait: &Wait<'_>,
         terminal: &mut Terminal,
         about: &Name,
-        mut found: impl FnMut(&Stage) -> Result<Option<T>, StageError>,
+        mut found: impl FnMut(&Self) -> Result<Option<T>, StageError>,
     ) -> Result<T, StageError> {
         let deadline = Instant::now() + Duration::from_secs(wait.seconds_max);
         loop {
+            if self.cluster.is_interrupted() {
+                return Err(StageError::Interrupted);
+            }
             let (trouble, sentence) = match found(self) {
                 Ok(Some(value)) => return Ok(value),
                 Ok(None) => (None, self.sentence_of(about)),
