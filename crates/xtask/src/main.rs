@@ -19,9 +19,11 @@ struct Arguments {
 enum Task {
     /// A local Kubernetes with several nodes.
     Cluster(commands::cluster::Arguments),
+    /// Test the local cluster on cgroup v2, in a virtual machine.
+    CgroupV2Test(commands::cgroup_v2_test::Arguments),
     /// Images, made without a registry.
     Image(commands::image::Arguments),
-    /// Everything that must hold, as CI runs it.
+    /// Run the linters and tests that CI runs, or all tests with --full.
     Test(commands::test::Arguments),
     /// The core against a model of MySQL, Kubernetes and the network, with faults by seed.
     Sim(commands::sim::Arguments),
@@ -57,8 +59,9 @@ enum Task {
 fn main() -> ExitCode {
     let done = match Arguments::parse().task {
         Task::Cluster(arguments) => commands::cluster::run(&arguments),
+        Task::CgroupV2Test(arguments) => commands::cgroup_v2_test::run(&arguments),
         Task::Image(arguments) => commands::image::run(&arguments),
-        Task::Test(arguments) => Ok(commands::test::run(&arguments)),
+        Task::Test(arguments) => commands::test::run(&arguments),
         Task::Sim(arguments) => Ok(commands::sim::run(&arguments)),
         Task::Mutants(arguments) => commands::mutants::run(&arguments),
         Task::Crashes(arguments) => commands::crashes::run(&arguments),

@@ -34,6 +34,8 @@ impl Machine {
             found.is_empty(),
             "a local cluster is up; take it down first (cargo xtask cluster down): {found:#?}"
         );
+        // Modules add sysctls, so they are loaded before the snapshot.
+        cluster::prepare_kernel().unwrap();
         Self {
             before: Snapshot::take().unwrap(),
             used: Cell::new(false),
@@ -186,6 +188,7 @@ fn on_client_host(cluster: &Cluster, script: &str) -> bool {
 /// Every process of the cluster, found without the code under test.
 fn kill_everything() {
     let mut groups: Vec<_> = std::fs::read_dir("/sys/fs/cgroup/freezer")
+        .or_else(|_| std::fs::read_dir("/sys/fs/cgroup"))
         .unwrap()
         .map(|entry| entry.unwrap().path())
         .filter(|path| {
@@ -218,12 +221,8 @@ fn kill_everything() {
 /// With the flags of the build, whose compiled packages are used again.
 #[test]
 fn the_parts_in_go_pass_their_own_tests() {
-    let module = xtask::host::project_root().join("hack/local-cluster");
     for verb in ["vet", "test"] {
-        let mut go = Command::new("go");
-        go.current_dir(&module).env("CGO_ENABLED", "0");
-        go.args([verb, "-trimpath", "-tags", "providerless"]);
-        xtask::host::run(go.args(["./forward", "./pause", "./volumes"])).unwrap();
+        xtask::host::run(xtask::host::go_command(verb).arg("./...")).unwrap();
     }
 }
 

@@ -1,28 +1,97 @@
-//! cgroups of the cluster: the sure way to find and to stop every process of a
-//! node. Only groups that begin with our prefix are ever touched.
+//! The cluster's cgroups, on cgroup v1 and v2. They are used to find, freeze and
+//! kill every process of a node. See hack/local-cluster/cgroup-v2.md.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::unistd::{AccessFlags, Pid, access};
 
 use crate::host::{HostError, create_folder, read, write};
 
-use super::ClusterError;
 use super::layout::PREFIX;
+use super::{ClusterError, cgroup_v2};
 
-const FREEZER: &str = "/sys/fs/cgroup/freezer";
+/// The v2 hierarchy, or the directory of the v1 hierarchies.
+pub(super) const MOUNT_POINT: &str = "/sys/fs/cgroup";
 const DEATH_SECONDS_MAX: u64 = 30;
 
-/// The v1 hierarchies of this machine.
-pub(super) fn hierarchies() -> Result<Vec<PathBuf>, ClusterError> {
-    let found = mounted("cgroup")?;
-    if found.iter().any(|path| path == Path::new(FREEZER)) {
-        Ok(found)
-    } else {
-        Err(ClusterError::CgroupVersion)
+/// The cgroup version of this machine. The hybrid layout counts as v1.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Version {
+    V1,
+    V2,
+}
+
+impl Version {
+    pub(super) fn detect() -> Self {
+        match Path::new(MOUNT_POINT).join("cgroup.controllers").exists() {
+            true => Self::V2,
+            false => Self::V1,
+        }
     }
+}
+
+/// Checks that the cluster's cgroups can be created.
+pub(super) fn check() -> Result<(), ClusterError> {
+    let root = freezer();
+    let procs = root.join("cgroup.procs");
+    if !procs.exists() {
+        return Err(ClusterError::CgroupNotMounted);
+    }
+    if access(&procs, AccessFlags::W_OK).is_err() {
+        return Err(ClusterError::CgroupReadOnly { path: root });
+    }
+    match Version::detect() {
+        Version::V1 => Ok(()),
+        Version::V2 => cgroup_v2::check(&root),
+    }
+}
+
+fn hierarchy_of(v1_controller: &str) -> PathBuf {
+    match Version::detect() {
+        Version::V1 => Path::new(MOUNT_POINT).join(v1_controller),
+        Version::V2 => MOUNT_POINT.into(),
+    }
+}
+
+/// The hierarchy in which processes are tracked and frozen.
+fn freezer() -> PathBuf {
+    hierarchy_of("freezer")
+}
+
+fn hierarchies() -> Result<Vec<PathBuf>, ClusterError> {
+    match Version::detect() {
+        Version::V1 => mounted("cgroup"),
+        Version::V2 => Ok(vec![MOUNT_POINT.into()]),
+    }
+}
+
+/// The directory of a process's cgroup.
+pub(super) fn of_process(pid: i32, v1_controller: &str) -> Result<PathBuf, HostError> {
+    let label = match Version::detect() {
+        Version::V1 => format!("{v1_controller}:/"),
+        Version::V2 => ":/".to_owned(),
+    };
+    let path = PathBuf::from(format!("/proc/{pid}/cgroup"));
+    read(&path)?
+        .lines()
+        .find_map(|line| line.split_once(':')?.1.strip_prefix(&label))
+        .map(|group| hierarchy_of(v1_controller).join(group))
+        .ok_or_else(|| HostError::File {
+            doing: "find the cgroup in",
+            path,
+            source: std::io::Error::other(format!("no entry for {v1_controller}")),
+        })
+}
+
+/// Writes an interface file. Unlike [`write`], it does not recreate a removed cgroup.
+pub(super) fn set(file: &Path, value: &str) -> Result<(), HostError> {
+    std::fs::write(file, value).map_err(|source| HostError::File {
+        doing: "write",
+        path: file.into(),
+        source,
+    })
 }
 
 fn mounted(kind: &str) -> Result<Vec<PathBuf>, ClusterError> {
@@ -51,7 +120,11 @@ pub(super) fn make_for_node(name: &str) -> Result<(), ClusterError> {
     for hierarchy in hierarchies()? {
         let group = hierarchy.join(name);
         create_folder(&group)?;
-        if hierarchy.ends_with("cpuset") {
+        if Version::detect() == Version::V2 {
+            cgroup_v2::enable_controllers(&hierarchy)?;
+            // This also prevents systemd from disabling them in the root again.
+            cgroup_v2::enable_controllers(&group)?;
+        } else if hierarchy.ends_with("cpuset") {
             // A cpuset without CPUs takes no process, and children start empty.
             for file in ["cpuset.cpus", "cpuset.mems"] {
                 write(&group.join(file), read(&hierarchy.join(file))?.trim())?;
@@ -65,7 +138,7 @@ pub(super) fn make_for_node(name: &str) -> Result<(), ClusterError> {
 
 /// Makes the group of a host that has no Pods; one hierarchy is enough.
 pub(super) fn make_for_host(name: &str) -> Result<(), ClusterError> {
-    Ok(create_folder(&Path::new(FREEZER).join(own_group(name)))?)
+    Ok(create_folder(&freezer().join(own_group(name)))?)
 }
 
 /// The files through which a process joins its group.
@@ -88,22 +161,17 @@ impl Membership {
     /// Joins the group of a host.
     pub(super) fn join(name: &str) -> Result<Self, ClusterError> {
         make_for_host(name)?;
-        let own = read(Path::new("/proc/self/cgroup"))?;
-        let group = own
-            .lines()
-            .find_map(|line| line.split_once(":freezer:"))
-            .map_or("/", |(_, group)| group);
-        let before = Path::new(FREEZER).join(group.trim_start_matches('/'));
-        enter(&Path::new(FREEZER).join(own_group(name)))?;
+        let before = of_process(Pid::this().as_raw(), "freezer")?;
+        enter(&freezer().join(own_group(name)))?;
         Ok(Self { before })
     }
 }
 
 impl Drop for Membership {
     fn drop(&mut self) {
-        // Staying would make the next clean-up by another program kill us; the
-        // group that we came from is still there, so this does not fail.
-        if let Err(error) = enter(&self.before) {
+        // If this process stayed, the next cleanup would kill it. systemd removes
+        // a scope when its last process leaves, so the previous cgroup may be gone.
+        if let Err(error) = enter(&self.before).or_else(|_| enter(&freezer())) {
             eprintln!("could not leave the cluster's control group: {error}");
         }
     }
@@ -111,13 +179,13 @@ impl Drop for Membership {
 
 fn enter(group: &Path) -> Result<(), ClusterError> {
     let pid = std::process::id().to_string();
-    Ok(write(&group.join("cgroup.procs"), pid)?)
+    Ok(set(&group.join("cgroup.procs"), &pid)?)
 }
 
 /// All processes of a node or host, Pods included.
 pub(super) fn processes(name: &str) -> Vec<Pid> {
     let mut found = Vec::new();
-    collect(&Path::new(FREEZER).join(name), &mut found);
+    collect(&freezer().join(name), &mut found);
     found
 }
 
@@ -144,10 +212,14 @@ fn children(group: &Path) -> Vec<PathBuf> {
 
 /// Stops every process of a node where it stands.
 pub(super) fn freeze(name: &str) -> Result<(), ClusterError> {
-    let group = Path::new(FREEZER).join(name);
-    write(&group.join("freezer.state"), "FROZEN")?;
+    let group = freezer().join(name);
+    let (control, value, status, frozen) = match Version::detect() {
+        Version::V1 => ("freezer.state", "FROZEN", "freezer.state", "FROZEN"),
+        Version::V2 => ("cgroup.freeze", "1", "cgroup.events", "frozen 1"),
+    };
+    set(&group.join(control), value)?;
     let deadline = Instant::now() + Duration::from_secs(DEATH_SECONDS_MAX);
-    while read(&group.join("freezer.state"))?.trim() != "FROZEN" {
+    while !read(&group.join(status))?.contains(frozen) {
         if Instant::now() > deadline {
             return Err(ClusterError::Stuck {
                 what: format!("the last running process of {name}"),
@@ -160,16 +232,17 @@ pub(super) fn freeze(name: &str) -> Result<(), ClusterError> {
 
 /// Lets them go on.
 pub(super) fn thaw(name: &str) -> Result<(), ClusterError> {
-    Ok(write(
-        &Path::new(FREEZER).join(name).join("freezer.state"),
-        "THAWED",
-    )?)
+    let (control, value) = match Version::detect() {
+        Version::V1 => ("freezer.state", "THAWED"),
+        Version::V2 => ("cgroup.freeze", "0"),
+    };
+    Ok(set(&freezer().join(name).join(control), value)?)
 }
 
 /// Kills everything in the group at one moment: frozen processes can neither
 /// fork nor act on the death of another.
 pub(super) fn kill_all(name: &str) -> Result<(), ClusterError> {
-    if !Path::new(FREEZER).join(name).exists() {
+    if !freezer().join(name).exists() {
         return Ok(());
     }
     freeze(name)?;
@@ -179,7 +252,7 @@ pub(super) fn kill_all(name: &str) -> Result<(), ClusterError> {
     }
     thaw(name)?;
     let deadline = Instant::now() + Duration::from_secs(DEATH_SECONDS_MAX);
-    while !processes(name).is_empty() {
+    while is_populated(name)? {
         if Instant::now() > deadline {
             return Err(ClusterError::Stuck {
                 what: format!("the processes of {name}"),
@@ -188,6 +261,14 @@ pub(super) fn kill_all(name: &str) -> Result<(), ClusterError> {
         std::thread::sleep(Duration::from_millis(10));
     }
     Ok(())
+}
+
+fn is_populated(name: &str) -> Result<bool, ClusterError> {
+    Ok(match Version::detect() {
+        Version::V1 => !processes(name).is_empty(),
+        // cgroup.procs omits exiting processes that still hold their files and mounts.
+        Version::V2 => read(&freezer().join(name).join("cgroup.events"))?.contains("populated 1"),
+    })
 }
 
 /// Our groups, whatever made them: runc makes some in the v2 hierarchy that

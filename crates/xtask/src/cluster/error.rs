@@ -19,11 +19,46 @@ pub enum ClusterError {
     /// An image could not be made or loaded.
     #[error(transparent)]
     Image(#[from] ImageError),
-    /// The machine uses cgroup v2.
+    /// Neither cgroup version is mounted.
     #[error(
-        "no cgroup v1 hierarchy with a freezer is mounted at /sys/fs/cgroup; the local cluster was only made for that, see docs/decisions"
+        "the local cluster needs cgroups; mount cgroup v2 at /sys/fs/cgroup, or the cgroup v1 freezer at /sys/fs/cgroup/freezer"
     )]
-    CgroupVersion,
+    CgroupNotMounted,
+    /// Typical of an unprivileged container.
+    #[error(
+        "{path} is not writable, so the local cluster cannot create cgroups; run it on the host or in a privileged container"
+    )]
+    CgroupReadOnly {
+        /// The root of the hierarchy.
+        path: PathBuf,
+    },
+    /// Controllers are disabled in the kernel or not delegated.
+    #[error(
+        "the kubelet cannot start because the cgroup controllers {missing} are not available in /sys/fs/cgroup; enable them in the kernel, or delegate them to this container"
+    )]
+    CgroupControllers {
+        /// Their names.
+        missing: String,
+    },
+    /// The no-internal-processes rule applies to the root of a cgroup namespace.
+    #[error(
+        "the root of this cgroup namespace contains processes, so controllers cannot be enabled for the nodes; move the processes in /sys/fs/cgroup/cgroup.procs to a child cgroup, or start the container with --cgroupns=host"
+    )]
+    CgroupRootPopulated,
+    /// `modprobe` failed.
+    #[error("the local cluster needs the kernel module {module}; install and load it")]
+    KernelModule {
+        /// Its name.
+        module: &'static str,
+        /// The error of `modprobe`.
+        source: HostError,
+    },
+    /// `cargo xtask cgroup-v2-test` failed.
+    #[error("the cgroup v2 test failed: {problem}")]
+    GuestTest {
+        /// The failed check or step.
+        problem: String,
+    },
     /// Names and addresses are the same for all clusters, so there can be one.
     #[error(
         "the local cluster of {folder} is running on this machine; take it down there first (cargo xtask cluster down)"

@@ -1,8 +1,9 @@
 //! What the cluster cannot help changing on the machine, written down before
 //! it is changed and put back at the end: kernel settings that the kubelet
-//! writes, and empty folders that are mount points inside the nodes.
+//! writes, controllers of the cgroup v2 root, and empty folders that are mount
+//! points inside the nodes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -10,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::host::{create_folder, read, run, write};
 
-use super::ClusterError;
+use super::{ClusterError, cgroup, cgroup_v2};
 
 /// The kubelet sets these, see its setupKernelTunables. Others that it or
 /// kube-proxy set belong to a network namespace and vanish with it.
@@ -41,6 +42,8 @@ pub(super) struct Before {
     kernel_settings: BTreeMap<String, String>,
     missing_folders: Vec<PathBuf>,
     netns_was_a_mount: bool,
+    #[serde(default)]
+    disabled_controllers: BTreeSet<String>,
 }
 
 /// Looks; changes nothing.
@@ -53,6 +56,7 @@ pub(super) fn look() -> Result<Before, ClusterError> {
         kernel_settings: settings.collect(),
         missing_folders: folders.filter(|path| !path.exists()).collect(),
         netns_was_a_mount: is_mount(Path::new(NETNS))?,
+        disabled_controllers: cgroup_v2::disabled_controllers(Path::new(cgroup::MOUNT_POINT))?,
     })
 }
 
@@ -70,7 +74,9 @@ pub(super) fn restore(before: Before) -> Result<(), ClusterError> {
         kernel_settings,
         missing_folders,
         netns_was_a_mount,
+        disabled_controllers,
     } = before;
+    cgroup_v2::disable_controllers(Path::new(cgroup::MOUNT_POINT), &disabled_controllers);
     for (name, value) in kernel_settings {
         if setting(&name).as_ref() != Some(&value) {
             write(&Path::new("/proc/sys").join(&name), &value)?;

@@ -8,10 +8,10 @@ use std::process::Command;
 use crate::host::{read, run};
 
 use super::layout::{API_ON_HOST, CLAIM, Layout};
-use super::{ClusterError, cgroup, host_changes, process};
+use super::{ClusterError, cgroup, cgroup_v2, host_changes, process};
 
 /// Counters and the like: they change by themselves.
-const VOLATILE_SETTINGS: [&str; 11] = [
+const VOLATILE_SETTINGS: [&str; 12] = [
     "kernel/random/",
     "kernel/ns_last_pid",
     "kernel/pty/nr",
@@ -22,6 +22,8 @@ const VOLATILE_SETTINGS: [&str; 11] = [
     "fs/inode-state",
     "fs/aio-nr",
     "fs/quota/",
+    // An automount point under systemd: reading it would add a mount.
+    "fs/binfmt_misc",
     "net/netfilter/nf_conntrack_count",
 ];
 
@@ -86,6 +88,11 @@ impl Snapshot {
             host_changes::MOUNT_POINTS
                 .iter()
                 .filter(|path| Path::new(path).exists()),
+        );
+        add(
+            &mut lines,
+            "disabled cgroup controller",
+            cgroup_v2::disabled_controllers(Path::new(cgroup::MOUNT_POINT))?,
         );
         let mut settings = Vec::new();
         for folder in ["kernel", "vm", "fs", "net"] {

@@ -6,13 +6,14 @@ use std::ffi::OsString;
 use std::path::Path;
 
 use crate::host::{create_folder, write};
-use crate::image::{Golden, PAUSE};
+use crate::image::PAUSE;
 
 use super::ClusterError;
 use super::certificates::{CA, PROXY};
 use super::cgroup;
 use super::layout::{DNS_SERVICE_ADDRESS, Layout, NodeNumber, POD_RANGE};
 use super::process::{self, Lives, Network, Start};
+use super::up::Artifacts;
 
 const INIT: &str = include_str!("node-init.sh");
 const CONTAINERD_ROOT: &str = "containerd-root";
@@ -21,12 +22,12 @@ const CONTAINERD_ROOT: &str = "containerd-root";
 pub(super) fn prepare(
     layout: &Layout,
     node: NodeNumber,
-    golden: &Golden,
+    artifacts: &Artifacts,
 ) -> Result<(), ClusterError> {
     let folder = layout.node(node);
     // The provisioner takes this folder for "the node exists".
     create_folder(&folder.join("volumes"))?;
-    golden.seed(&folder.join(CONTAINERD_ROOT))?;
+    (artifacts.install_images)(&folder.join(CONTAINERD_ROOT))?;
     write(&folder.join("init.sh"), INIT)?;
     write(&folder.join("network/10-local.conflist"), network(node))?;
     write(&folder.join("containerd.toml"), containerd(&folder))?;

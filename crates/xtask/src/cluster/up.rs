@@ -8,10 +8,8 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::host::{
-    HostError, LocalKube, Progress, ensure_packages, local_kube, read, remove_folder, write,
-};
-use crate::image::{Golden, golden};
+use crate::host::{Progress, ensure_packages, local_kube, read, remove_folder, write};
+use crate::image::golden;
 
 use super::claim::{self, Exclusive, Owner};
 use super::layout::{
@@ -19,8 +17,8 @@ use super::layout::{
 };
 use super::{Cluster, ClusterError};
 use super::{
-    addons, certificates, cgroup, client, control_plane, host_changes, network, node, process,
-    ready, teardown,
+    addons, certificates, cgroup, client, control_plane, host_changes, kernel, network, node,
+    process, ready, teardown,
 };
 
 /// What to bring up.
@@ -53,11 +51,34 @@ pub(super) struct Settings {
 /// Without these there is no cluster; the others are killed on purpose.
 const VITAL: [&str; 2] = [control_plane::ETCD_PROCESS, "forward"];
 
+/// The programs and images that a cluster is started from.
+pub(super) struct Artifacts {
+    pub(super) localkube: PathBuf,
+    pub(super) install_images: Box<InstallImages>,
+}
+
+/// Creates a node's containerd root at the given path.
+type InstallImages = dyn Fn(&Path) -> Result<(), ClusterError> + Sync;
+
 /// Brings a cluster up, or finds the one that is.
 pub fn up(options: &Options) -> Result<Cluster, ClusterError> {
-    if !nix::unistd::geteuid().is_root() {
-        return Err(HostError::NotRoot.into());
-    }
+    up_with(options, || {
+        ensure_packages(&options.progress)?;
+        let programs = local_kube(&options.progress)?;
+        let images = golden(&programs, &options.progress)?;
+        Ok(Artifacts {
+            localkube: programs.localkube,
+            install_images: Box::new(move |root| Ok(images.seed(root)?)),
+        })
+    })
+}
+
+/// Like [`up`]. Calls `build` only if a new cluster is needed.
+pub(super) fn up_with(
+    options: &Options,
+    build: impl FnOnce() -> Result<Artifacts, ClusterError>,
+) -> Result<Cluster, ClusterError> {
+    kernel::prepare_kernel()?;
     let layout = Layout::of_this_checkout();
     let nodes = NodeNumber::first(options.nodes)?;
     let progress = options.progress;
@@ -69,15 +90,12 @@ pub fn up(options: &Options) -> Result<Cluster, ClusterError> {
         progress.step("the cluster is up already");
         return Ok(cluster);
     }
-    cgroup::hierarchies()?;
     teardown::remove_all(&layout)?;
-    ensure_packages(&progress)?;
-    let programs = local_kube(&progress)?;
-    let images = golden(&programs, &progress)?;
-    make(&layout, &nodes, &programs, &images, progress)?;
+    let artifacts = build()?;
+    make(&layout, &nodes, &artifacts, progress)?;
     let settings = Settings {
         nodes: options.nodes,
-        localkube: programs.localkube,
+        localkube: artifacts.localkube,
     };
     write(&layout.settings(), serde_json::to_string_pretty(&settings)?)?;
     Cluster::attach()
@@ -99,8 +117,7 @@ fn running(layout: &Layout) -> Result<Option<Cluster>, ClusterError> {
 fn make(
     layout: &Layout,
     nodes: &[NodeNumber],
-    programs: &LocalKube,
-    images: &Golden,
+    artifacts: &Artifacts,
     progress: Progress,
 ) -> Result<(), ClusterError> {
     TcpListener::bind(API_ON_HOST).map_err(|_| ClusterError::PortTaken {
@@ -116,21 +133,20 @@ fn make(
     network::make(nodes)?;
     certificates::make(layout, nodes)?;
     progress.step("network and certificates made");
-    control_plane::start_first(layout, &programs.localkube)?;
-    boot_all(layout, nodes, programs, images)?;
+    control_plane::start_first(layout, &artifacts.localkube)?;
+    boot_all(layout, nodes, artifacts)?;
     progress.step("API server and nodes started");
-    wait(layout, nodes, &programs.localkube, progress)
+    wait(layout, nodes, &artifacts.localkube, progress)
 }
 
 fn boot_all(
     layout: &Layout,
     nodes: &[NodeNumber],
-    programs: &LocalKube,
-    images: &Golden,
+    artifacts: &Artifacts,
 ) -> Result<(), ClusterError> {
     at_once(nodes, |number| {
-        node::prepare(layout, number, images)?;
-        node::boot(layout, number, &programs.localkube)
+        node::prepare(layout, number, artifacts)?;
+        node::boot(layout, number, &artifacts.localkube)
     })
 }
 

@@ -2,6 +2,7 @@
 //! in the library.
 
 pub(crate) mod bench;
+pub(crate) mod cgroup_v2_test;
 pub(crate) mod cluster;
 pub(crate) mod crashes;
 pub(crate) mod demo;

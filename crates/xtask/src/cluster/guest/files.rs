@@ -1,0 +1,76 @@
+//! Builds the guest's kernel directory, which is cached, and its root disk.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use crate::cluster::ClusterError;
+use crate::host::{
+    Progress, cache_folder, download_package, key_of, local_kube, made_once, remove_file,
+    remove_folder, rename, run, write,
+};
+use crate::image::golden;
+use crate::workload::program;
+
+use super::failure;
+
+const INIT: &str = include_str!("init.sh");
+const TEST: &str = include_str!("test.sh");
+const UNPACK_KERNEL: &str = include_str!("unpack-kernel.sh");
+const KERNEL_METAPACKAGE: &str = "linux-image-amd64";
+
+/// Returns a directory with `vmlinuz`, `initramfs` and `usr/lib/modules`.
+pub(super) fn kernel(progress: &Progress) -> Result<PathBuf, ClusterError> {
+    let folder = cache_folder().join(format!("guest-kernel-{}", key_of(&[INIT, UNPACK_KERNEL])));
+    made_once(&folder, || {
+        let work = folder.with_extension("unfinished");
+        remove_folder(&work)?;
+        write(&work.join("init"), INIT)?;
+        // First, because it fetches the package lists if they are missing.
+        download_package("busybox-static", &work)?;
+        let package = kernel_package()?;
+        progress.step(&format!("unpacking {package} into the cache"));
+        download_package(&package, &work)?;
+        run(Command::new("bash")
+            .current_dir(&work)
+            .args(["-c", UNPACK_KERNEL]))?;
+        rename(&work, &folder).map_err(ClusterError::from)
+    })?;
+    Ok(folder)
+}
+
+fn kernel_package() -> Result<String, ClusterError> {
+    let depends =
+        run(Command::new("apt-cache").args(["depends", "--important", KERNEL_METAPACKAGE]))?;
+    depends
+        .split_whitespace()
+        .find(|word| word.starts_with("linux-image-") && *word != KERNEL_METAPACKAGE)
+        .map(str::to_owned)
+        .ok_or_else(|| {
+            failure(format!(
+                "apt has no {KERNEL_METAPACKAGE}; run this test on Debian"
+            ))
+        })
+}
+
+/// Creates a sparse ext4 image in `folder` with xtask and one node's container images.
+pub(super) fn root_disk(folder: &Path, progress: &Progress) -> Result<PathBuf, ClusterError> {
+    let programs = local_kube(progress)?;
+    let (tree, disk) = (folder.join("tree"), folder.join("disk.img"));
+    remove_folder(&tree)?;
+    remove_file(&disk)?;
+    golden(&programs, progress)?.seed(&tree.join("images"))?;
+    write(&tree.join("test.sh"), TEST)?;
+    for (file, path) in [
+        ("cache-path", cache_folder()),
+        ("localkube-path", programs.localkube),
+    ] {
+        write(&tree.join(file), path.as_os_str().as_encoded_bytes())?;
+    }
+    run(Command::new("cp").arg(program()?).arg(tree.join("xtask")))?;
+    run(Command::new("mke2fs")
+        .args(["-q", "-t", "ext4", "-d"])
+        .args([&tree, &disk])
+        .arg("8G"))?;
+    remove_folder(&tree)?;
+    Ok(disk)
+}

@@ -1,0 +1,43 @@
+//! What the local cluster requires of the kernel: cgroups and modules.
+
+use std::path::Path;
+use std::process::Command;
+
+use crate::host::{HostError, read, run, succeed};
+
+use super::{ClusterError, cgroup};
+
+/// Loading on demand is not enough: kube-proxy writes the sysctls of
+/// `nf_conntrack` before it adds a rule, and `loop` depends on udev.
+const MODULES: [&str; 7] = [
+    "bridge",
+    "loop",
+    "nf_conntrack",
+    "nf_tables",
+    "overlay",
+    "veth",
+    "xfs",
+];
+
+/// Checks for root and usable cgroups, and loads missing kernel modules. They stay loaded.
+pub fn prepare_kernel() -> Result<(), ClusterError> {
+    if !nix::unistd::geteuid().is_root() {
+        return Err(HostError::NotRoot.into());
+    }
+    cgroup::check()?;
+    let release = read(Path::new("/proc/sys/kernel/osrelease"))?;
+    // Containers and kernels with everything built in have no module directory.
+    if !Path::new("/lib/modules").join(release.trim()).exists() {
+        return Ok(());
+    }
+    for module in MODULES {
+        if !Path::new("/sys/module").join(module).exists() {
+            run(Command::new("modprobe").arg(module))
+                .map_err(|source| ClusterError::KernelModule { module, source })?;
+        }
+    }
+    // Not required, but kube-proxy loads it to look for old IPVS rules. Loading it
+    // here keeps the set of sysctls the same before and after a cluster runs.
+    succeed(Command::new("modprobe").arg("ip_vs"));
+    Ok(())
+}
