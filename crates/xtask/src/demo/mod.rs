@@ -106,6 +106,7 @@ pub fn finish(
 pub fn raise_the_curtain(build: Build, terminal: &mut Terminal) -> Result<Stage, DemoError> {
     terminal.say("checking prerequisites");
     check_prerequisites()?;
+    crate::cluster::prepare_kernel()?;
     terminal.say("building katazuke (several minutes the first time)");
     build_katazuke(build)?;
     let progress = terminal.progress();

@@ -13,6 +13,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use super::{Stage, StageError};
+use crate::cluster::{limit_memory, limit_write_iops};
 use crate::host::{HostError, run};
 
 /// mysqld's program.
@@ -80,45 +81,12 @@ impl Processes {
     /// The container may use so much more memory than it uses now; `None` is
     /// without a bound.
     pub fn bound_memory(&self, more_bytes: Option<u64>) -> Result<(), StageError> {
-        let group = self.group("memory")?;
-        let bound = group.join("memory.limit_in_bytes");
-        let value = match more_bytes {
-            None => "-1".to_owned(),
-            Some(more) => {
-                let usage = group.join("memory.stat");
-                let text = std::fs::read_to_string(&usage)
-                    .map_err(|source| file("read", &usage, source))?;
-                let used = text
-                    .lines()
-                    .find_map(|line| line.strip_prefix("total_rss ")?.parse::<u64>().ok())
-                    .unwrap_or_default();
-                (used + more).to_string()
-            }
-        };
-        std::fs::write(&bound, value).map_err(|source| file("write", &bound, source))
-    }
-
-    /// The container's group in a hierarchy.
-    fn group(&self, hierarchy: &str) -> Result<PathBuf, StageError> {
-        let groups = Path::new("/proc")
-            .join(self.agent.to_string())
-            .join("cgroup");
-        let text =
-            std::fs::read_to_string(&groups).map_err(|source| file("read", &groups, source))?;
-        let of = |line: &str| {
-            let (controllers, group) = line.split_once(':')?.1.split_once(':')?;
-            (controllers == hierarchy).then(|| group.trim_start_matches('/').to_owned())
-        };
-        let group = text.lines().find_map(of).unwrap_or_default();
-        Ok(Path::new("/sys/fs/cgroup").join(hierarchy).join(group))
+        Ok(limit_memory(self.agent, more_bytes)?)
     }
 
     /// How many writes a second mysqld may do on a device; 0 is without a bound.
     pub fn throttle_mysqld(&self, device: &str, per_second: u32) -> Result<(), StageError> {
-        let group = self.group("blkio")?;
-        let bound = group.join("blkio.throttle.write_iops_device");
-        std::fs::write(&bound, format!("{device} {per_second}"))
-            .map_err(|source| file("write", &bound, source))
+        Ok(limit_write_iops(self.agent, device, per_second)?)
     }
 
     /// To both, the agent first.
