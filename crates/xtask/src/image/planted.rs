@@ -50,6 +50,7 @@ fn build(tree: &Path, target: &Path) -> Result<PathBuf, ImageError> {
     cargo
         .current_dir(tree)
         .env("CARGO_TARGET_DIR", target)
+        .env("CARGO_BUILD_BUILD_DIR", target)
         .args(["build", "--quiet", "--workspace", "--bin", "katazuke"]);
     run(&mut cargo)?;
     Ok(target.join("x86_64-unknown-linux-gnu/debug/katazuke"))

@@ -87,7 +87,8 @@ impl Copy {
         let mut command = crate::host::cargo_command();
         command
             .current_dir(self.tree())
-            .env("CARGO_TARGET_DIR", self.folder.join("target"));
+            .env("CARGO_TARGET_DIR", self.folder.join("target"))
+            .env("CARGO_BUILD_BUILD_DIR", self.folder.join("target"));
         command
     }
 

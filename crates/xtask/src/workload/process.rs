@@ -12,7 +12,8 @@ use verify::{History, Reading, RecordError};
 
 use super::WorkloadError;
 use super::arguments::{PASSWORD_VARIABLE, RunArguments, Target};
-use crate::host::{create_folder, project_root, remove_file, run, start, this_program};
+use crate::host::{create_folder, remove_file, run, start, this_program};
+use crate::image::{Build, programs};
 
 const STOP_SECONDS_MAX: u64 = 20;
 
@@ -22,7 +23,7 @@ pub fn program() -> Result<PathBuf, WorkloadError> {
     if this.file_stem().is_some_and(|name| name == "xtask") {
         return Ok(this);
     }
-    let path = project_root().join("target/x86_64-unknown-linux-gnu/debug/xtask");
+    let path = programs(Build::Debug).join("xtask");
     if path.exists() {
         Ok(path)
     } else {
