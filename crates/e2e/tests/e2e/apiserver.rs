@@ -9,7 +9,8 @@ use kube::api::{
     ApiResource, DeleteParams, DynamicObject, GroupVersionKind, Patch, PatchParams, PostParams,
 };
 use serde::Deserialize;
-use xtask::host::project_root;
+use serde_json::Value;
+use xtask::host::{feed, project_root};
 use xtask::stage::{Stage, StageError};
 
 /// A file: documents to be applied before, and one to be judged.
@@ -107,24 +108,86 @@ fn difference(case: &Case, answer: &Result<(), String>) -> Option<String> {
 
 #[test]
 fn every_spec_is_accepted_or_refused_as_its_file_says() {
-    as_the_files_say("specs", "deploy/00-crd.yaml", &["mysqlclusters"]);
+    as_the_files_say("specs", "deploy/00-crd.yaml");
 }
 
 #[test]
 fn every_game_day_is_accepted_or_refused_as_its_file_says() {
     let definitions = "deploy/game-days/00-crds.yaml";
-    as_the_files_say("game_days", definitions, &["gamedays", "gamedayruns"]);
+    as_the_files_say("game_days", definitions);
 }
 
-fn as_the_files_say(folder: &str, definitions: &str, plurals: &[&str]) {
-    let stage = e2e::bare_stage();
-    stage.apply(&project_root().join(definitions)).unwrap();
-    for plural in plurals {
-        let definition = format!("crd/{plural}.{GROUP}");
-        let wait = ["wait", "--for=condition=Established", "--timeout=60s"];
-        let wait = [&wait[..], &[definition.as_str()]].concat();
-        stage.cluster.kubectl(wait).unwrap();
+fn install_crds(stage: &Stage, file: &str) {
+    let path = project_root().join(file);
+    stage.apply(&path).unwrap();
+    let file = format!("--filename={}", path.display());
+    let wait = [
+        "wait",
+        "--for=condition=Established",
+        "--timeout=60s",
+        &file,
+    ];
+    stage.cluster.kubectl(wait).unwrap();
+}
+
+/// The Katazuke resources in the YAML blocks of the user documentation, with their pages.
+fn documented_resources() -> Vec<(PathBuf, Value)> {
+    let folders = ["", "docs", "docs/guide", "docs/runbooks"];
+    let pages = folders
+        .iter()
+        .flat_map(|folder| std::fs::read_dir(project_root().join(folder)).unwrap())
+        .map(|entry| entry.unwrap().path())
+        .filter(|path| path.extension() == Some("md".as_ref()));
+    let mut resources = Vec::new();
+    for page in pages {
+        let text = std::fs::read_to_string(&page).unwrap();
+        for block in text.split("```yaml\n").skip(1) {
+            let (yaml, _) = block.split_once("```").unwrap();
+            for document in serde_yaml_ng::Deserializer::from_str(yaml) {
+                let resource = Value::deserialize(document)
+                    .unwrap_or_else(|error| panic!("{}: {error}", page.display()));
+                let api_version = resource["apiVersion"].as_str();
+                // A `spec` fragment is included, and fails: it cannot be validated.
+                if api_version.map_or(resource["spec"].is_object(), |it| it.starts_with(GROUP)) {
+                    resources.push((page.clone(), resource));
+                }
+            }
+        }
     }
+    resources
+}
+
+#[test]
+fn every_resource_in_the_documentation_is_valid() {
+    let stage = e2e::bare_stage();
+    install_crds(&stage, "deploy/00-crd.yaml");
+    install_crds(&stage, "deploy/game-days/00-crds.yaml");
+    let validate = |resource: &Value| {
+        let mut kubectl = stage.cluster.kubectl_command();
+        kubectl.args([
+            "create",
+            "--dry-run=server",
+            "--validate=strict",
+            "--filename=-",
+        ]);
+        feed(&mut kubectl, &resource.to_string())
+    };
+    let resources = documented_resources();
+    assert!(resources.len() > 5, "only {} examples", resources.len());
+    for (page, mut resource) in resources {
+        resource["metadata"]["namespace"] = "kube-public".into();
+        validate(&resource).unwrap_or_else(|error| panic!("{}: {error}", page.display()));
+        resource["spec"]["misspelled"] = true.into();
+        assert!(
+            validate(&resource).is_err(),
+            "an unknown field was accepted"
+        );
+    }
+}
+
+fn as_the_files_say(folder: &str, definitions: &str) {
+    let stage = e2e::bare_stage();
+    install_crds(&stage, definitions);
     let cases = cases(folder);
     let refused = cases.iter().filter(|case| case.refused.is_some()).count();
     assert!(
@@ -157,9 +220,7 @@ fn what_deploy_holds_is_accepted() {
 #[test]
 fn a_resource_that_nobody_looked_at_says_so_itself() {
     let stage = e2e::bare_stage();
-    stage
-        .apply(&project_root().join("deploy/00-crd.yaml"))
-        .unwrap();
+    install_crds(&stage, "deploy/00-crd.yaml");
     let namespace = "e2e-unseen";
     stage.make_namespace(namespace).unwrap();
     let resource = serde_json::json!({
@@ -174,7 +235,7 @@ fn a_resource_that_nobody_looked_at_says_so_itself() {
         stage.cluster.kubectl(all).unwrap()
     };
     let object = kubectl(&["get", "mysqlcluster", "shop", "--output", "json"]);
-    let status = &serde_json::from_str::<serde_json::Value>(&object).unwrap()["status"];
+    let status = &serde_json::from_str::<Value>(&object).unwrap()["status"];
     assert_eq!(status["situation"], "Unseen");
     assert_eq!(status["conditions"][0]["status"], "Unknown");
     let judged = stage.cluster.kstatus(&object).unwrap();

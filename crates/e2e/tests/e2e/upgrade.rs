@@ -61,7 +61,7 @@ fn upgrade_without_restart(cluster: &Field, writer: &mut Writer) {
     let before = instances(cluster);
     assert_eq!(before.len(), 3);
 
-    // Server-side apply of deploy/, as in the README.
+    // Server-side apply of deploy/, as in docs/guide/upgrade.md.
     stage().install(&mut Terminal::new()).unwrap();
     wait_for_leader(cluster, KATAZUKE);
 
