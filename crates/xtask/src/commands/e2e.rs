@@ -26,7 +26,7 @@ pub(crate) struct Arguments {
     /// Which.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Write the tables into docs/failure-modes.md.
+    /// Merge the results into target/e2e/results.md and signals.md.
     #[arg(long)]
     record: bool,
 }
@@ -67,21 +67,18 @@ fn chosen(arguments: &Arguments) -> Result<Vec<&'static Drill>, drill::DrillErro
 
 type Render = fn(&str, &[drill::Report]) -> String;
 
-/// The tables of docs/failure-modes.md by their marks.
-const TABLES: [(&str, Render); 2] = [("drills", drill::markdown), ("voices", drill::voices)];
+const TABLES: [(&str, Render); 2] = [("results", drill::markdown), ("signals", drill::voices)];
 
-/// Between the marks, nothing else; rows of drills that were not run stay.
+/// Keeps the rows of drills that were not run.
 fn record(reports: &[drill::Report]) -> Result<(), Box<dyn std::error::Error>> {
-    let path = project_root().join("docs/failure-modes.md");
-    let mut text = read(&path)?;
     for (name, render) in TABLES {
-        let begin = format!("<!-- {name}: begin (cargo xtask e2e --all --record) -->\n");
-        let end = format!("<!-- {name}: end -->");
-        let marks = || format!("{} lacks the marks of the table of {name}", path.display());
-        let (before, rest) = text.split_once(&begin).ok_or_else(marks)?;
-        let (former, after) = rest.split_once(&end).ok_or_else(marks)?;
-        let table = render(former, reports);
-        text = format!("{before}{begin}\n{table}\n{end}{after}");
+        let path = project_root().join(format!("target/e2e/{name}.md"));
+        let previous = if path.exists() {
+            read(&path)?
+        } else {
+            String::new()
+        };
+        write(&path, render(&previous, reports))?;
     }
-    Ok(write(&path, text)?)
+    Ok(())
 }

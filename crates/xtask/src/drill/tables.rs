@@ -1,5 +1,4 @@
-//! What drills gave, as tables: on the terminal, and for docs/failure-modes.md, where
-//! the rows of drills that were not run stay as they are.
+//! Drill results as tables, for the terminal and in Markdown.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -74,8 +73,7 @@ pub fn table(reports: &[Report]) -> Table {
     table
 }
 
-/// The same for docs/failure-modes.md, in place of the rows that a former table
-/// has of these drills.
+/// The results in Markdown, merged into the table of an earlier run.
 pub fn markdown(former: &str, reports: &[Report]) -> String {
     let rows = reports.iter().map(|report| (report.number, cells(report)));
     merged(former, &HEAD, rows)

@@ -42,6 +42,14 @@ pub(super) fn page(crd: &CustomResourceDefinition) -> String {
 
 const HEADING: &str = "| field | type | default | meaning |\n|---|---|---|---|\n";
 
+/// Fields whose subfields are documented in the Kubernetes API reference.
+const KUBERNETES_TYPES: [&str; 4] = [
+    "affinity",
+    "conditions",
+    "tolerations",
+    "topologySpreadConstraints",
+];
+
 fn rows(schema: &JSONSchemaProps, path: &str, page: &mut String) {
     for (name, field) in schema.properties.iter().flatten() {
         let path = format!("{path}.{name}");
@@ -52,6 +60,9 @@ fn rows(schema: &JSONSchemaProps, path: &str, page: &mut String) {
         let about = field.description.as_deref().unwrap_or_default();
         let (kind, about) = (kind(field), cell(about));
         let _ = writeln!(page, "| `{path}` | {kind} | {} | {about} |", cell(&default));
+        if KUBERNETES_TYPES.contains(&name.as_str()) {
+            continue;
+        }
         rows(field, &path, page);
         if let Some(JSONSchemaPropsOrArray::Schema(items)) = &field.items {
             rows(items, &format!("{path}[]"), page);
