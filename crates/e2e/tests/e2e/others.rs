@@ -74,7 +74,7 @@ fn policy(namespace: &str) -> [Value; 2] {
           JSONPatch{op: "replace", path: "/spec/containers/0/image", value: "IMAGE"}
         ]"#;
     let expression = expression.replace("IMAGE", &rewritten_image());
-    let group = "admissionregistration.k8s.io/v1";
+    let group = "admissionregistration.k8s.io/v1beta1";
     [
         json!({
             "apiVersion": group, "kind": "MutatingAdmissionPolicy", "metadata": {"name": name},

@@ -155,6 +155,12 @@ fn api_server(layout: &Layout) -> Vec<OsString> {
         flag("service-cluster-ip-range", SERVICE_RANGE),
         flag("authorization-mode", "Node,RBAC"),
         flag("enable-admission-plugins", "NodeRestriction"),
+        // Tests use this API, which is off by default in 1.34, in place of mutating webhooks.
+        flag("feature-gates", "MutatingAdmissionPolicy=true"),
+        flag(
+            "runtime-config",
+            "admissionregistration.k8s.io/v1beta1=true",
+        ),
         "--allow-privileged".into(),
         // There is no kube-proxy beside the API server: it dials Pods, not Services.
         flag("enable-aggregator-routing", "true"),
