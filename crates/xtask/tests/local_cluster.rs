@@ -220,13 +220,6 @@ fn kill_everything() {
 
 /// With the flags of the build, whose compiled packages are used again.
 #[test]
-fn the_parts_in_go_pass_their_own_tests() {
-    for verb in ["vet", "test"] {
-        xtask::host::run(xtask::host::go_command(verb).arg("./...")).unwrap();
-    }
-}
-
-#[test]
 fn nothing_is_left_after_everything_was_killed() {
     let machine = Machine::take();
     let cluster = machine.up(3);

@@ -72,7 +72,7 @@ fn quick(tier: Tier) -> Vec<Step> {
             step("build tests", 40, Cargo(BUILD_TESTS)),
             step("cargo test", 30, Cargo("test --workspace --no-fail-fast")),
         ],
-        Tier::Sim => vec![step("100 seeds", 10, Xtask("sim --seeds 100"))],
+        Tier::Sim => vec![step("300 seeds", 10, Xtask("sim --seeds 300"))],
         Tier::Mysqld => vec![
             step("agent", 15, mysqld("mysqld", QUICK_AGENT_TESTS, 2)),
             step("verify", 10, mysqld("lost_writes", &["loses_writes"], 2)),

@@ -5,7 +5,7 @@ use std::process::{Command, ExitStatus, Stdio};
 use super::process::run_within;
 use crate::cluster::{self, ClusterError};
 use crate::host::{
-    HostError, Progress, cargo_command, go_command, project_root, run, this_program,
+    HostError, Progress, cargo_command, go_command, local_kube, project_root, run, this_program,
 };
 use crate::image::{ImageError, MysqlImage, mysql_root};
 
@@ -93,7 +93,11 @@ impl Step {
         match self.action {
             Action::Cargo(arguments) => run_within(&mut cargo(arguments), minutes),
             Action::Xtask(arguments) => run_within(&mut xtask(arguments)?, minutes),
-            Action::Go(subcommand) => run_within(go_command(subcommand).arg("./..."), minutes),
+            Action::Go(subcommand) => {
+                // Downloads the modules and fills Go's build cache.
+                local_kube(&Progress::shown())?;
+                run_within(go_command(subcommand).arg("./..."), minutes)
+            }
             Action::Tests(tests) => tests.run(minutes),
         }
     }
