@@ -70,7 +70,7 @@ fn policy(namespace: &str) -> [Value; 2] {
         ] : (has(object.metadata.annotations) && "policy.example/seen" in object.metadata.annotations) ? [] : [
           JSONPatch{op: "add", path: "/metadata/labels/policy.example~1seen", value: "yes"},
           JSONPatch{op: "add", path: "/metadata/annotations/policy.example~1seen", value: "yes"},
-          JSONPatch{op: "add", path: "/spec/containers/0/env", value: [Object.spec.containers.env{name: "POLICY", value: "was here"}]},
+          JSONPatch{op: "add", path: "/spec/containers/0/env", value: [{"name": "POLICY", "value": "was here"}]},
           JSONPatch{op: "replace", path: "/spec/containers/0/image", value: "IMAGE"}
         ]"#;
     let expression = expression.replace("IMAGE", &rewritten_image());
