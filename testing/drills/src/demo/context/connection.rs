@@ -1,0 +1,72 @@
+//! Connects to the cluster of a kubeconfig context, and makes its waits interruptible.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use kube::Config;
+use kube::config::{KubeConfigOptions, Kubeconfig};
+use tokio::signal::unix::{SignalKind, signal};
+
+use super::ContextError;
+use crate::demo::DemoError;
+use testbed::stage::{Environment, Stage};
+
+/// A cluster that is reachable only through its API server.
+#[derive(Debug, Default)]
+pub(super) struct ExistingCluster {
+    interrupts: Arc<AtomicUsize>,
+}
+
+impl ExistingCluster {
+    /// The first signal stops the demo, and a further Ctrl-C stops the cleanup.
+    pub(super) fn is_cleanup_interrupted(&self) -> bool {
+        self.interrupts.load(Ordering::Relaxed) > 1
+    }
+}
+
+impl Environment for ExistingCluster {
+    fn is_interrupted(&self) -> bool {
+        self.interrupts.load(Ordering::Relaxed) > 0
+    }
+}
+
+pub(super) fn connect(context: &str) -> Result<Stage<ExistingCluster>, DemoError> {
+    let invalid = |error| DemoError::from(ContextError::Kubeconfig(Box::new(error)));
+    let file = Kubeconfig::read().map_err(invalid)?;
+    let name = context.to_owned();
+    let available: Vec<_> = file.contexts.iter().map(|it| it.name.clone()).collect();
+    if !available.contains(&name) {
+        return Err(ContextError::UnknownContext { name, available }.into());
+    }
+    let options = KubeConfigOptions {
+        context: Some(name),
+        ..KubeConfigOptions::default()
+    };
+    Stage::connect(ExistingCluster::default(), async {
+        let config = Config::from_custom_kubeconfig(file, &options).await;
+        config.map_err(invalid)
+    })
+}
+
+/// From now on SIGINT, SIGTERM and SIGHUP fail the current wait instead of ending the process.
+pub(super) fn handle_signals(stage: &Stage<ExistingCluster>) -> Result<(), ContextError> {
+    for kind in [
+        SignalKind::interrupt(),
+        SignalKind::terminate(),
+        SignalKind::hangup(),
+    ] {
+        let signals = stage.block_on(async { signal(kind) });
+        let mut signals = signals.map_err(ContextError::Signals)?;
+        let interrupts = Arc::clone(&stage.cluster.interrupts);
+        stage.beside(async move {
+            while signals.recv().await.is_some() {
+                // Closing a terminal can send SIGHUP twice, and `timeout` sends SIGTERM twice.
+                match kind == SignalKind::interrupt() {
+                    true => interrupts.fetch_add(1, Ordering::Relaxed),
+                    false => interrupts.fetch_max(1, Ordering::Relaxed),
+                };
+            }
+        });
+    }
+    Ok(())
+}

@@ -1,0 +1,232 @@
+//! Runs and times one fault at a time, on any Kubernetes cluster. Each step starts
+//! from a stable MySQLCluster and ends when `completion` says so.
+
+use std::time::{Duration, Instant};
+
+use super::completion::{Decision, Goal, Snapshot, Step, accepts_writes, writer_clock};
+use super::score::{Measured, Score, seconds};
+use super::{DemoError, Fault, LeaderWas};
+use testbed::stage::{Environment, Name, Stage, StageError, Wait};
+use testbed::terminal::Terminal;
+use testbed::workload::{History, terms, wall_micros, write_gap};
+
+/// Long enough for a clone on a small, busy machine.
+const STEP_SECONDS_MAX: u64 = 420;
+/// How long `status.ha` must be unchanged before the next fault.
+const STABLE_PERIOD: Duration = Duration::from_secs(3);
+/// The operator refuses a switchover while the replicas lag, as on a busy machine.
+const SWITCHOVER_REQUESTS_MAX: u32 = 3;
+
+/// A running workload.
+pub(super) trait Workload {
+    /// The writes attempted so far.
+    fn history(&mut self) -> Result<&History, StageError>;
+}
+
+/// Measures the steps of one run.
+#[derive(Debug)]
+pub(super) struct StepRunner<'a, C> {
+    stage: &'a Stage<C>,
+    name: Name,
+    goal: Goal,
+    first_epoch: Option<u64>,
+    pub(super) score: Score,
+}
+
+/// The state in which a step starts.
+struct Start {
+    snapshot: Snapshot,
+    primary: String,
+    writer_micros: u64,
+}
+
+/// The state in which a step ends.
+struct End {
+    primary: String,
+    recovered_at: Instant,
+    history: History,
+}
+
+impl<'a, C: Environment> StepRunner<'a, C> {
+    pub(super) fn new(stage: &'a Stage<C>, name: Name, ready_seconds: f64) -> Self {
+        Self {
+            stage,
+            name,
+            goal: Goal::Healthy,
+            first_epoch: None,
+            score: Score {
+                ready_seconds,
+                ..Score::default()
+            },
+        }
+    }
+
+    /// Calls `inject` with the name of the primary's Pod and measures the recovery.
+    pub(super) fn measure(
+        &mut self,
+        fault: &Fault,
+        workload: &mut impl Workload,
+        terminal: &mut Terminal,
+        mut inject: impl FnMut(&str) -> Result<Option<LeaderWas>, DemoError>,
+    ) -> Result<(), DemoError> {
+        let mut first_injection = None;
+        for _ in 0..SWITCHOVER_REQUESTS_MAX {
+            let start = self.wait_until_stable(workload, terminal)?;
+            self.first_epoch.get_or_insert(start.snapshot.epoch);
+            terminal.say(&format!("{} (primary: {})", fault.title(), start.primary));
+            // A refused switchover can block writes too, so it counts towards the step.
+            let (since_micros, injected_at) =
+                *first_injection.get_or_insert((start.writer_micros, Instant::now()));
+            let leader = inject(&start.primary)?;
+            match fault {
+                Fault::CrashNode => self.goal = Goal::Available,
+                Fault::StartNode => self.goal = Goal::Healthy,
+                Fault::KillMysqld | Fault::ForceDeletePod | Fault::SwitchOver { .. } => {}
+            }
+            let Some(end) = self.wait_until_complete(fault, &start, workload, terminal)? else {
+                terminal.say("  the operator refused the switchover");
+                continue;
+            };
+            let until_micros = writer_clock(&end.history);
+            let gap = write_gap(&end.history, since_micros, until_micros);
+            let gap = gap.ok_or_else(|| DemoError::NoGap {
+                step: fault.title().to_owned(),
+            })?;
+            let recovery = end.recovered_at.duration_since(injected_at);
+            let step = Measured {
+                title: fault.title(),
+                leader,
+                gap_milliseconds: gap.milliseconds(),
+                healthy_seconds: (self.goal == Goal::Healthy).then_some(recovery.as_secs_f64()),
+                from: start.primary,
+                to: end.primary,
+                since_micros,
+                until_micros,
+                lost: 0,
+            };
+            terminal.say(&summary(&step));
+            self.score.steps.push(step);
+            return Ok(());
+        }
+        Err(DemoError::SwitchoverRefused {
+            requests: SWITCHOVER_REQUESTS_MAX,
+            details: self.stage.explain(&self.name),
+        })
+    }
+
+    fn wait_until_stable(
+        &self,
+        workload: &mut impl Workload,
+        terminal: &mut Terminal,
+    ) -> Result<Start, StageError> {
+        let what = format!("{} to be stable and accept writes", self.name);
+        let wait = Wait {
+            what: &what,
+            seconds_max: STEP_SECONDS_MAX,
+        };
+        let mut stable = None;
+        self.stage.wait(&wait, terminal, &self.name, |_| {
+            let snapshot = self.snapshot()?;
+            let history = workload.history()?;
+            let Some(primary) = snapshot.stable_primary(self.goal) else {
+                stable = None;
+                return Ok(None);
+            };
+            let writer_micros = writer_clock(history);
+            stable.take_if(|(version, _, _)| *version != snapshot.version);
+            let (_, since, since_micros) =
+                *stable.get_or_insert((snapshot.version, Instant::now(), writer_micros));
+            let ready =
+                since.elapsed() > STABLE_PERIOD && accepts_writes(primary, history, since_micros);
+            let primary = primary.pod.clone();
+            Ok(ready.then_some(Start {
+                snapshot,
+                primary,
+                writer_micros,
+            }))
+        })
+    }
+
+    /// Returns `None` for a refused switchover.
+    fn wait_until_complete(
+        &self,
+        fault: &Fault,
+        start: &Start,
+        workload: &mut impl Workload,
+        terminal: &mut Terminal,
+    ) -> Result<Option<End>, StageError> {
+        let what = format!("the effect of \"{}\" and recovery", fault.title());
+        let wait = Wait {
+            what: &what,
+            seconds_max: STEP_SECONDS_MAX,
+        };
+        let step = Step {
+            fault,
+            goal: self.goal,
+            before: &start.snapshot,
+        };
+        let mut recovered: Option<(Instant, u64)> = None;
+        self.stage.wait(&wait, terminal, &self.name, |_| {
+            let now = self.snapshot()?;
+            let history = workload.history()?;
+            match step.decide(&now, history, recovered.map(|(_, micros)| micros)) {
+                Decision::AwaitEffect | Decision::AwaitRecovery => recovered = None,
+                Decision::AwaitWrites => {
+                    recovered.get_or_insert((Instant::now(), writer_clock(history)));
+                }
+                Decision::Refused => return Ok(Some(None)),
+                Decision::Complete(primary) => {
+                    return Ok(Some(Some(End {
+                        primary: primary.pod.clone(),
+                        recovered_at: recovered.map_or_else(Instant::now, |(at, _)| at),
+                        history: history.clone(),
+                    })));
+                }
+            }
+            Ok(None)
+        })
+    }
+
+    fn snapshot(&self) -> Result<Snapshot, StageError> {
+        // Pods first, so that the status is at least as recent as they are.
+        let pods = self.stage.pods(&self.name)?;
+        let picture = self.stage.look(&self.name)?;
+        let picture = picture.ok_or_else(|| StageError::Lacks {
+            what: format!("namespace {}", self.name.namespace),
+            field: "MySQLCluster",
+        })?;
+        Ok(Snapshot::of(&picture, &pods))
+    }
+
+    /// Checks in the final history that no two servers acknowledged writes at once.
+    pub(super) fn check_single_primary(&mut self, history: &History) -> Result<(), DemoError> {
+        self.score.terms = terms(history);
+        let Some(first_epoch) = self.first_epoch else {
+            return Ok(());
+        };
+        let changes = self.snapshot()?.epoch - first_epoch;
+        let terms = self.score.terms.len();
+        if terms as u64 > changes + 1 {
+            return Err(DemoError::TwoPrimaries { terms, changes });
+        }
+        Ok(())
+    }
+}
+
+/// A new ID for each request, because the operator ignores one that it has handled.
+pub(super) fn switchover_id() -> String {
+    format!("demo-{}", wall_micros())
+}
+
+fn summary(step: &Measured) -> String {
+    let health = match step.healthy_seconds {
+        Some(seconds) => format!("Healthy after {seconds:.1} s"),
+        None => "Degraded until the node is back".to_owned(),
+    };
+    format!(
+        "  longest write gap {:.2} s; primary {} → {}; {health}",
+        seconds(step.gap_milliseconds),
+        step.from,
+        step.to
+    )
+}

@@ -1,0 +1,143 @@
+//! The faults of the demo and the benchmark, and their injection on the local cluster.
+
+use super::DemoError;
+use super::measure::{StepRunner, Workload, switchover_id};
+use super::score::Score;
+use testbed::cluster::Cluster;
+use testbed::stage::{LogScan, Name, Stage, StageError};
+use testbed::terminal::Terminal;
+use testbed::workload::{History, Writer};
+
+/// What is done to the cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Fault {
+    /// SIGKILL to the primary's mysqld.
+    KillMysqld,
+    /// The primary's Pod deleted with grace 0.
+    ForceDeletePod,
+    /// The primary's node dies, with all that is on it.
+    CrashNode,
+    /// A planned change of the primary.
+    SwitchOver {
+        /// To whom; the operator's choice if `None`.
+        to: Option<String>,
+    },
+    /// The node that is down boots again.
+    StartNode,
+}
+
+impl Fault {
+    /// What the table calls it.
+    pub fn title(&self) -> &'static str {
+        match self {
+            Self::KillMysqld => "kill -9 the primary's mysqld",
+            Self::ForceDeletePod => "force-delete the primary's Pod",
+            Self::CrashNode => "crash the primary's node",
+            Self::SwitchOver { to: None } => "planned switchover",
+            // Between two crashes of a node: what has just started is still cold.
+            Self::SwitchOver { to: Some(_) } => "switchover, a node just back",
+            Self::StartNode => "bring the node back",
+        }
+    }
+}
+
+/// Where the operator's leader was when a node crashed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LeaderWas {
+    /// On another node.
+    Elsewhere,
+    /// On the node that crashed.
+    OnThatNode,
+}
+
+impl Workload for Writer {
+    fn history(&mut self) -> Result<&History, StageError> {
+        Ok(Writer::history(self)?)
+    }
+}
+
+/// A cluster, its writer, and what was measured so far.
+#[derive(Debug)]
+pub struct Play<'a> {
+    /// The stage.
+    pub stage: &'a Stage,
+    /// The cluster.
+    pub name: Name,
+    writer: Option<Writer>,
+    /// Errors in logs.
+    pub logs: LogScan,
+    steps: StepRunner<'a, Cluster>,
+    node_down: Option<String>,
+}
+
+impl<'a> Play<'a> {
+    pub(super) fn new(stage: &'a Stage, name: Name, writer: Writer, ready_seconds: f64) -> Self {
+        Self {
+            stage,
+            steps: StepRunner::new(stage, name.clone(), ready_seconds),
+            name,
+            writer: Some(writer),
+            logs: LogScan::default(),
+            node_down: None,
+        }
+    }
+
+    /// Injects a fault and measures the recovery.
+    pub fn measure(&mut self, fault: &Fault, terminal: &mut Terminal) -> Result<(), DemoError> {
+        let (stage, name) = (self.stage, &self.name);
+        let writer = self.writer.as_mut().ok_or(DemoError::WriterStopped)?;
+        self.steps.measure(fault, writer, terminal, |primary| {
+            match fault {
+                Fault::KillMysqld => stage.kill_mysqld(&name.namespace, primary)?,
+                Fault::ForceDeletePod => stage.force_delete(&name.namespace, primary)?,
+                Fault::CrashNode => {
+                    let node = stage.node_of(&stage.get(&name.namespace, primary)?)?;
+                    return crash_node(stage, self.node_down.insert(node));
+                }
+                Fault::SwitchOver { to } => {
+                    stage.switch_over(name, &switchover_id(), to.as_deref())?;
+                }
+                Fault::StartNode => {
+                    let node = self.node_down.take().ok_or(DemoError::NoNodeDown)?;
+                    stage.cluster.node(&node)?.start()?;
+                }
+            }
+            Ok(None)
+        })?;
+        Ok(self.logs.scan(stage)?)
+    }
+
+    /// Stops the writer; checks that no two servers acknowledged at once.
+    pub fn end(&mut self, terminal: &mut Terminal) -> Result<History, DemoError> {
+        let Some(writer) = self.writer.take() else {
+            return Ok(History::default());
+        };
+        let history = writer.stop()?;
+        terminal.say(&format!(
+            "stopped the writer after {} writes",
+            history.attempts.len()
+        ));
+        self.steps.check_single_primary(&history)?;
+        Ok(history)
+    }
+
+    pub(super) fn score_mut(&mut self) -> &mut Score {
+        &mut self.steps.score
+    }
+
+    /// What was measured.
+    pub fn into_score(self) -> Score {
+        self.steps.score
+    }
+}
+
+/// Returns where the leading operator ran, if there was one.
+fn crash_node(stage: &Stage, node: &str) -> Result<Option<LeaderWas>, DemoError> {
+    let leader = stage.leader_if_any()?;
+    let leader = leader.map(|pod| stage.node_of(&pod)).transpose()?;
+    stage.cluster.node(node)?.crash()?;
+    Ok(leader.map(|leader| match leader == node {
+        true => LeaderWas::OnThatNode,
+        false => LeaderWas::Elsewhere,
+    }))
+}

@@ -1,0 +1,112 @@
+//! Whether Kubernetes itself is back after an outage of the API server. Its controllers and
+//! kube-proxy have watches of their own, and client-go waits longer after each attempt, up to
+//! a minute: until then clients are led by what was before, whatever an operator does. Never
+//! looks at a cluster of ours.
+
+use std::process::Command;
+
+use kube::ResourceExt;
+use manifests::OPERATOR_NAMESPACE;
+use serde_json::{Value, json};
+
+use super::DrillError;
+use super::scene::{HEALTHY_SECONDS_MAX, Scene};
+use testbed::stage::{Name, Wait};
+use testbed::workload::wall_micros;
+
+const SERVICE: &str = "drill-follows";
+const LABEL: &str = "drills.katazuke.dev/follows";
+/// Where an operator answers probes.
+const PROBES: u16 = 8080;
+
+impl Scene<'_> {
+    /// A client comes to a Pod by a label that the Pod gets now.
+    pub(super) fn until_kubernetes_follows(&mut self) -> Result<(), DrillError> {
+        let operators = self.stage.operator_pods()?;
+        let Some(pod) = operators.first().map(ResourceExt::name_any) else {
+            return Err(DrillError::NotSo("there is no operator".to_owned()));
+        };
+        let now = wall_micros().to_string();
+        let label = format!("{LABEL}={now}");
+        self.kubernetes(&["label", "--overwrite", "pod", &pod, &label])?;
+        let selects = json!({"selector": {LABEL: now}, "ports": [{"port": PROBES}]});
+        self.until_led("Kubernetes to follow a label", &selects, PROBES)
+    }
+
+    /// The kube-proxy of whoever writes follows what is written down now. Since `broken`
+    /// clients may have been led by what was before, and no operator can see that.
+    pub(super) fn until_clients_are_led(&mut self, broken: u64) -> Result<(), DrillError> {
+        let field = |path: &str| {
+            let output = format!("--output=jsonpath={{{path}}}");
+            let api = ["get", "endpointslice", "kubernetes", "--namespace=default"];
+            self.stage
+                .cluster
+                .kubectl(api.iter().copied().chain([output.as_str()]))
+        };
+        let (address, port) = (
+            field(".endpoints[0].addresses[0]")?,
+            field(".ports[0].port")?,
+        );
+        let port = port.trim().parse();
+        let port: u16 = port.map_err(|_| DrillError::NotSo("the API has no port".to_owned()))?;
+        let slice = json!({
+            "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice",
+            "metadata": {
+                "name": SERVICE, "namespace": OPERATOR_NAMESPACE,
+                "labels": {"kubernetes.io/service-name": SERVICE},
+            },
+            "addressType": "IPv4",
+            "endpoints": [{"addresses": [address.trim()]}],
+            "ports": [{"port": port}],
+        });
+        self.stage.cluster.apply(&slice.to_string())?;
+        self.until_led(
+            "kube-proxy to follow",
+            &json!({"ports": [{"port": port}]}),
+            port,
+        )?;
+        self.kubernetes(&["delete", "endpointslice", SERVICE])?;
+        self.unled.push((broken, wall_micros()));
+        Ok(())
+    }
+
+    fn until_led(&mut self, what: &str, spec: &Value, port: u16) -> Result<(), DrillError> {
+        let service = json!({
+            "apiVersion": "v1", "kind": "Service",
+            "metadata": {"name": SERVICE, "namespace": OPERATOR_NAMESPACE},
+            "spec": spec,
+        });
+        self.stage.cluster.apply(&service.to_string())?;
+        let address = [
+            "get",
+            "service",
+            SERVICE,
+            "--output=jsonpath={.spec.clusterIP}",
+        ];
+        let address = self.kubernetes(&address)?;
+        let wait = Wait {
+            what,
+            seconds_max: HEALTHY_SECONDS_MAX,
+        };
+        let about = Name::new(OPERATOR_NAMESPACE, SERVICE);
+        self.stage.wait(&wait, self.terminal, &about, |stage| {
+            let knocked = knock(stage.cluster.on_client_host(), address.trim(), port);
+            Ok(knocked.then_some(()))
+        })?;
+        self.kubernetes(&["delete", "service", SERVICE])?;
+        Ok(())
+    }
+
+    fn kubernetes(&self, words: &[&str]) -> Result<String, DrillError> {
+        let all = ["--namespace", OPERATOR_NAMESPACE].iter().chain(words);
+        Ok(self.stage.cluster.kubectl(all)?)
+    }
+}
+
+fn knock(mut on_client_host: Command, address: &str, port: u16) -> bool {
+    let connect = format!("exec 3<>/dev/tcp/{address}/{port}");
+    on_client_host.args(["timeout", "1", "bash", "-c", &connect]);
+    on_client_host
+        .output()
+        .is_ok_and(|output| output.status.success())
+}

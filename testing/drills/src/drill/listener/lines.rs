@@ -1,0 +1,190 @@
+//! What the operators log, read while they live: a log goes with its Pod. Only lines
+//! about the cluster of the drill, and those about no cluster. Never judges.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io::{Read, Seek, SeekFrom};
+use std::path::{Path, PathBuf};
+
+use jiff::Timestamp;
+use serde::Deserialize;
+
+use testbed::stage::{Name, container_logs};
+
+/// As `deploy/` calls it.
+const CONTAINER: &str = "operator";
+/// Messages that are about a cluster and are judged (docs/logs.md).
+const OF_A_CLUSTER: [&str; 4] = [TOLD, JUDGED, UNANSWERED[0], UNANSWERED[1]];
+/// An event was published.
+pub(super) const TOLD: &str = "told";
+/// An event was sent, and nobody said what became of it: it may be there.
+pub(super) const UNANSWERED: [&str; 2] = ["cannot tell an event", "cannot tell an event in time"];
+/// A pass found another situation, or planned something else.
+pub(super) const JUDGED: &str = "judged";
+
+/// One line, as far as anybody asks for it here.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+pub(super) struct Line {
+    pub(super) timestamp: Timestamp,
+    pub(super) message: String,
+    pub(super) namespace: Option<String>,
+    pub(super) cluster: Option<String>,
+    pub(super) pass: Option<String>,
+    pub(super) epoch: Option<u64>,
+    pub(super) situation: Option<String>,
+    /// Of an event, as what follows.
+    pub(super) reason: Option<String>,
+    pub(super) note: Option<String>,
+    pub(super) kind: Option<String>,
+    pub(super) name: Option<String>,
+}
+
+impl Line {
+    pub(super) fn at_micros(&self) -> u64 {
+        u64::try_from(self.timestamp.as_microsecond()).unwrap_or_default()
+    }
+}
+
+/// The logs of operators from a moment on.
+#[derive(Debug)]
+pub(super) struct Lines {
+    folders: Vec<PathBuf>,
+    of: Name,
+    since_micros: u64,
+    logs: BTreeMap<PathBuf, Log>,
+    heard: BTreeSet<Line>,
+}
+
+/// How far one was read.
+#[derive(Debug, Default)]
+struct Log {
+    position: u64,
+    /// The begin of a line whose end has not been written, or stands in the next one:
+    /// long lines are cut by the container runtime.
+    begun: String,
+}
+
+impl Lines {
+    pub(super) fn since(micros: u64, folders: Vec<PathBuf>, of: Name) -> Self {
+        Self {
+            folders,
+            of,
+            since_micros: micros,
+            logs: BTreeMap::new(),
+            heard: BTreeSet::new(),
+        }
+    }
+
+    pub(super) fn heard(&self) -> BTreeSet<Line> {
+        self.heard.clone()
+    }
+
+    /// What the logs gained. One that cannot be read is gone.
+    pub(super) fn read(&mut self) {
+        let folders = self.folders.iter();
+        let logs: Vec<PathBuf> = folders
+            .flat_map(|folder| container_logs(folder, &[CONTAINER]))
+            .collect();
+        for log in logs {
+            let position = self.logs.get(&log).map_or(0, |log| log.position);
+            if let Ok(fresh) = read_from(&log, position) {
+                self.take(&log, &fresh);
+            }
+        }
+    }
+
+    fn take(&mut self, log: &Path, fresh: &str) {
+        let state = self.logs.entry(log.to_path_buf()).or_default();
+        let whole = fresh.rfind('\n').map_or("", |end| &fresh[..=end]);
+        state.position += whole.len() as u64;
+        for line in whole.lines() {
+            // "<time> stdout F <what was written>"; P: it goes on.
+            let mut words = line.splitn(4, ' ').skip(2);
+            let (tag, said) = (words.next(), words.next().unwrap_or_default());
+            state.begun.push_str(said);
+            if tag == Some("P") {
+                continue;
+            }
+            let line = std::mem::take(&mut state.begun);
+            let line = serde_json::from_str::<Line>(&line).ok();
+            let line = line.filter(|line| is_asked_for(line, &self.of));
+            self.heard
+                .extend(line.filter(|line| line.at_micros() >= self.since_micros));
+        }
+    }
+}
+
+fn is_asked_for(line: &Line, of: &Name) -> bool {
+    match (&line.namespace, &line.cluster) {
+        (Some(namespace), Some(cluster)) => {
+            (namespace, cluster) == (&of.namespace, &of.name)
+                && OF_A_CLUSTER.contains(&line.message.as_str())
+        }
+        (Some(_) | None, _) => true,
+    }
+}
+
+fn read_from(log: &Path, position: u64) -> std::io::Result<String> {
+    let mut file = File::open(log)?;
+    file.seek(SeekFrom::Start(position))?;
+    let mut bytes = Vec::new();
+    file.read_to_end(&mut bytes)?;
+    // The last letter may be half written; its line has no end then.
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LOG: &str = "0.log";
+
+    fn lines() -> Lines {
+        Lines::since(1_000_000, Vec::new(), Name::new("drills", "shop"))
+    }
+
+    fn line(second: u8, more: &str) -> String {
+        format!("{{\"timestamp\":\"1970-01-01T00:00:0{second}Z\",\"level\":\"INFO\"{more}}}")
+    }
+
+    fn of(cluster: &str, message: &str) -> String {
+        format!(",\"message\":\"{message}\",\"namespace\":\"drills\",\"cluster\":\"{cluster}\"")
+    }
+
+    fn messages(lines: &Lines) -> Vec<(u64, &str)> {
+        let heard = lines.heard.iter();
+        heard
+            .map(|line| (line.at_micros() / 1_000_000, line.message.as_str()))
+            .collect()
+    }
+
+    #[test]
+    fn only_what_is_judged_of_this_cluster_and_from_now_on_is_kept() {
+        let mut lines = lines();
+        let said = [
+            line(0, &of("shop", "told")),
+            line(1, &of("shop", "told")),
+            line(2, &of("till", "told")),
+            line(3, &of("shop", "acted")),
+            line(4, ",\"message\":\"leading\""),
+            "mysqld: no JSON".to_owned(),
+        ];
+        let text: String = said.map(|said| format!("t stdout F {said}\n")).concat();
+        lines.take(Path::new(LOG), &text);
+        assert_eq!(messages(&lines), [(1, "told"), (4, "leading")]);
+    }
+
+    #[test]
+    fn a_line_that_was_cut_is_one_line_and_a_half_one_is_read_again() {
+        let mut lines = lines();
+        let said = line(1, &of("shop", "judged"));
+        let (begin, end) = said.split_at(30);
+        let text = format!("t stdout P {begin}\nt stdout F {end}\n");
+        let cut = text.len() - 7;
+        lines.take(Path::new(LOG), &text[..cut]);
+        assert_eq!(messages(&lines), []);
+        let position = usize::try_from(lines.logs[Path::new(LOG)].position).unwrap();
+        lines.take(Path::new(LOG), &text[position..]);
+        assert_eq!(messages(&lines), [(1, "judged")]);
+    }
+}

@@ -1,0 +1,194 @@
+//! What the operators count, asked every second through the API server: a counter goes
+//! with the process that counts, and with the term of a leader. Also who leads when.
+//! Never judges.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures::future::join_all;
+use k8s_openapi::api::core::v1::Pod;
+use kube::api::ListParams;
+use kube::{Api, Client};
+use manifests::OPERATOR_NAMESPACE;
+use wire::layout::PROBE_PORT;
+
+use testbed::stage::{Name, Stage};
+use testbed::workload::wall_micros;
+
+/// A frozen operator does not answer, and its Pod's proxy waits with it.
+const ANSWER: Duration = Duration::from_secs(1);
+/// A series for the situation that a cluster is in.
+const SITUATION: &str = "katazuke_cluster_situation";
+/// Said by the one that leads.
+const LEADS: &str = "katazuke_leading 1";
+
+/// One series of one life of an operator: a counter begins at 0 with each.
+type Key = (String, String);
+
+/// What was counted from a moment on.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Counts {
+    last: BTreeMap<Key, f64>,
+    /// Those that are not what they were before the fault.
+    grown: BTreeSet<String>,
+    /// When an operator said that it leads.
+    pub(super) led: Vec<u64>,
+    /// Lives of operators, in the order in which they were seen.
+    pub(super) lives: Vec<String>,
+}
+
+impl Counts {
+    /// Asks every operator; whoever does not answer says nothing.
+    pub(super) async fn ask(client: &Client) -> Vec<(String, String)> {
+        let pods: Api<Pod> = Api::namespaced(client.clone(), OPERATOR_NAMESPACE);
+        let all = ListParams::default();
+        let Ok(Ok(list)) = tokio::time::timeout(ANSWER, pods.list(&all)).await else {
+            return Vec::new();
+        };
+        let lives = list.items.iter().filter_map(life);
+        let asked = lives.map(|(pod, life)| async move {
+            let answer = tokio::time::timeout(ANSWER, text(client, &pod)).await;
+            Some((life, answer.ok()?.ok()?))
+        });
+        join_all(asked).await.into_iter().flatten().collect()
+    }
+
+    /// What was answered. The first time is before the fault.
+    pub(super) fn take(&mut self, of: &Name, answers: &[(String, String)]) {
+        let is_first = self.lives.is_empty();
+        for (life, text) in answers {
+            if !self.lives.contains(life) {
+                self.lives.push(life.clone());
+            }
+            if text.lines().any(|line| line == LEADS) {
+                self.led.push(wall_micros());
+            }
+            for (series, value) in text.lines().filter_map(|line| sample(line, of)) {
+                let key = (life.clone(), series.to_owned());
+                // One that is lower began anew, as that of another term does.
+                let grew = match self.last.insert(key, value) {
+                    Some(last) => last.to_bits() != value.to_bits(),
+                    None => !is_first,
+                };
+                if grew {
+                    self.grown.insert(series.to_owned());
+                }
+            }
+        }
+    }
+
+    /// Whether a series with this name and label grew or began.
+    pub(super) fn grew(&self, name: &str, label: &str, value: &str) -> bool {
+        let mut grown = self.grown.iter();
+        grown.any(|series| is_of(series, name, (label, value)))
+    }
+}
+
+/// Whether a series has this name and this label.
+fn is_of(series: &str, name: &str, (label, value): (&str, &str)) -> bool {
+    let label = format!("{label}=\"{value}\"");
+    let labels = series.strip_prefix(name);
+    let labels = labels.and_then(|rest| rest.strip_prefix('{')?.strip_suffix('}'));
+    labels.is_some_and(|labels| labels.split(',').any(|one| one == label))
+}
+
+/// Whether whoever leads judges the cluster to be Healthy. The status cannot tell: while
+/// nobody leads it is what it was.
+pub(in crate::drill) fn leader_judges_healthy(stage: &Stage, of: &Name) -> bool {
+    let answers = stage.block_on(Counts::ask(&stage.client()));
+    answers.iter().any(|(_, text)| is_healthy(text, of))
+}
+
+fn is_healthy(text: &str, of: &Name) -> bool {
+    let leads = text.lines().any(|line| line == LEADS);
+    let mut samples = text.lines().filter_map(|line| sample(line, of));
+    let healthy = ("situation", "Healthy");
+    leads && samples.any(|(series, value)| is_of(series, SITUATION, healthy) && value > 0.0)
+}
+
+/// A Pod and the life of its container.
+fn life(pod: &Pod) -> Option<(String, String)> {
+    let statuses = pod.status.as_ref()?.container_statuses.as_ref()?;
+    let life = statuses.first()?.container_id.clone()?;
+    Some((pod.metadata.name.clone()?, life))
+}
+
+async fn text(client: &Client, pod: &str) -> Result<String, kube::Error> {
+    let path =
+        format!("/api/v1/namespaces/{OPERATOR_NAMESPACE}/pods/{pod}:{PROBE_PORT}/proxy/metrics");
+    let request = http::Request::get(path).body(Vec::new());
+    let request = request.map_err(|error| kube::Error::Service(Box::new(error)))?;
+    client.request_text(request).await
+}
+
+/// A series about this cluster, or about none.
+fn sample<'a>(line: &'a str, of: &Name) -> Option<(&'a str, f64)> {
+    let (series, value) = line.rsplit_once(' ')?;
+    let of_another = series.contains("cluster=\"")
+        && !(series.contains(&format!("cluster=\"{}\"", of.name))
+            && series.contains(&format!("namespace=\"{}\"", of.namespace)));
+    let is_comment = line.starts_with('#');
+    (!of_another && !is_comment).then_some((series, value.parse().ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SECONDS: &str = "katazuke_cluster_situation_seconds_total";
+
+    fn answer(life: &str, situation: &str, seconds: f64) -> (String, String) {
+        let text = format!(
+            "# TYPE {SECONDS} counter\n\
+             {SECONDS}{{namespace=\"drills\",cluster=\"shop\",situation=\"{situation}\"}} {seconds}\n\
+             {SECONDS}{{namespace=\"drills\",cluster=\"till\",situation=\"Blocked\"}} 9\n\
+             katazuke_leading 1\n"
+        );
+        (life.to_owned(), text)
+    }
+
+    fn counts(answers: &[(String, String)]) -> Counts {
+        let mut counts = Counts::default();
+        for answer in answers {
+            let of = Name::new("drills", "shop");
+            counts.take(&of, std::slice::from_ref(answer));
+        }
+        counts
+    }
+
+    #[test]
+    fn only_who_leads_can_say_that_a_cluster_is_healthy() {
+        let series = r#"katazuke_cluster_situation{namespace="drills",cluster="shop",situation="#;
+        let of = Name::new("drills", "shop");
+        for (text, expected) in [
+            (format!("katazuke_leading 1\n{series}\"Healthy\"}} 1"), true),
+            (
+                format!("katazuke_leading 0\n{series}\"Healthy\"}} 1"),
+                false,
+            ),
+            (
+                format!("katazuke_leading 1\n{series}\"Degraded\"}} 1"),
+                false,
+            ),
+            ("katazuke_leading 1".to_owned(), false),
+        ] {
+            assert_eq!(is_healthy(&text, &of), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_counter_tells_by_growing_and_a_new_one_by_being_there() {
+        let was = answer("a", "Degraded", 3.0);
+        let grew = |counts: &Counts, value| counts.grew(SECONDS, "situation", value);
+        assert!(!grew(&counts(&[was.clone(), was.clone()]), "Degraded"));
+        let more = counts(&[was.clone(), answer("a", "Degraded", 3.001)]);
+        assert!(grew(&more, "Degraded"));
+        assert!(!grew(&more, "Blocked"), "that is another cluster's");
+        let new = counts(&[was.clone(), answer("a", "FailingOver", 0.0)]);
+        assert!(grew(&new, "FailingOver"));
+        let another = counts(&[was, answer("b", "Degraded", 0.5)]);
+        assert!(grew(&another, "Degraded"), "a new life begins at 0");
+        assert_eq!(another.lives, ["a", "b"]);
+        assert_eq!(another.led.len(), 2);
+    }
+}

@@ -1,0 +1,151 @@
+//! Hears all that is said while a drill goes on, from before its fault: every version
+//! of the resource, the operators' lines and counters while they last, and at the end
+//! the events. What was heard is a value, and judged by functions of values; nothing
+//! here is asked of the operator, and nothing is repeated until it fits.
+//!
+//! status, lines and metrics (what is heard) → heard (all of it) → voice (V1 to V6) and
+//! facts (the status against the writer, kstatus and `kubectl wait`).
+
+mod facts;
+mod heard;
+mod lines;
+mod metrics;
+mod spans;
+mod status;
+mod voice;
+
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use api::MySQLCluster;
+use k8s_openapi::api::core::v1::Event;
+use kube::api::ListParams;
+use kube::{Api, Client};
+use tokio::task::JoinHandle;
+
+use self::heard::Happening;
+use self::lines::Lines;
+use self::metrics::Counts;
+use self::spans::Span;
+use self::status::Versions;
+use testbed::cluster::Node;
+use testbed::stage::{Name, Stage, StageError};
+use testbed::workload::wall_micros;
+
+pub(super) use self::facts::{documents, kstatus_disagrees, status_disagrees};
+pub(super) use self::heard::{Heard, told_micros};
+pub(super) use self::metrics::leader_judges_healthy;
+pub use self::voice::Spoken;
+pub(super) use self::voice::amiss;
+
+/// How often logs and counters are looked at: they go with their Pods.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// The time of an event may be a whole second, so one from just before may be among
+/// those of the drill; its line is, too.
+const EVENT_MICROS: u64 = 2_000_000;
+
+/// Ears at work.
+pub(super) struct Listener {
+    of: Name,
+    since_micros: u64,
+    versions: Versions,
+    passing: Arc<Mutex<Passing>>,
+    tasks: Vec<JoinHandle<()>>,
+}
+
+/// What is gone when it is not heard in time.
+struct Passing {
+    lines: Lines,
+    counts: Counts,
+}
+
+/// A drill that failed is listened to no more.
+impl Drop for Listener {
+    fn drop(&mut self) {
+        for task in &self.tasks {
+            task.abort();
+        }
+    }
+}
+
+impl Listener {
+    /// Begins; what was said before counts for nothing.
+    pub(super) fn start(stage: &Stage, of: &Name) -> Result<Self, StageError> {
+        let since_micros = wall_micros();
+        let nodes = stage.cluster.nodes();
+        let folders: Vec<PathBuf> = nodes.iter().map(Node::pod_logs).collect();
+        let passing = Passing {
+            lines: Lines::since(since_micros - EVENT_MICROS, folders, of.clone()),
+            counts: Counts::default(),
+        };
+        let passing = Arc::new(Mutex::new(passing));
+        let clusters: Api<MySQLCluster> = Api::namespaced(stage.client(), &of.namespace);
+        let cluster = stage.ask(format!("read {of}"), clusters.get(&of.name))?;
+        let last = cluster.metadata.resource_version.clone();
+        let versions = Versions::default();
+        versions.take(cluster);
+        // Before the fault: what the counters are then is what they grow from.
+        stage.block_on(look(&stage.client(), of, &passing));
+        let follow = versions.clone();
+        let follow = follow.follow(clusters, of.name.clone(), last.unwrap_or_default());
+        let looks = look_again_and_again(stage.client(), of.clone(), passing.clone());
+        Ok(Self {
+            of: of.clone(),
+            since_micros,
+            versions,
+            passing,
+            tasks: vec![stage.beside(follow), stage.beside(looks)],
+        })
+    }
+
+    /// All that was heard; `struck` is when something was broken, `unled` when nobody could
+    /// tell where clients were led.
+    pub(super) fn end(
+        self,
+        stage: &Stage,
+        (struck, unled): (Vec<u64>, Vec<Span>),
+    ) -> Result<Heard, StageError> {
+        stage.block_on(look(&stage.client(), &self.of, &self.passing));
+        let events: Api<Event> = Api::namespaced(stage.client(), &self.of.namespace);
+        let all = ListParams::default();
+        let events = stage.ask("list events", events.list(&all))?.items;
+        let recent = events
+            .iter()
+            .filter(|event| told_micros(event) >= self.since_micros);
+        let passing = self.passing.lock().unwrap_or_else(PoisonError::into_inner);
+        Ok(Heard {
+            began_micros: self.since_micros,
+            ended_micros: wall_micros(),
+            struck,
+            unled,
+            versions: self.versions.heard(),
+            events: recent.filter_map(Happening::of).collect(),
+            lines: passing.lines.heard(),
+            counts: passing.counts.clone(),
+        })
+    }
+}
+
+async fn look_again_and_again(client: Client, of: Name, passing: Arc<Mutex<Passing>>) {
+    loop {
+        tokio::time::sleep(LOOK_EVERY).await;
+        look(&client, &of, &passing).await;
+    }
+}
+
+async fn look(client: &Client, of: &Name, passing: &Arc<Mutex<Passing>>) {
+    let answers = Counts::ask(client).await;
+    let (of, passing) = (of.clone(), passing.clone());
+    let read = move || {
+        let mut passing = passing.lock().unwrap_or_else(PoisonError::into_inner);
+        passing.counts.take(&of, &answers);
+        passing.lines.read();
+    };
+    // Files hold up the watch, which has one thread with us. It ends in no other way
+    // than by a panic, which the next look meets again.
+    let _ = tokio::task::spawn_blocking(read).await;
+}
+
+#[cfg(test)]
+mod tests;

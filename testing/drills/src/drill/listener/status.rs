@@ -1,0 +1,104 @@
+//! Every version of the resource, as the API server tells of it: what holds for half
+//! a second is missed by whoever only looks now and then. Never judges.
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use api::MySQLCluster;
+use futures::{StreamExt, TryStreamExt};
+use kube::api::{WatchEvent, WatchParams};
+use kube::{Api, ResourceExt};
+
+use testbed::stage::Picture;
+use testbed::workload::wall_micros;
+
+/// A watch ends after this, and the next one begins; shorter than the client's own
+/// patience with a connection that says nothing.
+const WATCH_SECONDS: u32 = 10;
+/// After a watch that broke: the API server may be away.
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// What the resource said from a moment on.
+#[derive(Debug, Clone)]
+pub(super) struct Version {
+    /// When it was heard.
+    pub(super) at_micros: u64,
+    /// What.
+    pub(super) picture: Picture,
+}
+
+/// The versions so far, in order.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Versions(Arc<Mutex<Vec<Version>>>);
+
+impl Versions {
+    /// One that says the same as the last is none: labels and annotations change too.
+    pub(super) fn take(&self, cluster: MySQLCluster) {
+        let mut versions = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let says_the_same = versions.last().is_some_and(|last| {
+            let former = &last.picture.resource;
+            former.metadata.generation == cluster.metadata.generation
+                && former.status == cluster.status
+        });
+        if !says_the_same {
+            versions.push(Version {
+                at_micros: wall_micros(),
+                picture: Picture::of(cluster),
+            });
+        }
+    }
+
+    pub(super) fn heard(&self) -> Vec<Version> {
+        let versions = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        versions.clone()
+    }
+
+    /// Until it is aborted, from the version on that was taken last.
+    pub(super) async fn follow(self, clusters: Api<MySQLCluster>, name: String, last: String) {
+        let mut last = Some(last);
+        loop {
+            last = match last {
+                Some(last) => self.watch(&clusters, &name, last).await,
+                None => self.look(&clusters, &name).await,
+            };
+            tokio::time::sleep(PAUSE).await;
+        }
+    }
+
+    async fn look(&self, clusters: &Api<MySQLCluster>, name: &str) -> Option<String> {
+        let cluster = clusters.get(name).await.ok()?;
+        let version = cluster.resource_version();
+        self.take(cluster);
+        version
+    }
+
+    /// One watch; the version from which to go on, `None` where the API server does
+    /// not know it any more.
+    async fn watch(
+        &self,
+        clusters: &Api<MySQLCluster>,
+        name: &str,
+        mut last: String,
+    ) -> Option<String> {
+        let only = WatchParams::default()
+            .fields(&format!("metadata.name={name}"))
+            .timeout(WATCH_SECONDS);
+        let Ok(events) = clusters.watch(&only, &last).await else {
+            // A server that is away is no reason to forget where we were.
+            return Some(last);
+        };
+        let mut events = events.boxed();
+        while let Ok(Some(event)) = events.try_next().await {
+            match event {
+                WatchEvent::Added(cluster) | WatchEvent::Modified(cluster) => {
+                    last = cluster.resource_version().unwrap_or(last);
+                    self.take(cluster);
+                }
+                WatchEvent::Bookmark(bookmark) => last = bookmark.metadata.resource_version,
+                WatchEvent::Deleted(_) => {}
+                WatchEvent::Error(_) => return None,
+            }
+        }
+        Some(last)
+    }
+}

@@ -1,0 +1,280 @@
+//! Words for an operator that sees the past: whom it speaks with, who leads, and
+//! what it did not know. It never tells the operator anything itself.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use k8s_openapi::api::core::v1::{Event, PersistentVolumeClaim, Pod};
+use kube::Api;
+use kube::api::ListParams;
+use manifests::{OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT};
+
+use super::DrillError;
+use super::scene::{HEALTHY_SECONDS_MAX, Scene};
+use super::undo::{Undo, undo_last};
+use testbed::host::project_root;
+use testbed::stage::{Name, OperatorDeletion, Stage, StageError, Wait, pod_address, pod_is_ready};
+use testbed::stale::{Report, StaleApi};
+
+/// As `deploy/` has it.
+pub(super) const OPERATORS: usize = 2;
+
+/// One of the operators, by its Pod and by the address that a proxy sees.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Operator {
+    pub(super) pod: String,
+    pub(super) address: IpAddr,
+}
+
+/// Who leads, and who stands by.
+#[derive(Debug)]
+pub(super) struct Operators {
+    pub(super) leader: Operator,
+    pub(super) standby: Operator,
+}
+
+/// An instance that is another one by now, under the same names.
+#[derive(Debug)]
+pub(super) struct MadeAnew {
+    pub(super) pod: String,
+    pub(super) pod_uid: String,
+    pub(super) claim_uid: String,
+}
+
+impl Scene<'_> {
+    /// Both operators speak with the API server through a proxy from now on.
+    pub(super) fn speak_through_a_proxy(&mut self) -> Result<Arc<StaleApi>, DrillError> {
+        let log = project_root().join("target/e2e/stale-api.log");
+        let proxy = Arc::new(StaleApi::start(&self.stage.cluster, &log)?);
+        self.broken.push(Undo::Direct(proxy.clone()));
+        speak_with(self.stage, Some(proxy.address))?;
+        Ok(proxy)
+    }
+
+    /// Two that are Ready, one of which leads.
+    pub(super) fn until_operators(&mut self) -> Result<Operators, DrillError> {
+        let wait = Wait {
+            what: "two operators, one of which leads",
+            seconds_max: HEALTHY_SECONDS_MAX,
+        };
+        let about = Name::new(OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT);
+        let found = self.stage.wait(&wait, self.terminal, &about, |stage| {
+            let (all, leader) = (operators(stage)?, leader(stage)?);
+            let (mut leads, mut stands_by): (Vec<_>, Vec<_>) = all
+                .into_iter()
+                .partition(|operator| Some(&operator.pod) == leader.as_ref());
+            let both = leads.pop().zip(stands_by.pop());
+            Ok(both.map(|(leader, standby)| Operators { leader, standby }))
+        })?;
+        Ok(found)
+    }
+
+    /// This one leads.
+    pub(super) fn until_leads(&mut self, operator: &Operator) -> Result<(), DrillError> {
+        let what = format!("{} to lead", operator.pod);
+        let wait = Wait {
+            what: &what,
+            seconds_max: HEALTHY_SECONDS_MAX,
+        };
+        let about = Name::new(OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT);
+        self.stage.wait(&wait, self.terminal, &about, |stage| {
+            let leads = leader(stage)?.as_ref() == Some(&operator.pod);
+            Ok(leads.then_some(()))
+        })?;
+        Ok(())
+    }
+
+    /// Still, or the past did nothing.
+    pub(super) fn leads(&self, operator: &Operator) -> Result<(), DrillError> {
+        let leader = leader(self.stage)?;
+        match leader.as_ref() == Some(&operator.pod) {
+            true => Ok(()),
+            false => Err(DrillError::NotSo(format!(
+                "{} was to lead, and {leader:?} does",
+                operator.pod
+            ))),
+        }
+    }
+
+    /// What was broken last is put right, and nothing else.
+    pub(super) fn heal_last(&mut self) -> Result<(), DrillError> {
+        undo_last(self.stage, &mut self.broken)
+    }
+
+    /// Somebody deletes the volume of an instance with its Pod; both are made anew
+    /// under their names.
+    pub(super) fn lose_claim(&mut self, pod: &str) -> Result<MadeAnew, DrillError> {
+        let namespace = self.name.namespace.clone();
+        let uids = |stage: &Stage, claim: &str| -> Result<_, StageError> {
+            let found: Pod = stage.get(&namespace, pod)?;
+            let claim: PersistentVolumeClaim = stage.get(&namespace, claim)?;
+            let anew = found.metadata.uid.zip(claim.metadata.uid);
+            Ok(anew.map(|(pod_uid, claim_uid)| MadeAnew {
+                pod: pod.to_owned(),
+                pod_uid,
+                claim_uid,
+            }))
+        };
+        let found: Pod = self.stage.get(&namespace, pod)?;
+        let claim = claim_of(&found)
+            .ok_or_else(|| DrillError::NotSo(format!("{pod} has no volume of its own")))?;
+        let before = uids(self.stage, &claim)?
+            .ok_or_else(|| DrillError::NotSo(format!("{pod} or {claim} has no uid")))?;
+        let lost = (claim.clone(), before.claim_uid.clone());
+        self.claims_lost.insert(lost);
+        self.kubectl(&["delete", "pvc", &claim, "--wait=false"])?;
+        self.force_delete(pod)?;
+        self.until_healthy()?;
+        let after = uids(self.stage, &claim)?;
+        after
+            .filter(|after| after.pod_uid != before.pod_uid && after.claim_uid != before.claim_uid)
+            .ok_or_else(|| DrillError::NotSo(format!("{pod} and {claim} were not made anew")))
+    }
+
+    /// Each event with this reason, as often as it was told.
+    pub(super) fn told(&self, reason: &str) -> Result<BTreeSet<(String, String)>, DrillError> {
+        let events: Api<Event> = Api::namespaced(self.stage.client(), &self.name.namespace);
+        let all = ListParams::default();
+        let list = self.stage.ask("list events", events.list(&all))?;
+        let told = list.items.into_iter();
+        let told = told.filter(|event| event.reason.as_deref() == Some(reason));
+        Ok(told
+            .filter_map(|event| Some((event.metadata.uid?, event.metadata.resource_version?)))
+            .collect())
+    }
+
+    /// Every deletion that operators asked for after a position of the audit log
+    /// says which very object it means, none was of a claim, and none was of what
+    /// they had not been told of.
+    pub(super) fn deleted_what_was_meant(
+        &self,
+        position: u64,
+        untold: &Report,
+    ) -> Result<(), DrillError> {
+        let mut deletions = self.stage.operator_deletions(position)?;
+        deletions.retain(|deletion| deletion.what.namespace == self.name.namespace);
+        let wrong = deletions
+            .iter()
+            .find_map(|deletion| wrong(deletion, untold));
+        wrong.map_or(Ok(()), |why| Err(DrillError::NotSo(why)))
+    }
+}
+
+/// What is wrong with a deletion, if anything.
+fn wrong(deletion: &OperatorDeletion, untold: &Report) -> Option<String> {
+    let OperatorDeletion { what, uid, done } = deletion;
+    let Some(uid) = uid else {
+        return Some(format!("an operator's \"{what}\" names no uid"));
+    };
+    let mut new = untold.held.iter().filter(|told| told.change == "ADDED");
+    match (done, what.resource.as_str()) {
+        (false, _) => None,
+        (true, "persistentvolumeclaims") => Some(format!("an operator did \"{what}\"")),
+        (true, _) => new
+            .any(|told| told.uid == *uid)
+            .then(|| format!("an operator did \"{what}\", and had never been told of {uid}")),
+    }
+}
+
+/// Where the operators look for the API server; `None` is where every Pod does.
+pub(super) fn speak_with(stage: &Stage, address: Option<SocketAddr>) -> Result<(), DrillError> {
+    let [host, port] = ["KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT"];
+    let (host, port) = match address {
+        Some(address) => (
+            format!("{host}={}", address.ip()),
+            format!("{port}={}", address.port()),
+        ),
+        None => (format!("{host}-"), format!("{port}-")),
+    };
+    let deployment = format!("deployment/{OPERATOR_SERVICE_ACCOUNT}");
+    let here = ["--namespace", OPERATOR_NAMESPACE];
+    let change = ["set", "env", &deployment, &host, &port];
+    stage.cluster.kubectl(here.iter().chain(&change))?;
+    let bound = format!("--timeout={HEALTHY_SECONDS_MAX}s");
+    let done = ["rollout", "status", &deployment, &bound];
+    stage.cluster.kubectl(here.iter().chain(&done))?;
+    Ok(())
+}
+
+/// Both, once no other is there and both are Ready.
+fn operators(stage: &Stage) -> Result<Vec<Operator>, StageError> {
+    let list = stage.operator_pods()?;
+    if list.len() != OPERATORS || !list.iter().all(pod_is_ready) {
+        return Ok(Vec::new());
+    }
+    let operator = |pod: Pod| {
+        let address = pod_address(&pod)?.into();
+        let pod = pod.metadata.name?;
+        Some(Operator { pod, address })
+    };
+    Ok(list.into_iter().filter_map(operator).collect())
+}
+
+/// The name of the Pod that leads.
+fn leader(stage: &Stage) -> Result<Option<String>, StageError> {
+    let leader = stage.leader_if_any()?;
+    Ok(leader.and_then(|pod| pod.metadata.name))
+}
+
+fn claim_of(pod: &Pod) -> Option<String> {
+    let mut volumes = pod.spec.as_ref()?.volumes.iter().flatten();
+    volumes.find_map(|volume| Some(volume.persistent_volume_claim.as_ref()?.claim_name.clone()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use testbed::stage::OperatorWrite;
+    use testbed::stale::Told;
+
+    fn deletion(resource: &str, uid: Option<&str>, done: bool) -> OperatorDeletion {
+        OperatorDeletion {
+            what: OperatorWrite {
+                resource: resource.to_owned(),
+                namespace: "drills".to_owned(),
+                name: "shop-2".to_owned(),
+                verb: "delete".to_owned(),
+            },
+            uid: uid.map(str::to_owned),
+            done,
+        }
+    }
+
+    fn untold(change: &str, uid: &str) -> Report {
+        let told = Told {
+            change: change.to_owned(),
+            kind: "Pod".to_owned(),
+            namespace: "drills".to_owned(),
+            name: "shop-2".to_owned(),
+            uid: uid.to_owned(),
+        };
+        Report {
+            held: vec![told],
+            ..Report::default()
+        }
+    }
+
+    #[test]
+    fn what_is_deleted_was_meant_and_known() {
+        let report = untold("ADDED", "new");
+        let old = deletion("pods", Some("old"), true);
+        assert_eq!(wrong(&old, &report), None);
+        let refused = deletion("persistentvolumeclaims", Some("old"), false);
+        assert_eq!(wrong(&refused, &report), None);
+        let changed = untold("MODIFIED", "old");
+        assert_eq!(wrong(&old, &changed), None, "it was known before");
+    }
+
+    #[test]
+    fn a_name_alone_a_claim_and_what_nobody_told_of_are_wrong() {
+        let report = untold("ADDED", "new");
+        for deletion in [
+            deletion("pods", None, false),
+            deletion("persistentvolumeclaims", Some("old"), true),
+            deletion("pods", Some("new"), true),
+        ] {
+            assert!(wrong(&deletion, &report).is_some(), "{deletion:?}");
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! Drill results as tables, for the terminal and in Markdown.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+
+use super::listener::Spoken;
+use super::oracle::Measured;
+use super::run::Report;
+use testbed::terminal::Table;
+
+/// Milliseconds in seconds; a dash is not known.
+pub(super) fn seconds(milliseconds: Option<u64>) -> String {
+    milliseconds.map_or("–".to_owned(), |milliseconds| {
+        let time = std::time::Duration::from_millis(milliseconds);
+        format!("{:.1} s", time.as_secs_f64())
+    })
+}
+
+fn cells(report: &Report) -> [String; 6] {
+    let (result, gap, healthy, acknowledged) = match &report.result {
+        Ok(measured) => (
+            "passed".to_owned(),
+            seconds(measured.gap_milliseconds),
+            format!("{:.1} s", measured.healthy_seconds),
+            acknowledged(measured),
+        ),
+        Err(why) => {
+            let dash = || "–".to_owned();
+            (format!("FAILED: {}", in_short(why)), dash(), dash(), dash())
+        }
+    };
+    [
+        report.number.to_string(),
+        report.name.clone(),
+        gap,
+        healthy,
+        acknowledged,
+        result,
+    ]
+}
+
+/// The first line, without the file that holds the rest: readers of the table do not
+/// have it.
+pub(super) fn in_short(why: &str) -> &str {
+    let first = why.lines().next().unwrap_or_default();
+    first
+        .split_once(" (all of it is in ")
+        .map_or(first, |(what, _)| what)
+}
+
+fn acknowledged(measured: &Measured) -> String {
+    match measured.given_up {
+        0 => measured.acknowledged.to_string(),
+        some => format!("{}; {some} given up by consent", measured.acknowledged),
+    }
+}
+
+const HEAD: [&str; 6] = [
+    "no.",
+    "fault",
+    "writes away",
+    "Healthy after the fault",
+    "acknowledged, 0 lost",
+    "result",
+];
+
+/// The closing table.
+pub fn table(reports: &[Report]) -> Table {
+    let mut table = Table::new(&HEAD);
+    for report in reports {
+        table.row(cells(report));
+    }
+    table
+}
+
+/// The results in Markdown, merged into the table of an earlier run.
+pub fn markdown(former: &str, reports: &[Report]) -> String {
+    let rows = reports.iter().map(|report| (report.number, cells(report)));
+    merged(former, &HEAD, rows)
+}
+
+const VOICES: [&str; 8] = [
+    "no.",
+    "fault",
+    "situation",
+    "condition",
+    "event",
+    "metric",
+    "log of the operator",
+    "first word after",
+];
+
+/// How each fault was heard, likewise. One whose drill failed was not heard as it has
+/// to be, perhaps: its former row stays.
+pub fn voices(former: &str, reports: &[Report]) -> String {
+    let rows = reports.iter().filter_map(|report| {
+        let measured = report.result.as_ref().ok()?;
+        Some((report.number, heard(report, &measured.spoken)))
+    });
+    merged(former, &VOICES, rows)
+}
+
+fn heard(report: &Report, spoken: &Spoken) -> [String; 8] {
+    let words = spoken.cells.iter().map(|cell| match cell.is_empty() {
+        true => "–".to_owned(),
+        false => cell.clone(),
+    });
+    let seconds = spoken.seconds.map(|seconds| format!("{seconds:.1} s"));
+    let mut cells = [report.number.to_string(), report.name.clone()]
+        .into_iter()
+        .chain(words)
+        .chain([seconds.unwrap_or("–".to_owned())]);
+    std::array::from_fn(|_| cells.next().unwrap_or_default())
+}
+
+fn merged<const N: usize>(
+    former: &str,
+    head: &[&str; N],
+    new: impl Iterator<Item = (u16, [String; N])>,
+) -> String {
+    let number = |row: &str| row.split('|').nth(1)?.trim().parse::<u16>().ok();
+    let mut rows: BTreeMap<u16, String> = former
+        .lines()
+        .filter_map(|row| Some((number(row)?, row.to_owned())))
+        .collect();
+    rows.extend(new.map(|(number, cells)| (number, format!("| {} |", cells.join(" | ")))));
+    let mut text = format!("| {} |\n|{}\n", head.join(" | "), "---|".repeat(N));
+    for row in rows.values() {
+        // Writing to a String does not fail.
+        let _ = writeln!(text, "{row}");
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn report(number: u16, result: Result<Measured, String>) -> Report {
+        Report {
+            number,
+            name: format!("Drill{number}"),
+            result,
+            seconds: 1.0,
+        }
+    }
+
+    #[test]
+    fn what_was_not_run_keeps_its_row() {
+        let former = markdown(
+            "",
+            &[
+                report(2, Ok(Measured::default())),
+                report(30, Err("it burnt\nat both ends".to_owned())),
+            ],
+        );
+        let table = markdown(
+            &former,
+            &[
+                report(7, Ok(Measured::default())),
+                report(30, Ok(Measured::default())),
+            ],
+        );
+        let numbers: Vec<&str> = table
+            .lines()
+            .skip(2)
+            .filter_map(|row| row.split('|').nth(1))
+            .map(str::trim)
+            .collect();
+        assert_eq!(numbers, ["2", "7", "30"]);
+        assert!(former.contains("FAILED: it burnt |"), "{former}");
+        assert!(!table.contains("burnt"), "{table}");
+    }
+
+    #[test]
+    fn a_failure_is_told_without_the_file_that_holds_the_rest() {
+        let why = "it was not heard (all of it is in target/e2e/a.txt):\nno event";
+        assert_eq!(in_short(why), "it was not heard");
+        assert_eq!(in_short("it burnt (twice)"), "it burnt (twice)");
+    }
+
+    #[test]
+    fn a_fault_whose_drill_failed_keeps_the_voice_that_was_heard_before() {
+        let spoken = |seconds| {
+            let cells = ["Blocked", "", "", "", ""].map(str::to_owned);
+            let spoken = Spoken {
+                cells,
+                seconds: Some(seconds),
+            };
+            Ok(Measured {
+                spoken,
+                ..Measured::default()
+            })
+        };
+        let former = voices("", &[report(2, spoken(1.0)), report(3, spoken(1.0))]);
+        let failed = report(2, Err("it burnt".to_owned()));
+        let table = voices(&former, &[failed, report(3, spoken(2.0))]);
+        let rows: Vec<&str> = table.lines().skip(2).collect();
+        assert_eq!(
+            rows,
+            [
+                "| 2 | Drill2 | Blocked | – | – | – | – | 1.0 s |",
+                "| 3 | Drill3 | Blocked | – | – | – | – | 2.0 s |",
+            ]
+        );
+    }
+}

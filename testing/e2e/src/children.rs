@@ -1,0 +1,86 @@
+//! The objects that a cluster made, as kubectl names them.
+
+use serde_json::Value;
+use testbed::stage::Name;
+
+use crate::{Field, stage};
+
+/// Every kind of child.
+const KINDS: &str =
+    "pods,services,configmaps,secrets,persistentvolumeclaims,poddisruptionbudgets.policy";
+
+impl Field {
+    /// All of them: `service/shop-primary`.
+    pub fn children(&self) -> Vec<String> {
+        let label = format!("{}={}", manifests::labels::CLUSTER, self.name.name);
+        let words = ["get", KINDS, "--selector", &label, "--output", "name"];
+        let listed = self.kubectl(&words);
+        let mut names: Vec<String> = listed.lines().map(str::to_owned).collect();
+        names.sort();
+        names
+    }
+
+    /// One object, as the API server shows it with its managed fields; null where
+    /// there is none.
+    pub fn json(&self, object: &str) -> Value {
+        let flags = [
+            "--ignore-not-found",
+            "--output=json",
+            "--show-managed-fields",
+        ];
+        let text = self.kubectl(&[&["get", object][..], &flags[..]].concat());
+        match text.trim() {
+            "" => Value::Null,
+            text => serde_json::from_str(text).unwrap(),
+        }
+    }
+
+    /// A field of it by a JSON pointer; null where there is none.
+    pub fn field(&self, object: &str, pointer: &str) -> Value {
+        let json = self.json(object);
+        json.pointer(pointer).cloned().unwrap_or_default()
+    }
+
+    /// Somebody else applies fields of an object, under a manager's name, by force.
+    pub fn apply_as(&self, manager: &str, object: &str, fields: &Value) {
+        let live = self.json(object);
+        let mut wanted = fields.clone();
+        for key in ["apiVersion", "kind"] {
+            wanted[key] = live[key].clone();
+        }
+        for key in ["name", "namespace"] {
+            wanted["metadata"][key] = live["metadata"][key].clone();
+        }
+        stage().apply_as(manager, &wanted.to_string()).unwrap();
+    }
+
+    /// Names and uids of its Pods.
+    pub fn pods(&self) -> Vec<(String, String)> {
+        pods_of(&self.name)
+    }
+
+    /// The notes of events about the cluster with this reason.
+    pub fn told(&self, reason: &str) -> Vec<String> {
+        let selector = format!("reason={reason}");
+        let words = [
+            "get",
+            "events",
+            "--field-selector",
+            &selector,
+            "--output",
+            "json",
+        ];
+        let events: Value = serde_json::from_str(&self.kubectl(&words)).unwrap();
+        let items = events["items"].as_array().cloned().unwrap_or_default();
+        let note = |event: Value| event["message"].as_str().unwrap_or_default().to_owned();
+        items.into_iter().map(note).collect()
+    }
+}
+
+fn pods_of(name: &Name) -> Vec<(String, String)> {
+    let pods = stage().pods(name).unwrap();
+    let named = pods
+        .into_iter()
+        .map(|pod| (pod.metadata.name.unwrap(), pod.metadata.uid.unwrap()));
+    named.collect()
+}

@@ -1,0 +1,71 @@
+//! What is inside MySQL that a cluster made there, looked at as an administrator.
+
+use std::collections::BTreeSet;
+
+use testbed::stage::Passwords;
+
+use crate::{Field, stage};
+
+/// What mysqld brings along (manual, 8.2.9 "Reserved Accounts"), and what the
+/// agent makes beside the replication accounts.
+const ACCOUNTS: [&str; 7] = [
+    "app",
+    "katazuke_admin",
+    "katazuke_agent",
+    "mysql.infoschema",
+    "mysql.session",
+    "mysql.sys",
+    "root",
+];
+
+const SCHEMAS: [&str; 5] = [
+    "app",
+    "information_schema",
+    "mysql",
+    "performance_schema",
+    "sys",
+];
+
+impl Field {
+    /// Waits until every instance holds the accounts, schemas and channels of a
+    /// cluster of so many instances, and nothing else. A replica hears with its next
+    /// order, or at its next start, of one that is gone: until then it may hold the
+    /// accounts of a cluster of the former size.
+    pub fn holds_nothing_but_ours(&self, passwords: &Passwords, replicas: u32, former: u32) {
+        let primary = self.is_healthy().primary().map(str::to_owned);
+        let schemas: BTreeSet<String> = SCHEMAS.map(str::to_owned).into();
+        for (pod, _) in self.pods() {
+            let size = match primary.as_ref() == Some(&pod) {
+                true => replicas,
+                false => former,
+            };
+            let peers = (0..size).map(|ordinal| format!("kz_shop-{ordinal}"));
+            let accounts: BTreeSet<String> = peers.chain(ACCOUNTS.map(str::to_owned)).collect();
+            let mut left = Vec::new();
+            self.until_there(&format!("nothing else to be inside {pod}"), || {
+                let namespace = &self.name.namespace;
+                let mut admin = stage().admin(namespace, &pod, passwords).unwrap();
+                let mut listed = |query: &str| -> BTreeSet<String> {
+                    let query = format!("SELECT COALESCE(GROUP_CONCAT(x), '') FROM ({query}) AS t");
+                    let names = admin.value(&query).unwrap();
+                    let names = names.split(',').filter(|name| !name.is_empty());
+                    names.map(str::to_owned).collect()
+                };
+                let users = listed("SELECT user AS x FROM mysql.user");
+                let made = listed("SELECT schema_name AS x FROM information_schema.schemata");
+                let channels = listed(
+                    "SELECT CONCAT('channel <', channel_name, '>') AS x \
+                     FROM performance_schema.replication_connection_configuration",
+                );
+                let one = BTreeSet::from(["channel <>".to_owned()]);
+                left = users.difference(&accounts).cloned().collect();
+                left.extend(made.difference(&schemas).cloned());
+                left.extend(channels.difference(&one).cloned());
+                if !left.is_empty() {
+                    println!("{pod}: {left:?}");
+                }
+                left.is_empty()
+            });
+        }
+    }
+}

@@ -1,0 +1,246 @@
+//! Good and bad specs against a real API server: the same files that the tests
+//! of `api` check without one. Dry runs, except where an update needs a before.
+
+use std::path::{Path, PathBuf};
+
+use api::{GROUP, KIND, VERSION};
+use kube::Api;
+use kube::api::{
+    ApiResource, DeleteParams, DynamicObject, GroupVersionKind, Patch, PatchParams, PostParams,
+};
+use serde::Deserialize;
+use serde_json::Value;
+use testbed::host::{feed, project_root};
+use testbed::stage::{Stage, StageError};
+
+/// A file: documents to be applied before, and one to be judged.
+struct Case {
+    file: String,
+    /// Where and with which sentence; `None`: accepted.
+    refused: Option<(String, String)>,
+    before: Vec<DynamicObject>,
+    judged: DynamicObject,
+}
+
+fn cases(folder: &str) -> Vec<Case> {
+    let folder = project_root().join("crates/api/tests").join(folder);
+    let entries = std::fs::read_dir(folder).unwrap();
+    let mut files: Vec<PathBuf> = entries.map(|entry| entry.unwrap().path()).collect();
+    files.sort();
+    files.iter().map(|path| case(path)).collect()
+}
+
+fn case(path: &Path) -> Case {
+    let text = std::fs::read_to_string(path).unwrap();
+    let header = |key: &str| {
+        let line = text.lines().find_map(|line| line.strip_prefix(key));
+        line.map(|rest| rest.trim().to_owned())
+    };
+    let documents = serde_yaml_ng::Deserializer::from_str(&text);
+    let mut documents: Vec<DynamicObject> = documents
+        .map(|document| DynamicObject::deserialize(document).unwrap())
+        .collect();
+    let judged = documents.pop().unwrap();
+    Case {
+        file: path.file_name().unwrap().to_string_lossy().into_owned(),
+        refused: header("# refused:").map(|says| (header("# at:").unwrap_or_default(), says)),
+        before: documents,
+        judged,
+    }
+}
+
+fn resources(stage: &Stage, kind: &str) -> Api<DynamicObject> {
+    let plural = format!("{}s", kind.to_lowercase());
+    let kind = GroupVersionKind::gvk(GROUP, VERSION, kind);
+    let resource = ApiResource::from_gvk_with_plural(&kind, &plural);
+    Api::namespaced_with(stage.client(), "default", &resource)
+}
+
+/// What the API server says to the last document.
+fn judge(stage: &Stage, case: &Case) -> Result<(), String> {
+    let kind = &case.judged.types.as_ref().unwrap().kind;
+    let resources = resources(stage, kind);
+    let name = case.judged.metadata.name.clone().unwrap();
+    // Applied, as an update by replacement would race with an operator.
+    let apply = PatchParams::apply("e2e");
+    for document in &case.before {
+        let document = Patch::Apply(document);
+        stage
+            .ask("apply", resources.patch(&name, &apply, &document))
+            .unwrap();
+    }
+    let answer = if case.before.is_empty() {
+        let dry = PostParams {
+            dry_run: true,
+            ..PostParams::default()
+        };
+        stage.ask("create", resources.create(&dry, &case.judged))
+    } else {
+        let dry = apply.dry_run();
+        let judged = Patch::Apply(&case.judged);
+        let answer = stage.ask("apply", resources.patch(&name, &dry, &judged));
+        let now = DeleteParams::default();
+        stage.ask("delete", resources.delete(&name, &now)).unwrap();
+        answer
+    };
+    match answer {
+        Ok(_) => Ok(()),
+        Err(StageError::Api { source, .. }) => Err(source.to_string()),
+        Err(other) => panic!("{other}"),
+    }
+}
+
+/// The first sentence that is not as the file says.
+fn difference(case: &Case, answer: &Result<(), String>) -> Option<String> {
+    let wrong = match (&case.refused, answer) {
+        (None, Ok(())) => return None,
+        (None, Err(says)) => format!("should be accepted: {says}"),
+        (Some((_, sentence)), Ok(())) => format!("should be refused: {sentence}"),
+        (Some((at, sentence)), Err(says)) => {
+            if says.contains(at.as_str()) && says.contains(sentence.as_str()) {
+                return None;
+            }
+            format!("should be refused at `{at}` with `{sentence}`, but: {says}")
+        }
+    };
+    Some(format!("{}: {wrong}", case.file))
+}
+
+#[test]
+fn every_spec_is_accepted_or_refused_as_its_file_says() {
+    as_the_files_say("specs", "deploy/00-crd.yaml");
+}
+
+#[test]
+fn every_game_day_is_accepted_or_refused_as_its_file_says() {
+    let definitions = "deploy/game-days/00-crds.yaml";
+    as_the_files_say("game_days", definitions);
+}
+
+fn install_crds(stage: &Stage, file: &str) {
+    let path = project_root().join(file);
+    stage.apply(&path).unwrap();
+    let file = format!("--filename={}", path.display());
+    let wait = [
+        "wait",
+        "--for=condition=Established",
+        "--timeout=60s",
+        &file,
+    ];
+    stage.cluster.kubectl(wait).unwrap();
+}
+
+/// The Katazuke resources in the YAML blocks of the user documentation, with their pages.
+fn documented_resources() -> Vec<(PathBuf, Value)> {
+    let folders = ["", "docs", "docs/guide", "docs/runbooks"];
+    let pages = folders
+        .iter()
+        .flat_map(|folder| std::fs::read_dir(project_root().join(folder)).unwrap())
+        .map(|entry| entry.unwrap().path())
+        .filter(|path| path.extension() == Some("md".as_ref()));
+    let mut resources = Vec::new();
+    for page in pages {
+        let text = std::fs::read_to_string(&page).unwrap();
+        for block in text.split("```yaml\n").skip(1) {
+            let (yaml, _) = block.split_once("```").unwrap();
+            for document in serde_yaml_ng::Deserializer::from_str(yaml) {
+                let resource = Value::deserialize(document)
+                    .unwrap_or_else(|error| panic!("{}: {error}", page.display()));
+                let api_version = resource["apiVersion"].as_str();
+                // A `spec` fragment is included, and fails: it cannot be validated.
+                if api_version.map_or(resource["spec"].is_object(), |it| it.starts_with(GROUP)) {
+                    resources.push((page.clone(), resource));
+                }
+            }
+        }
+    }
+    resources
+}
+
+#[test]
+fn every_resource_in_the_documentation_is_valid() {
+    let stage = e2e::bare_stage();
+    install_crds(&stage, "deploy/00-crd.yaml");
+    install_crds(&stage, "deploy/game-days/00-crds.yaml");
+    let validate = |resource: &Value| {
+        let mut kubectl = stage.cluster.kubectl_command();
+        kubectl.args([
+            "create",
+            "--dry-run=server",
+            "--validate=strict",
+            "--filename=-",
+        ]);
+        feed(&mut kubectl, &resource.to_string())
+    };
+    let resources = documented_resources();
+    assert!(resources.len() > 5, "only {} examples", resources.len());
+    for (page, mut resource) in resources {
+        resource["metadata"]["namespace"] = "kube-public".into();
+        validate(&resource).unwrap_or_else(|error| panic!("{}: {error}", page.display()));
+        resource["spec"]["misspelled"] = true.into();
+        assert!(
+            validate(&resource).is_err(),
+            "an unknown field was accepted"
+        );
+    }
+}
+
+fn as_the_files_say(folder: &str, definitions: &str) {
+    let stage = e2e::bare_stage();
+    install_crds(&stage, definitions);
+    let cases = cases(folder);
+    let refused = cases.iter().filter(|case| case.refused.is_some()).count();
+    assert!(
+        refused > 10 && cases.len() > refused,
+        "files of both kinds: {}",
+        cases.len()
+    );
+    let wrong: Vec<String> = cases
+        .iter()
+        .filter_map(|case| difference(case, &judge(&stage, case)))
+        .collect();
+    assert!(
+        wrong.is_empty(),
+        "{} of {}:\n{}",
+        wrong.len(),
+        cases.len(),
+        wrong.join("\n")
+    );
+}
+
+#[test]
+fn what_deploy_holds_is_accepted() {
+    let stage = e2e::bare_stage();
+    for folder in ["deploy", "deploy/game-days"] {
+        stage.apply(&project_root().join(folder)).unwrap();
+    }
+}
+
+/// Without an operator: kstatus takes a resource without a status for a success.
+#[test]
+fn a_resource_that_nobody_looked_at_says_so_itself() {
+    let stage = e2e::bare_stage();
+    install_crds(&stage, "deploy/00-crd.yaml");
+    let namespace = "e2e-unseen";
+    stage.make_namespace(namespace).unwrap();
+    let resource = serde_json::json!({
+        "apiVersion": format!("{GROUP}/{VERSION}"),
+        "kind": KIND,
+        "metadata": {"name": "shop", "namespace": namespace},
+        "spec": {"image": "mysql:9.7", "storage": {"size": "1Gi"}},
+    });
+    stage.apply_text(&resource.to_string()).unwrap();
+    let kubectl = |words: &[&str]| {
+        let all = [&["--namespace", namespace], words].concat();
+        stage.cluster.kubectl(all).unwrap()
+    };
+    let object = kubectl(&["get", "mysqlcluster", "shop", "--output", "json"]);
+    let status = &serde_json::from_str::<Value>(&object).unwrap()["status"];
+    assert_eq!(status["situation"], "Unseen");
+    assert_eq!(status["conditions"][0]["status"], "Unknown");
+    let judged = stage.cluster.kstatus(&object).unwrap();
+    assert!(judged.contains("InProgress"), "{judged}");
+    let shown = kubectl(&["get", "mysqlcluster", "shop"]);
+    assert!(shown.contains("Unseen"), "{shown}");
+    kubectl(&["delete", "namespace", namespace, "--wait=false"]);
+}

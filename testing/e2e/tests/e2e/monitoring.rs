@@ -1,0 +1,125 @@
+//! The alerts and the dashboard without Kubernetes: the unit tests of promtool, and a
+//! real Prometheus that scrapes what the programs would tell (`exposition`). What can be
+//! caused on a real cluster is shown there, in `alerts.rs`; the rest is shown here.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::process::Command;
+
+use e2e::NOT_CAUSED;
+use manifests::monitoring::meta_label;
+use testbed::host::{Progress, project_root, run};
+use testbed::prometheus::{
+    DASHBOARD, Exposition, Port, Prometheus, PrometheusError, Query, RULES, alerts, programs,
+    queries, quick,
+};
+
+const OPERATOR: &str = include_str!("exposition/operator.txt");
+const AGENT: &str = include_str!("exposition/agent.txt");
+/// Prometheus looks for new targets every five seconds.
+const SECONDS_MAX: u64 = 60;
+
+#[test]
+fn every_alert_has_a_unit_test_and_all_of_them_pass() {
+    let folder = project_root().join("monitoring/tests");
+    let files = std::fs::read_dir(folder).unwrap();
+    let files: Vec<_> = files.map(|file| file.unwrap().path()).collect();
+    let texts: Vec<_> = files.iter().map(std::fs::read_to_string).collect();
+    for alert in alerts(RULES) {
+        let expected = format!("alertname=\"{alert}\"");
+        let is_expected = texts.iter().flatten().any(|text| text.contains(&expected));
+        assert!(is_expected, "no unit test expects {alert}");
+    }
+    let promtool = programs(&Progress::shown()).unwrap().promtool;
+    run(Command::new(promtool).args(["test", "rules"]).args(files)).unwrap();
+}
+
+/// A port of a Pod as Kubernetes would show it.
+fn port(of: &Exposition, pod: &str, labels: &[(&str, &str)]) -> Port {
+    let known = [
+        ("namespace", "db"),
+        ("pod_name", pod),
+        ("pod_phase", "Running"),
+        ("pod_container_port_name", "probes"),
+    ];
+    let known = known.map(|(name, value)| (format!("__meta_kubernetes_{name}"), value.to_owned()));
+    let labels = labels.iter();
+    let labels = labels.map(|(name, value)| (meta_label(name), (*value).to_owned()));
+    Port {
+        address: of.address().to_string(),
+        labels: known.into_iter().chain(labels).collect::<BTreeMap<_, _>>(),
+    }
+}
+
+/// These alerts fire, and no other.
+fn fire(alerts: &[&str]) -> impl Fn(&Prometheus) -> Result<bool, PrometheusError> + use<> {
+    let alerts: BTreeSet<String> = alerts.iter().map(|name| (*name).to_owned()).collect();
+    move |prometheus| Ok(prometheus.firing()? == alerts)
+}
+
+/// The queries of the dashboard that find nothing.
+fn unanswered(prometheus: &Prometheus) -> Result<Vec<Query>, PrometheusError> {
+    let mut left = Vec::new();
+    for query in queries(DASHBOARD, "db", "shop")? {
+        if prometheus.query(&query.expr)?.is_empty() {
+            left.push(query);
+        }
+    }
+    Ok(left)
+}
+
+#[test]
+fn a_real_prometheus_answers_the_dashboard_and_fires_what_nobody_can_cause() {
+    let [operator, agent] = [OPERATOR, AGENT].map(|text| Exposition::new(text).unwrap());
+    let replica = AGENT.replace("read_only 0", "read_only 1");
+    let replica = format!("{replica}katazuke_agent_mysqld_lag_seconds 0\n");
+    let replica = Exposition::new(&replica).unwrap();
+    let prometheus = Prometheus::start(&quick(RULES).unwrap(), None).unwrap();
+    let operators = [
+        ("app.kubernetes.io/name", "katazuke"),
+        ("app.kubernetes.io/component", "operator"),
+    ];
+    let instances = [
+        ("app.kubernetes.io/component", "instance"),
+        ("app.kubernetes.io/managed-by", "katazuke"),
+        ("mysql.katazuke.dev/cluster", "shop"),
+    ];
+    let ports = [
+        port(&operator, "katazuke-operator-a", &operators),
+        port(&agent, "shop-0", &instances),
+        port(&replica, "shop-1", &instances),
+    ];
+    prometheus.ports(&ports).unwrap();
+    let mut left = Vec::new();
+    let all = "every query of the dashboard to be answered, and nothing to fire";
+    let well = prometheus.until(all, SECONDS_MAX, |prometheus| {
+        left = unanswered(prometheus)?;
+        Ok(left.is_empty() && prometheus.firing()?.is_empty())
+    });
+    assert!(well.is_ok(), "{well:?}; without an answer: {left:#?}");
+
+    let refused = "katazuke_errors_total{step=\"clustering\",reason=\"WriteStatus\"} NOW\n";
+    let panicked = OPERATOR.replace("panics_total 0", "panics_total 1");
+    let failed =
+        "katazuke_gameday_last_verdict{namespace=\"db\",cluster=\"shop\",verdict=\"Fail\"} 1\n";
+    let missed = "katazuke_gameday_missed{namespace=\"db\",cluster=\"shop\"} 1\n";
+    operator.now(&format!("{panicked}{refused}{failed}{missed}"));
+    agent.now(&AGENT.replace("expiry_time_seconds 4102444800", "expiry_time_seconds 1"));
+    let wanted = [
+        "KatazukeApiRefuses",
+        "KatazukeCertificateEnding db/shop",
+        "KatazukeGameDayFailed db/shop",
+        "KatazukeGameDaysNotRun",
+        "KatazukePanicked",
+    ];
+    let bare = wanted.map(|name| name.split(' ').next().unwrap());
+    assert_eq!(bare, NOT_CAUSED, "those that alerts.rs leaves out");
+    let what = "the five alerts to fire, and no other";
+    prometheus.until(what, SECONDS_MAX, fire(&wanted)).unwrap();
+
+    operator.now(&panicked);
+    agent.now(AGENT);
+    let what = "all others to clear; a panic is told for an hour";
+    prometheus
+        .until(what, SECONDS_MAX, fire(&wanted[4..]))
+        .unwrap();
+}

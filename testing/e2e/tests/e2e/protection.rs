@@ -1,0 +1,267 @@
+//! Protection from deletion, at a real API server, without an operator: the
+//! policies of deploy/25-protection.yaml alone.
+
+use api::MySQLCluster;
+use kube::api::{DeleteParams, ListParams};
+use kube::{Api, CustomResourceExt};
+use serde_json::json;
+use testbed::host::project_root;
+use testbed::stage::{Name, Stage, Wait};
+use testbed::terminal::Terminal;
+
+const LABEL: &str = manifests::labels::PROTECTED;
+
+/// A namespace, with the policies in force.
+struct Place {
+    stage: Stage,
+    namespace: &'static str,
+}
+
+impl Place {
+    fn new(namespace: &'static str) -> Self {
+        let stage = e2e::bare_stage();
+        for file in ["00-crd.yaml", "10-namespace.yaml", "25-protection.yaml"] {
+            stage
+                .apply(&project_root().join("deploy").join(file))
+                .unwrap();
+        }
+        stage.make_namespace(namespace).unwrap();
+        let place = Self { stage, namespace };
+        // A policy that was just applied lets everything through for a moment.
+        place.kubectl(&["create", "configmap", "probe"]).unwrap();
+        place.label("namespace", namespace, "true");
+        let probe = ["delete", "namespace", namespace, "--dry-run=server"];
+        place.until("the policies to be in force", |place| {
+            place.kubectl(&probe).is_err()
+        });
+        place.unlabel("namespace", namespace);
+        place
+    }
+
+    fn kubectl(&self, words: &[&str]) -> Result<String, String> {
+        let mut all = vec!["--namespace", self.namespace];
+        all.extend(words);
+        let said = self.stage.cluster.kubectl(all);
+        said.map_err(|error| format!("{error:?}").replace('\\', ""))
+    }
+
+    fn label(&self, what: &str, name: &str, value: &str) {
+        let label = format!("{LABEL}={value}");
+        self.kubectl(&["label", "--overwrite", what, name, &label])
+            .unwrap();
+    }
+
+    fn unlabel(&self, what: &str, name: &str) {
+        self.kubectl(&["label", what, name, &format!("{LABEL}-")])
+            .unwrap();
+    }
+
+    fn until(&self, what: &str, is_so: impl Fn(&Self) -> bool) {
+        let wait = Wait {
+            what,
+            seconds_max: 90,
+        };
+        let about = Name::new(self.namespace, "kept");
+        let found = |_: &Stage| Ok(is_so(self).then_some(()));
+        self.stage
+            .wait(&wait, &mut Terminal::new(), &about, found)
+            .unwrap();
+    }
+
+    fn cluster(&self, name: &str, deletion: &serde_json::Value) {
+        let resource = json!({
+            "apiVersion": format!("{}/{}", api::GROUP, api::VERSION), "kind": api::KIND,
+            "metadata": {"name": name, "namespace": self.namespace},
+            // An operator that is there makes neither Pods nor claims.
+            "spec": {"image": "mysql:9.7", "paused": true, "storage": {"size": "1Gi"}, "deletion": deletion},
+        });
+        self.stage.apply_text(&resource.to_string()).unwrap();
+    }
+
+    fn clusters(&self) -> Api<MySQLCluster> {
+        Api::namespaced(self.stage.client(), self.namespace)
+    }
+
+    /// Names of the clusters that are there and stay.
+    fn names(&self) -> Vec<String> {
+        let (clusters, all) = (self.clusters(), ListParams::default());
+        let listed = self
+            .stage
+            .ask("list", async { clusters.list(&all).await })
+            .unwrap();
+        let stays = listed
+            .items
+            .into_iter()
+            .filter(|one| one.metadata.deletion_timestamp.is_none());
+        stays.filter_map(|one| one.metadata.name).collect()
+    }
+
+    fn claim(&self, name: &str) {
+        let claim = json!({
+            "apiVersion": "v1", "kind": "PersistentVolumeClaim",
+            "metadata": {"name": name, "namespace": self.namespace},
+            "spec": {
+                "accessModes": ["ReadWriteOnce"], "storageClassName": "none",
+                "resources": {"requests": {"storage": "1Gi"}},
+            },
+        });
+        self.stage.apply_text(&claim.to_string()).unwrap();
+    }
+
+    /// Deletes the namespace and waits until it is gone.
+    fn ends(&self) {
+        let namespace = format!("namespace/{}", self.namespace);
+        self.kubectl(&["delete", &namespace, "--wait=false"])
+            .unwrap();
+        self.kubectl(&["wait", "--for=delete", &namespace, "--timeout=180s"])
+            .unwrap();
+    }
+}
+
+#[test]
+fn a_protected_cluster_is_not_deleted_until_that_is_lifted_as_the_sentence_says() {
+    let place = Place::new("protected-cluster");
+    place.cluster("kept", &json!({"protection": true}));
+    place.cluster("free", &json!({"protection": false}));
+    place.cluster("unset", &json!({}));
+    let said = place
+        .kubectl(&["delete", "mysqlcluster", "kept"])
+        .unwrap_err();
+    let lift = "kubectl --namespace protected-cluster patch mysqlcluster kept --type merge --patch";
+    for words in [
+        "MySQLCluster kept is protected",
+        lift,
+        r#"'{"spec":{"deletion":{"protection":false}}}'"#,
+    ] {
+        assert!(said.contains(words), "{words}: {said}");
+    }
+    place.kubectl(&["delete", "mysqlcluster", "unset"]).unwrap();
+    // Of a collection each is asked for.
+    let (clusters, all, now) = (
+        place.clusters(),
+        ListParams::default(),
+        DeleteParams::default(),
+    );
+    let collection = async { clusters.delete_collection(&now, &all).await };
+    let answer = place.stage.ask("delete all", collection);
+    assert!(answer.is_err(), "a collection with a protected one in it");
+    assert!(
+        place.names().contains(&"kept".to_owned()),
+        "{:?}",
+        place.names()
+    );
+    let patch = r#"{"spec":{"deletion":{"protection":false}}}"#;
+    place
+        .kubectl(&[
+            "patch",
+            "mysqlcluster",
+            "kept",
+            "--type=merge",
+            "--patch",
+            patch,
+        ])
+        .unwrap();
+    place.kubectl(&["delete", "mysqlcluster", "--all"]).unwrap();
+    assert_eq!(place.names(), Vec::<String>::new());
+    place.ends();
+}
+
+#[test]
+fn a_labelled_namespace_and_the_claims_of_a_protected_cluster_are_not_deleted() {
+    let place = Place::new("protected-objects");
+    place.claim("data-kept-0-0");
+    place.claim("data-free-0-0");
+    place.label("pvc", "data-kept-0-0", "true");
+    place.label("pvc", "data-free-0-0", "false");
+    let said = place
+        .kubectl(&["delete", "pvc", "data-kept-0-0"])
+        .unwrap_err();
+    assert!(
+        said.contains("claim data-kept-0-0 holds data of a protected MySQLCluster"),
+        "{said}"
+    );
+    place.kubectl(&["delete", "pvc", "data-free-0-0"]).unwrap();
+    // The operator deletes a claim where spec.deletion.onScaleDown says so.
+    let operator = format!(
+        "--as=system:serviceaccount:{}:{}",
+        manifests::OPERATOR_NAMESPACE,
+        manifests::OPERATOR_SERVICE_ACCOUNT
+    );
+    place
+        .stage
+        .apply(&project_root().join("deploy/20-rights.yaml"))
+        .unwrap();
+    place
+        .kubectl(&["delete", "pvc", "data-kept-0-0", &operator])
+        .unwrap();
+    place.label("namespace", place.namespace, "true");
+    let said = place
+        .kubectl(&["delete", "namespace", place.namespace])
+        .unwrap_err();
+    assert!(
+        said.contains("Namespace protected-objects is protected by its label"),
+        "{said}"
+    );
+    assert!(
+        said.contains(&format!(
+            "kubectl label namespace protected-objects {LABEL}-"
+        )),
+        "{said}"
+    );
+    place.unlabel("namespace", place.namespace);
+    place.ends();
+}
+
+/// Asked only: with it would go the clusters of every other test.
+#[test]
+fn the_definition_of_clusters_is_not_deleted_with_all_of_them() {
+    let place = Place::new("protected-definition");
+    let definition = MySQLCluster::crd_name();
+    let said = place
+        .kubectl(&["delete", "crd", definition, "--dry-run=server"])
+        .unwrap_err();
+    let lift = format!("kubectl label crd {definition} {LABEL}-");
+    for words in ["Kubernetes deletes every MySQLCluster with it", &lift] {
+        assert!(said.contains(words), "{words}: {said}");
+    }
+    place.ends();
+}
+
+#[test]
+fn a_namespace_that_is_deleted_leaves_a_protected_cluster_and_its_claims_and_says_so() {
+    let place = Place::new("protected-namespace");
+    place.cluster("kept", &json!({"protection": true}));
+    place.cluster("free", &json!({}));
+    place.claim("data-kept-0-0");
+    place.label("pvc", "data-kept-0-0", "true");
+    place
+        .kubectl(&["delete", "namespace", place.namespace, "--wait=false"])
+        .unwrap();
+    let words = ["get", "namespace", place.namespace, "--output=json"];
+    place.until("the namespace to say what holds it", |place| {
+        let said = place.kubectl(&words).unwrap();
+        said.contains("MySQLCluster kept is protected")
+            || said.contains("claim data-kept-0-0 holds")
+    });
+    place.until("all else to be gone", |place| {
+        place.kubectl(&["get", "configmap", "probe"]).is_err()
+    });
+    assert!(place.names().contains(&"kept".to_owned()));
+    assert!(place.kubectl(&["get", "pvc", "data-kept-0-0"]).is_ok());
+    let patch = r#"{"spec":{"deletion":{"protection":false}}}"#;
+    place
+        .kubectl(&[
+            "patch",
+            "mysqlcluster",
+            "kept",
+            "--type=merge",
+            "--patch",
+            patch,
+        ])
+        .unwrap();
+    place.unlabel("pvc", "data-kept-0-0");
+    let namespace = format!("namespace/{}", place.namespace);
+    place
+        .kubectl(&["wait", "--for=delete", &namespace, "--timeout=180s"])
+        .unwrap();
+}

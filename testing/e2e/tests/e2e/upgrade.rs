@@ -1,0 +1,247 @@
+//! Upgrade from the last release to this checkout. The test needs a local cluster on which
+//! Katazuke is not installed yet: `cargo xtask test --tier upgrade`.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Instant;
+
+use e2e::{Field, install_release, stage};
+use k8s_openapi::api::core::v1::Pod;
+use serde_json::{Value, json};
+use testbed::host::sha256;
+use testbed::image::{KATAZUKE, RELEASE};
+use testbed::stage::mysqld_processes;
+use testbed::terminal::Terminal;
+use testbed::workload::{History, Writer};
+
+/// Acknowledged writes required between two steps.
+const WRITES_PER_STEP: usize = 150;
+const RETAINED_CLAIMS: [&str; 2] = ["pvc/data-shop-0-0", "pvc/data-shop-1-0"];
+
+#[test]
+fn upgrade_from_the_last_release_restarts_no_database_and_loses_no_data() {
+    let started = Instant::now();
+    let done = |step: &str| println!("{:4} s  {step}", started.elapsed().as_secs());
+
+    install_release();
+    let cluster = Field::with("upgrade", &json!({"replicas": 3}));
+    wait_for_leader(&cluster, RELEASE);
+    let retained = RetainedVolumes::create();
+    cluster.is_healthy();
+    let mut writer = cluster.writer_that_pauses(1, 50);
+    wait_for_writes(&cluster, &mut writer);
+    done("installed the release and wrote data");
+
+    upgrade_without_restart(&cluster, &mut writer);
+    done("upgraded the operator");
+
+    // Before each failover both replicas run the same agent version, which fixes the
+    // direction whichever of them is elected.
+    let upgraded = replica_with_old_agent(&cluster);
+    recreate_pod(&cluster, &upgraded);
+    switch_over(&cluster, &upgraded);
+    fail_over(&cluster, &mut writer, KATAZUKE, RELEASE);
+    done("failed over from a new agent to an old agent");
+
+    recreate_pod(&cluster, &replica_with_old_agent(&cluster));
+    fail_over(&cluster, &mut writer, RELEASE, KATAZUKE);
+    done("failed over from an old agent to a new agent");
+
+    let history = writer.stop().unwrap();
+    cluster.holds(&history);
+    let count = history.acknowledged().count();
+    done(&format!("found all {count} acknowledged writes"));
+
+    retained.adopt();
+    done("adopted the retained volumes");
+}
+
+fn upgrade_without_restart(cluster: &Field, writer: &mut Writer) {
+    let epoch = cluster.is_healthy().epoch();
+    let before = instances(cluster);
+    assert_eq!(before.len(), 3);
+
+    // Server-side apply of deploy/, as in docs/guide/upgrade.md.
+    stage().install(&mut Terminal::new()).unwrap();
+    wait_for_leader(cluster, KATAZUKE);
+
+    // The status may still be the old operator's. A spec change that needs no restart
+    // proves that the new operator has reconciled the cluster.
+    cluster.set(&json!({"replicas": 3, "primaryService": {"labels": {"upgraded": "true"}}}));
+    cluster.until("the new operator to reconcile the spec", |status| {
+        status.is_settled()
+            && cluster.field("service/shop-primary", "/metadata/labels/upgraded") == "true"
+    });
+    Field::settle(&[cluster]);
+    wait_for_writes(cluster, writer);
+
+    let epoch_after = cluster.is_healthy().epoch();
+    assert_eq!(
+        instances(cluster),
+        before,
+        "the upgrade restarted a database"
+    );
+    assert_eq!(epoch_after, epoch, "the upgrade changed the primary");
+}
+
+/// Kills mysqld on a primary whose agent image is `from`, while that of the replicas is `to`.
+fn fail_over(cluster: &Field, writer: &mut Writer, from: &str, to: &str) {
+    wait_for_writes(cluster, writer);
+    let old_primary = primary(cluster);
+    let mut replicas = instances(cluster);
+    let failed = replicas.remove(&old_primary).unwrap();
+    assert_eq!(failed.agent_image, from, "{old_primary}");
+    for (name, replica) in &replicas {
+        assert_eq!(replica.agent_image, to, "{name}");
+        assert_ne!(
+            replica.agent_sha256, failed.agent_sha256,
+            "{from} and {to} contain the same binary"
+        );
+    }
+
+    stage()
+        .kill_mysqld(&cluster.name.namespace, &old_primary)
+        .unwrap();
+    cluster.until(
+        "a replica to be promoted and the old primary to rejoin",
+        |status| status.is_settled() && status.primary().is_some_and(|name| name != old_primary),
+    );
+    wait_for_writes(cluster, writer);
+    let new_primary = primary(cluster);
+    assert_eq!(instances(cluster)[&new_primary].agent_image, to);
+}
+
+fn switch_over(cluster: &Field, pod: &str) {
+    let (_, ordinal) = pod.rsplit_once('-').unwrap();
+    stage()
+        .switch_over(&cluster.name, "upgrade", Some(ordinal))
+        .unwrap();
+    cluster.until(&format!("{pod} to be the primary"), |status| {
+        status.is_settled() && status.primary() == Some(pod)
+    });
+}
+
+/// Deletes a replica's Pod; the operator recreates it with the new agent.
+fn recreate_pod(cluster: &Field, pod: &str) {
+    let before = cluster.is_healthy();
+    let incarnation = before.acker_life(pod).unwrap();
+    cluster.kubectl(&["delete", "--wait=false", "pod", pod]);
+    cluster.until(&format!("{pod} to acknowledge writes again"), |status| {
+        status.is_settled() && status.acker_life(pod).is_some_and(|now| now != incarnation)
+    });
+}
+
+fn primary(cluster: &Field) -> String {
+    cluster.is_healthy().primary().unwrap().to_owned()
+}
+
+fn replica_with_old_agent(cluster: &Field) -> String {
+    let primary = primary(cluster);
+    let found = instances(cluster)
+        .into_iter()
+        .find(|(name, instance)| *name != primary && instance.agent_image == RELEASE);
+    found.unwrap().0
+}
+
+/// Waits until all operator Pods run `image` and one of them holds the Lease.
+fn wait_for_leader(cluster: &Field, image: &str) {
+    let runs_image =
+        |pod: &Pod| pod.spec.as_ref().unwrap().containers[0].image.as_deref() == Some(image);
+    cluster.until_there(&format!("an operator with image {image} to lead"), || {
+        // The Lease does not exist until the first election.
+        stage().leader().is_ok_and(|pod| runs_image(&pod))
+            && stage().operator_pods().unwrap().iter().all(runs_image)
+    });
+}
+
+fn wait_for_writes(cluster: &Field, writer: &mut Writer) {
+    let mut acknowledged = || writer.history().unwrap().acknowledged().count();
+    let target = acknowledged() + WRITES_PER_STEP;
+    cluster.until("writes to be acknowledged", |_| acknowledged() >= target);
+}
+
+/// Identifies a running instance. Any restart changes at least one field.
+#[derive(Debug, PartialEq, Eq)]
+struct Instance {
+    pod_uid: String,
+    /// mysqld keeps running for several seconds after its Pod is deleted.
+    terminating: bool,
+    restart_counts: Vec<i32>,
+    mysqld_pid: i32,
+    agent_image: String,
+    agent_sha256: String,
+}
+
+/// The instances of a healthy cluster, by Pod name.
+fn instances(cluster: &Field) -> BTreeMap<String, Instance> {
+    let processes = mysqld_processes();
+    let instance = |pod: Pod| {
+        let pod_uid = pod.metadata.uid.unwrap();
+        let mysqld_pid = processes[&pod_uid];
+        let containers = pod.status.unwrap().container_statuses.unwrap();
+        let installer = pod.spec.unwrap().init_containers.unwrap().remove(0);
+        // The agent is PID 1 of mysqld's container.
+        let agent = format!("/proc/{mysqld_pid}/root/proc/1/exe");
+        let instance = Instance {
+            pod_uid,
+            terminating: pod.metadata.deletion_timestamp.is_some(),
+            restart_counts: containers.iter().map(|it| it.restart_count).collect(),
+            mysqld_pid,
+            agent_image: installer.image.unwrap(),
+            agent_sha256: sha256(Path::new(&agent)).unwrap(),
+        };
+        (pod.metadata.name.unwrap(), instance)
+    };
+    let pods = stage().pods(&cluster.name).unwrap();
+    pods.into_iter().map(instance).collect()
+}
+
+/// The volumes of a MySQLCluster that was deleted with the policy `Retain`.
+struct RetainedVolumes {
+    cluster: Field,
+    cluster_uid: String,
+    claim_uids: [Value; 2],
+    history: History,
+}
+
+impl RetainedVolumes {
+    fn create() -> Self {
+        let spec = json!({"replicas": 2, "deletion": {"policy": "Retain"}});
+        let cluster = Field::with("upgrade-retained", &spec);
+        cluster.is_healthy();
+        let mut writer = cluster.writer(1);
+        wait_for_writes(&cluster, &mut writer);
+        let history = writer.stop().unwrap();
+        let cluster_uid = cluster.uid();
+        cluster.delete();
+        cluster.leaves_nothing(&cluster_uid, true);
+        cluster.until_there("the claims to be annotated as retained", || {
+            let since = "/metadata/annotations/mysql.katazuke.dev~1retained-since";
+            claim_fields(&cluster, since).iter().all(Value::is_string)
+        });
+        Self {
+            claim_uids: claim_fields(&cluster, "/metadata/uid"),
+            cluster,
+            cluster_uid,
+            history,
+        }
+    }
+
+    fn adopt(self) {
+        let cluster = &self.cluster;
+        cluster.set(&json!({"replicas": 2, "adopt": {"clusterUid": self.cluster_uid}}));
+        cluster.is_healthy();
+        cluster.holds(&self.history);
+        assert_eq!(claim_fields(cluster, "/metadata/uid"), self.claim_uids);
+        for owner in claim_fields(cluster, "/metadata/labels/mysql.katazuke.dev~1cluster-uid") {
+            assert_eq!(owner, cluster.uid());
+        }
+        for (name, instance) in instances(cluster) {
+            assert_eq!(instance.agent_image, KATAZUKE, "{name}");
+        }
+    }
+}
+
+fn claim_fields(cluster: &Field, pointer: &str) -> [Value; 2] {
+    RETAINED_CLAIMS.map(|claim| cluster.field(claim, pointer))
+}

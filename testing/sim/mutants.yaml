@@ -1,0 +1,626 @@
+# Rules and settings, each switched off by one change of the core's or the
+# model's text: `cargo xtask mutants` makes the change in a copy and runs seeds
+# until an invariant (testing/sim/src/invariants.rs) breaks. Spaces do not count
+# when `find` is looked for. `breaks` names the invariants that may catch it: a
+# rule of safety is not caught by a cluster that merely gets stuck (L1).
+# Where the rule is the server's setting or the agent's duty, the change is in
+# the model; everything else is in crates/core itself.
+
+- name: cas-off
+  rule: R1
+  what: the record is written over whatever stands there
+  seeds: 400
+  breaks: [I1, I2, I6, I7]
+  edits:
+    - file: testing/sim/src/kube.rs
+      find: if self.api.record.version != over {
+      put: if false {
+
+- name: version-check-off
+  rule: R2
+  what: an agent obeys an order that is older than one it has seen
+  seeds: 2000
+  breaks: [I1, I2, I5, I7]
+  edits:
+    - file: testing/sim/src/agent.rs
+      find: if version < seen {
+      put: if false {
+
+- name: k-recorded-before-enforced
+  rule: R3
+  what: k is raised in the record before the server waits for it
+  seeds: 200
+  breaks: [I7]
+  edits:
+    - file: crates/core/src/plan/primary.rs
+      find: let enforced = server.semi_sync == Some(wanted) && server.as_of_version >= since;
+      put: let enforced = since > 0;
+
+- name: r5-does-not-wait
+  rule: R5 (3)
+  what: a member is replaced although fewer than k members hold the end of the binlog
+  replicas: 3
+  acknowledge: Received
+  story: 22
+  seeds: 300
+  breaks: [I1, I5]
+  edits:
+    - file: crates/core/src/plan/reconfigure.rs
+      find: "if primary.as_of_version < transition.since || !holds(observed, out, primary) {"
+      put: "if primary.as_of_version < transition.since {"
+    - file: crates/core/src/plan/reconfigure.rs
+      find: (holders >= k || record.ackers.len() < k)
+      put: (holders >= k || holders < k)
+
+- name: one-fence-less
+  rule: fo-2
+  what: one member of K fewer has to be fenced
+  seeds: 2000
+  breaks: [I1, I2, I5]
+  edits:
+    - file: crates/core/src/semisync.rs
+      find: (k, ackers) => Some(ackers - k + 1),
+      put: (k, ackers) => Some(ackers - k),
+
+- name: incarnation-ignored
+  rule: fo-2
+  what: an acker that lost its memory still proves what it acknowledged
+  acknowledge: Received
+  story: 4
+  seeds: 400
+  breaks: [I1, I2, I5]
+  edits:
+    - file: crates/core/src/semisync.rs
+      find: if member.is_as_good_in(&agent.incarnation, level) {
+      put: if member.is_as_good_in(&agent.incarnation, level) || !agent.incarnation.is_empty() {
+
+- name: retrieved-only
+  rule: section 1
+  what: what a server has applied is not counted as received
+  seeds: 400
+  breaks: [I1, I2, I5]
+  edits:
+    - file: crates/core/src/observed/server.rs
+      find: Some(replication) => self.executed.union(&replication.retrieved),
+      put: Some(replication) => replication.retrieved.clone(),
+
+- name: executed-only
+  rule: section 1
+  what: what a server has received and not applied is not counted
+  replicas: 3
+  story: 17
+  seeds: 300
+  breaks: [I1, I2, I5]
+  edits:
+    - file: crates/core/src/observed/server.rs
+      find: Some(replication) => self.executed.union(&replication.retrieved),
+      put: Some(_) => self.executed.clone(),
+
+- name: new-ackers-lack-something
+  rule: fo-5
+  what: a fenced member with less than U is in K′
+  seeds: 2000
+  breaks: [I1, I5]
+  edits:
+    - file: crates/core/src/election.rs
+      find: .filter(|m| m.member.ordinal != ordinal && m.received == everything)
+      put: .filter(|m| m.member.ordinal != ordinal)
+
+- name: watermark-ignored
+  rule: fo-3
+  what: a candidate without the watermark is elected
+  seeds: 2000
+  breaks: [I1, I3, I6]
+  edits:
+    - file: crates/core/src/election.rs
+      find: "if !everything.contains(&observed.record.watermark) {"
+      put: "if everything.is_empty() && !observed.record.watermark.is_empty() {"
+    - file: crates/core/src/primary.rs
+      find: "true => watermark_reached(observed).and_then(|()| somebody_applies(observed)),"
+      put: "true => watermark_reached(observed).or(Ok(())),"
+
+- name: relay-log-recovery
+  rule: section 15
+  what: relay_log_recovery=ON, a start of mysqld throws the relay logs away
+  replicas: 3
+  story: 21
+  seeds: 300
+  breaks: [I1, I2, I5]
+  edits:
+    - file: testing/sim/src/mysqld.rs
+      find: data.recover();
+      put: |
+        data.relay.clear();
+        data.recover();
+
+- name: fsynced-without-fsync
+  rule: section 3
+  what: sync_relay_log=0 where the record says Fsynced
+  acknowledge: Fsynced
+  seeds: 2000
+  breaks: [I1, I2, I5]
+  edits:
+    - file: testing/sim/src/physics.rs
+      find: let synced = server.fsyncs;
+      put: let synced = server.fsyncs && now == 0;
+
+- name: fsynced-recorded-first
+  rule: R3
+  what: Fsynced is recorded before every acker is seen to fsync what it has
+  seeds: 2000
+  breaks: [I1, I5]
+  edits:
+    - file: crates/core/src/plan/level.rs
+      find: return all.then(|| Record {
+      put: return (all || !record.ackers.is_empty()).then(|| Record {
+
+- name: opened-before-held
+  rule: section 9
+  what: a primary is opened before k ackers hold everything that it has
+  seeds: 400
+  breaks: [I8]
+  edits:
+    - file: crates/core/src/semisync.rs
+      find: holders >= observed.record.k as usize
+      put: holders < usize::MAX
+
+- name: fenced-at-the-present-version
+  rule: R2
+  what: ackers are fenced at the version at which others attach them, the failover is recorded afterwards
+  exhaust: [2, 2, 0, 1, 0]
+  edits:
+    - file: crates/core/src/plan/failover.rs
+      find: Some(_) | None => steps.record(begin(observed)),
+      put: |
+        Some(_) | None => {
+            let mut pretended = observed.clone();
+            pretended.record.transition = begin(observed)
+                .and_then(|begun| begun.transition)
+                .map(|transition| Transition {
+                    since: observed.record.version,
+                    ..transition
+                });
+            return plan(&pretended);
+        }
+
+- name: touched-before-recorded
+  rule: so-2
+  what: the primary is frozen and the receivers are stopped before the record says so
+  exhaust: [0, 1, 0, 1, 1]
+  edits:
+    - file: crates/core/src/plan.rs
+      find: |
+        fn serving(observed: &Observed) -> Steps {
+            let mut steps = Steps::default();
+      put: |
+        fn serving(observed: &Observed) -> Steps {
+            let begun = switchover::begin(observed).and_then(|begun| begun.transition);
+            if let Some(transition) = begun {
+                let mut pretended = observed.clone();
+                pretended.record.transition = Some(crate::record::Transition {
+                    since: observed.record.version,
+                    ..transition
+                });
+                return switchover::plan(&pretended);
+            }
+            let mut steps = Steps::default();
+    - file: crates/core/src/plan/switchover.rs
+      find: |
+        if server.access != Access::Writes {
+            return None;
+        }
+        let to = put_off(observed, &wish)
+            .and_then(|()| candidate(observed, &wish))
+            .ok()?;
+      put: |
+        let _ = server;
+        let to = put_off(observed, &wish)
+            .and_then(|()| candidate(observed, &wish))
+            .ok()
+            .or(wish.to)?;
+
+- name: receivers-not-stopped
+  rule: so-3
+  what: a hand-over does not wait until the receivers are stopped
+  exhaust: [1, 0, 0, 1, 1]
+  edits:
+    - file: crates/core/src/plan/switchover.rs
+      find: let fenced = Fenced::proven_by(observed, transition.since).ok()?;
+      put: let fenced = Fenced::proven_by(observed, 0).ok()?;
+    - file: crates/core/src/semisync.rs
+      find: "if replication.is_some_and(|r| r.receiver != Receiver::No || r.semi_sync_enabled) {"
+      put: "if since > 0 && replication.is_some_and(|r| r.receiver != Receiver::No || r.semi_sync_enabled) {"
+
+- name: receivers-not-stopped-in-the-big-world
+  rule: so-3
+  what: the same, with time, links and two operators
+  story: 6
+  seeds: 600
+  breaks: [I1, I2, I5]
+  edits:
+    - file: crates/core/src/plan/switchover.rs
+      find: let fenced = Fenced::proven_by(observed, transition.since).ok()?;
+      put: let fenced = Fenced::proven_by(observed, 0).ok()?;
+    - file: crates/core/src/semisync.rs
+      find: "if replication.is_some_and(|r| r.receiver != Receiver::No || r.semi_sync_enabled) {"
+      put: "if since > 0 && replication.is_some_and(|r| r.receiver != Receiver::No || r.semi_sync_enabled) {"
+
+- name: read-before-fence
+  rule: fo-2
+  what: a confirmed version is taken for a fence, whatever was read when
+  exhaust: [1, 0, 1, 1, 0]
+  edits:
+    - file: crates/core/src/semisync.rs
+      find: |
+        if server.as_of_version < since {
+            return Err("its received set
+      put: |
+        if server.as_of_version < since && since == 0 {
+            return Err("its received set
+    - file: crates/core/src/semisync.rs
+      find: "if replication.is_some_and(|r| r.receiver != Receiver::No || r.semi_sync_enabled) {"
+      put: "if since == 0 && replication.is_some_and(|r| r.receiver != Receiver::No || r.semi_sync_enabled) {"
+
+- name: connecting-is-stopped
+  rule: fo-1
+  what: a receiver that tries to connect is left alone by its agent and taken for stopped
+  exhaust: [2, 1, 0, 1, 0]
+  edits:
+    - file: crates/core/src/semisync.rs
+      find: "if replication.is_some_and(|r| r.receiver != Receiver::No || r.semi_sync_enabled) {"
+      put: "if replication.is_some_and(|r| r.receiver == Receiver::Yes) {"
+    - file: testing/sim/src/small/orders.rs
+      find: |
+        Directive::Fence => {
+            if let Some(body) = self.body(at) {
+      put: |
+        Directive::Fence => {
+            if let Some(body) = self.body(at).filter(|body| body.receiver == Receiver::Yes) {
+
+- name: one-fence-less-in-the-small-world
+  rule: fo-2
+  what: one member of K fewer has to be fenced
+  exhaust: [2, 0, 0, 1, 0]
+  edits:
+    - file: crates/core/src/semisync.rs
+      find: (k, ackers) => Some(ackers - k + 1),
+      put: (k, ackers) => Some(ackers - k),
+
+- name: incarnation-ignored-in-the-small-world
+  rule: fo-2
+  what: an acker that lost its memory still proves what it acknowledged
+  exhaust: [2, 0, 0, 1, 0]
+  edits:
+    - file: crates/core/src/semisync.rs
+      find: if member.is_as_good_in(&agent.incarnation, level) {
+      put: if member.is_as_good_in(&agent.incarnation, level) || !agent.incarnation.is_empty() {
+
+- name: applier-not-waited-for
+  rule: fo-4
+  what: a candidate is promoted before it has applied what it received
+  seeds: 800
+  breaks: [I1]
+  edits:
+    - file: crates/core/src/election.rs
+      find: "if holder.executed.contains(&everything) && holder.version.is_some() {"
+      put: "if holder.version.is_some() {"
+    - file: testing/sim/src/statements.rs
+      find: |
+        if !server.executed(data).contains(until) {
+            return Outcome::Refused("not applied yet".to_owned());
+        }
+      put: let _ = until;
+    - file: testing/sim/src/statements.rs
+      find: |
+        if !data.relay.is_empty() {
+            return Outcome::Refused("received and not applied".to_owned());
+        }
+      put: ""
+
+- name: semi-sync-off-before-kill
+  rule: section 1
+  what: a deposed primary's semi-sync is switched off before it is killed, which answers its waiters
+  seeds: 400
+  breaks: [I4]
+  edits:
+    - file: testing/sim/src/agent.rs
+      find: volume.noted.self_fenced = volume.noted.self_fenced.max(version); }
+      put: |
+        volume.noted.self_fenced = volume.noted.self_fenced.max(version); }
+        if let Some((server, _)) = self.server_and_data(id) {
+            server.k = None;
+        }
+        self.release(id);
+
+- name: stop-event-ignored
+  rule: re-3
+  what: a tail that a clean shutdown follows is taken for unacknowledged
+  story: 8
+  seeds: 800
+  breaks: [I4]
+  edits:
+    - file: crates/core/src/standing/proof.rs
+      find: let stopped = first.is_some_and(|first| data.tail.iter().skip(first).any(|file| file.stopped));
+      put: let stopped = first.is_none() && !in_binlog.is_empty();
+    - file: crates/core/src/trim.rs
+      find: "if !last.in_use || last.stopped {"
+      put: "if !last.in_use {"
+
+- name: stop-event-only-in-the-last-file
+  rule: re-3
+  what: a clean shutdown counts only if it ends the last binlog
+  story: 8
+  seeds: 1200
+  breaks: [I4]
+  edits:
+    - file: crates/core/src/standing/proof.rs
+      find: let stopped = first.is_some_and(|first| data.tail.iter().skip(first).any(|file| file.stopped));
+      put: let stopped = first.is_some() && data.tail.last().is_some_and(|file| file.stopped);
+
+- name: not-strict-ignored
+  rule: fo-5, re-3
+  what: an epoch that was not strict proves as much as one that was
+  replicas: 3
+  story: 19
+  seeds: 200
+  breaks: [I4]
+  edits:
+    - file: crates/core/src/standing/proof.rs
+      find: "if !deposed.strict {"
+      put: "if !deposed.strict && deposed.epoch == 0 {"
+    - file: crates/core/src/standing/proof.rs
+      find: "if agent.not_strict.contains(&deposed.epoch) {"
+      put: "if agent.not_strict.contains(&0) {"
+    - file: crates/core/src/standing/proof.rs
+      find: |
+        match data {
+            Some(data) if own => never_stopped_after(data, &errant.only(uuid))?,
+            Some(_) | None if own => {}
+            Some(_) | None => nobody_noted(observed, deposed)?,
+        }
+      put: |
+        match data {
+            Some(data) if own => never_stopped_after(data, &errant.only(uuid))?,
+            Some(_) | None => {}
+        }
+
+- name: volume-lock-ignored
+  rule: section 2 (one volume, one agent)
+  what: an agent does not wait for the lock of its volume
+  seeds: 400
+  breaks: [I11]
+  edits:
+    - file: testing/sim/src/world.rs
+      find: "if volume.lock.is_none() {"
+      put: "if volume.lock != Some(id) {"
+
+- name: init-file-opens-all-accounts
+  rule: section 14
+  what: a boot opens the replication accounts that were locked
+  replicas: 3
+  story: 20
+  seeds: 200
+  breaks: [I1, I2, I7, I10]
+  edits:
+    - file: testing/sim/src/physics.rs
+      find: server.peers.clone_from(&volume.noted.peers);
+      put: server.peers = (0..9).map(Ordinal).chain(volume.noted.peers.iter().copied()).collect();
+
+- name: attached-with-acks-on
+  rule: R3, section 4
+  what: a joiner acknowledges from the moment it is attached, before it is recorded
+  exhaust: [1, 0, 0, 0, 0]
+  edits:
+    - file: testing/sim/src/small/orders.rs
+      find: |
+        body.acks_on = false;
+        body.active = false;
+        body.receiver = Receiver::Connecting;
+        body.applier = true;
+      put: |
+        body.acks_on = true;
+        body.active = false;
+        body.receiver = Receiver::Connecting;
+        body.applier = true;
+
+- name: relay-logs-purged-by-re-pointing
+  rule: section 1 (fact 11)
+  what: a change of source with both threads stopped deletes the relay logs
+  replicas: 3
+  story: 21
+  seeds: 300
+  breaks: [I1, I2, I5]
+  edits:
+    - file: testing/sim/src/statements.rs
+      find: |
+        server.applier = data.source.is_some();
+        let known
+      put: |
+        server.applier = false;
+        let known
+
+- name: admitted-before-compared
+  rule: section 4, re-5
+  what: whoever has what the primary has not is attached and becomes an acker
+  seeds: 800
+  breaks: [I12]
+  edits:
+    - file: crates/core/src/standing.rs
+      find: |
+        let errant = server.received().subtract(&source.written());
+        if errant.is_empty() {
+      put: |
+        let errant = server.received().subtract(&source.written());
+        if !errant.is_empty() {
+            return Standing::ToFollow;
+        }
+        if errant.is_empty() {
+    - file: crates/core/src/standing.rs
+      find: let errant = foreign.subtract(&foreign.only(source.uuid));
+      put: let errant = foreign.subtract(&foreign);
+    - file: crates/core/src/standing.rs
+      find: |
+        let errant = data.binlog.union(&data.relay).subtract(&known);
+        if errant.is_empty() {
+      put: |
+        let errant = data.binlog.union(&data.relay).subtract(&known);
+        if errant.is_empty() || data.undo.is_none() {
+    - file: testing/sim/src/statements.rs
+      find: let errant = server.received(data).subtract(within);
+      put: let errant = within.subtract(within);
+
+- name: uuid-kept-after-undoing
+  rule: section 1 (fact 21)
+  what: a server whose tail was cut off keeps its uuid
+  seeds: 2000
+  breaks: [I13]
+  edits:
+    - file: testing/sim/src/physics.rs
+      find: let fresh = is_nameless.then(|| self.fresh_uuid());
+      put: let fresh = is_nameless.then_some(()).and(None);
+
+- name: undo-marker-ignored
+  rule: section 1, re-2
+  what: an undo that was begun is not gone on with
+  replicas: 3
+  story: 23
+  seeds: 300
+  edits:
+    - file: crates/core/src/standing.rs
+      find: |
+        match &data.undo {
+            Some(undo) => being_undone(observed, ordinal, data, undo, *failed_starts),
+            None => gated(observed, ordinal, agent, data),
+        }
+      put: |
+        match &data.undo {
+            Some(undo) if *failed_starts > 1_000 => being_undone(observed, ordinal, data, undo, *failed_starts),
+            Some(_) | None => gated(observed, ordinal, agent, data),
+        }
+    - file: testing/sim/src/trim.rs
+      find: |
+        pub(crate) fn is_undone(&self, id: usize) -> bool {
+            self.volume_of(id)
+      put: |
+        pub(crate) fn is_undone(&self, id: usize) -> bool {
+            id > 1_000_000 && self.volume_of(id)
+
+- name: resumes-without-asking
+  rule: section 12
+  what: a primary that no operator follows boots and opens whoever answers
+  story: 11
+  seeds: 300
+  breaks: [I1, I2, I8]
+  edits:
+    - file: crates/core/src/alone.rs
+      find: "if found >= told.k {"
+      put: "if found <= told.k {"
+
+- name: resumes-in-a-transition
+  rule: section 12
+  what: a primary that has seen the order of a transition resumes by itself
+  replicas: 3
+  story: 24
+  seeds: 400
+  breaks: [I1, I2, I5, I7]
+  edits:
+    - file: crates/core/src/alone.rs
+      find: "if let Some(id) = &told.transition {"
+      put: "if let Some(id) = told.transition.as_ref().filter(|id| id.is_empty()) {"
+
+- name: trim-not-looked-at
+  rule: re-3 (fact 2)
+  what: what a server has after a trim is not looked at, and the undo counts as done
+  story: 10
+  seeds: 300
+  edits:
+    - file: testing/sim/src/trim.rs
+      find: let good = left.is_empty() && undo.how == Undoing::Trim;
+      put: let good = undo.how == Undoing::Trim;
+
+- name: trim-keeps-the-name
+  rule: re-2, section 1 (fact 21)
+  what: the marker of an undo goes, and auto.cnf was never removed
+  seeds: 600
+  breaks: [I13]
+  edits:
+    - file: testing/sim/src/trim.rs
+      find: data.nameless = true;
+      put: data.nameless = false;
+
+- name: consent-of-another-epoch
+  rule: override
+  what: a consent that names another epoch is carried out
+  seeds: 2000
+  breaks: [I1, I6, I14]
+  edits:
+    - file: crates/core/src/consent/accepted.rs
+      find: if *epoch != record.epoch {
+      put: if false {
+
+- name: consent-lowers-to-anything
+  rule: override
+  what: the watermark becomes less than what was accepted
+  seeds: 2000
+  breaks: [I1, I6, I14]
+  edits:
+    - file: crates/core/src/plan/accept.rs
+      find: "watermark: kept.clone(),"
+      put: "watermark: gtid::GtidSet::new(),"
+
+- name: locked-out-unconfirmed
+  rule: R5 (1), the fence at the source
+  what: a member leaves K although the primary has not said that its account is locked
+  replicas: 3
+  story: 14
+  seeds: 300
+  breaks: [I1, I5, I7, I10]
+  edits:
+    - file: crates/core/src/semisync.rs
+      find: |
+        if server.as_of_version < since {
+            return Err("the primary has not locked
+      put: |
+        if server.as_of_version < since && since == 0 {
+            return Err("the primary has not locked
+    - file: crates/core/src/semisync.rs
+      find: "Some(open) if open.contains(&member.ordinal) => {"
+      put: "Some(open) if open.contains(&member.ordinal) && since == 0 => {"
+
+- name: former-member-let-in
+  rule: R5, section 4
+  what: whoever was a member may replicate again although it acknowledges still
+  replicas: 3
+  story: 15
+  seeds: 300
+  breaks: [I1, I5, I7, I10]
+  edits:
+    - file: crates/core/src/semisync.rs
+      find: silent && (no_data || has_heard(observed, ordinal, agent))
+      put: silent || !silent || no_data || has_heard(observed, ordinal, agent)
+
+- name: losses-ignored-where-relay-logs-are-fsynced
+  rule: section 2 (decision 0007)
+  what: with `Fsynced` an acker whose relay logs a boot cut off still proves what it acknowledged
+  replicas: 3
+  story: 25
+  acknowledge: Fsynced
+  seeds: 300
+  breaks: [I1, I4, I5]
+  edits:
+    - file: crates/core/src/semisync.rs
+      find: if member.is_as_good_in(&agent.incarnation, level) {
+      put: if level == Acknowledge::Fsynced || member.is_as_good_in(&agent.incarnation, level) {
+
+- name: life-outlives-what-it-lost
+  rule: section 2 (decision 0007)
+  what: an agent whose relay logs a boot cut off keeps its incarnation
+  replicas: 3
+  story: 25
+  acknowledge: Received
+  seeds: 300
+  breaks: [I1, I4, I5]
+  edits:
+    - file: testing/sim/src/files.rs
+      find: if !lost.is_empty() {
+      put: if lost.len() > 1_000_000 {

@@ -1,0 +1,12 @@
+//! A multi-node Kubernetes cluster on one machine, with the images, workloads and
+//! fixtures that end-to-end tests run on it.
+
+pub mod cluster;
+pub mod host;
+pub mod image;
+pub mod prometheus;
+pub mod source_edit;
+pub mod stage;
+pub mod stale;
+pub mod terminal;
+pub mod workload;

@@ -1,0 +1,64 @@
+//! `cargo xtask demo`
+
+use std::process::ExitCode;
+
+use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
+use drills::demo::{AtTheEnd, ContextOptions, DemoError, Operator, Score, demo, demo_in_context};
+use testbed::image::MysqlImage;
+
+use super::Done;
+
+/// Options that apply only to the local cluster.
+const LOCAL: [&str; 3] = ["keep", "kill_operator", "mysql"];
+
+#[derive(Debug, Args)]
+pub(crate) struct Arguments {
+    /// Leave the cluster running and say how to use it.
+    #[arg(long)]
+    keep: bool,
+    /// Kill the leading operator every ten seconds or so while it runs.
+    #[arg(long)]
+    kill_operator: bool,
+    /// MySQL version on the local cluster.
+    #[arg(long, value_enum, default_value_t)]
+    mysql: MysqlImage,
+    /// Run on the existing cluster of this kubeconfig context. Needs no root.
+    #[arg(long, value_name = "NAME", requires = "image", conflicts_with_all = LOCAL)]
+    context: Option<String>,
+    /// Katazuke image, with --context.
+    #[arg(long, value_name = "REF", requires = "context", conflicts_with_all = LOCAL)]
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    image: Option<String>,
+    /// MySQL image, with --context.
+    #[arg(long, value_name = "REF", requires = "context", conflicts_with_all = LOCAL)]
+    #[arg(default_value = "mysql:9.7", value_parser = NonEmptyStringValueParser::new())]
+    mysql_image: String,
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Done {
+    let score = match arguments.context.clone().zip(arguments.image.clone()) {
+        Some((context, image)) => demo_in_context(&ContextOptions {
+            context,
+            image,
+            mysql_image: arguments.mysql_image.clone(),
+        })?,
+        None => run_locally(arguments)?,
+    };
+    println!("\n{}\n{}", score.table(), score.sentence());
+    Ok(ExitCode::SUCCESS)
+}
+
+fn run_locally(arguments: &Arguments) -> Result<Score, DemoError> {
+    let at_the_end = if arguments.keep {
+        AtTheEnd::Keep
+    } else {
+        AtTheEnd::Delete
+    };
+    let operator = if arguments.kill_operator {
+        Operator::KilledAgainAndAgain
+    } else {
+        Operator::Undisturbed
+    };
+    demo(at_the_end, operator, arguments.mysql)
+}

@@ -1,0 +1,84 @@
+//! `cargo xtask e2e`: drills by number, all of them, or faults by seed.
+
+use std::process::ExitCode;
+
+use clap::Args;
+use drills::drill::{self, Drill, Often};
+use testbed::host::{project_root, read, write};
+
+use super::Done;
+
+#[derive(Debug, Args)]
+pub(crate) struct Arguments {
+    /// The drill with this number; may be given again.
+    #[arg(long, conflicts_with_all = ["all", "random"])]
+    scenario: Vec<u16>,
+    /// Every drill instead of the default selection.
+    #[arg(long)]
+    all: bool,
+    /// What there is.
+    #[arg(long, conflicts_with_all = ["all", "random", "scenario"])]
+    list: bool,
+    /// So many times something breaks, or two things at once, with one writer through
+    /// all of it.
+    #[arg(long)]
+    random: Option<u32>,
+    /// Which.
+    #[arg(long, default_value_t = 1)]
+    seed: u64,
+    /// Merge the results into target/e2e/results.md and signals.md.
+    #[arg(long)]
+    record: bool,
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Done {
+    if arguments.list {
+        for drill in drill::all() {
+            println!("{drill:?} ({:?}, {:?})", drill.setup, drill.often);
+        }
+        return Ok(ExitCode::SUCCESS);
+    }
+    if let Some(faults) = arguments.random {
+        let round = drill::random(faults, arguments.seed)?;
+        super::soak::tell(std::slice::from_ref(&round));
+        round.result?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    let reports = drill::run(&chosen(arguments)?)?;
+    println!("\n{}", drill::table(&reports));
+    if arguments.record {
+        record(&reports)?;
+    }
+    let all_passed = !reports.is_empty() && reports.iter().all(|report| report.result.is_ok());
+    Ok(match all_passed {
+        true => ExitCode::SUCCESS,
+        false => ExitCode::FAILURE,
+    })
+}
+
+fn chosen(arguments: &Arguments) -> Result<Vec<&'static Drill>, drill::DrillError> {
+    if !arguments.scenario.is_empty() {
+        let numbers = arguments.scenario.iter();
+        return numbers.map(|number| drill::by_number(*number)).collect();
+    }
+    let wanted = |drill: &&Drill| arguments.all || drill.often == Often::Always;
+    Ok(drill::all().iter().filter(wanted).collect())
+}
+
+type Render = fn(&str, &[drill::Report]) -> String;
+
+const TABLES: [(&str, Render); 2] = [("results", drill::markdown), ("signals", drill::voices)];
+
+/// Keeps the rows of drills that were not run.
+fn record(reports: &[drill::Report]) -> Result<(), Box<dyn std::error::Error>> {
+    for (name, render) in TABLES {
+        let path = project_root().join(format!("target/e2e/{name}.md"));
+        let previous = if path.exists() {
+            read(&path)?
+        } else {
+            String::new()
+        };
+        write(&path, render(&previous, reports))?;
+    }
+    Ok(())
+}

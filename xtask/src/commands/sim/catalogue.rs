@@ -1,0 +1,109 @@
+//! `cargo xtask sim --catalogue`: the faults of the catalogue by name, each in a
+//! number of worlds. Never passes one that did not bite.
+
+use std::process::ExitCode;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, PoisonError};
+
+use sim::{ELSEWHERE, Played, Scenario, scenarios};
+use testbed::terminal::Table;
+
+/// Moments, latencies and clients differ from one to the other.
+const SEEDS: u64 = 12;
+
+pub(super) fn run(numbers: &[u16], seed: Option<u64>) -> ExitCode {
+    let chosen: Vec<&'static Scenario> = scenarios()
+        .iter()
+        .filter(|scenario| numbers.is_empty() || numbers.contains(&scenario.number))
+        .collect();
+    let unknown = numbers
+        .iter()
+        .find(|number| chosen.iter().all(|scenario| scenario.number != **number));
+    if let Some(number) = unknown {
+        println!("there is no scenario {number} in the simulator; --catalogue runs all");
+        return ExitCode::FAILURE;
+    }
+    match (seed, chosen.as_slice()) {
+        (Some(seed), [scenario]) => trace(scenario, seed),
+        (Some(_), _) => {
+            println!("--seed needs one --scenario");
+            ExitCode::FAILURE
+        }
+        (None, all) => table(all, numbers.is_empty()),
+    }
+}
+
+fn trace(scenario: &'static Scenario, seed: u64) -> ExitCode {
+    let outcome = scenario.run(seed, true);
+    for line in &outcome.trace {
+        println!("{line}");
+    }
+    match scenario.wrong(&outcome) {
+        None => {
+            println!(
+                "{} {}, seed {seed}: as it should be",
+                scenario.number, scenario.name
+            );
+            ExitCode::SUCCESS
+        }
+        Some(why) => {
+            println!("{} {}, seed {seed}: {why}", scenario.number, scenario.name);
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn table(chosen: &[&'static Scenario], all: bool) -> ExitCode {
+    let mut table = Table::new(&["no.", "fault", "worlds", "result"]);
+    let mut good = true;
+    for (scenario, played) in played(chosen) {
+        good &= played.wrong.is_empty();
+        table.row([
+            scenario.number.to_string(),
+            scenario.name.to_owned(),
+            played.seeds.to_string(),
+            result(&played),
+        ]);
+    }
+    println!("{table}");
+    if all {
+        for one in ELSEWHERE {
+            println!(
+                "{} {} is no part of this model: {} in {}",
+                one.number, one.name, one.text, one.file
+            );
+        }
+    }
+    match good {
+        true => ExitCode::SUCCESS,
+        false => ExitCode::FAILURE,
+    }
+}
+
+/// On all cores: the order of the table is that of the catalogue.
+fn played(chosen: &[&'static Scenario]) -> Vec<(&'static Scenario, Played)> {
+    let threads = std::thread::available_parallelism().map_or(1, usize::from);
+    let next = AtomicUsize::new(0);
+    let done = Mutex::new(Vec::new());
+    std::thread::scope(|scope| {
+        for _ in 0..threads {
+            scope.spawn(|| {
+                while let Some(scenario) = chosen.get(next.fetch_add(1, Ordering::Relaxed)) {
+                    let played = scenario.play(SEEDS);
+                    let mut done = done.lock().unwrap_or_else(PoisonError::into_inner);
+                    done.push((*scenario, played));
+                }
+            });
+        }
+    });
+    let mut done = done.into_inner().unwrap_or_else(PoisonError::into_inner);
+    done.sort_by_key(|(scenario, _)| scenario.number);
+    done
+}
+
+fn result(played: &Played) -> String {
+    match played.wrong.first() {
+        None => "passed".to_owned(),
+        Some((seed, why)) => format!("FAILED in {}: --seed {seed}: {why}", played.wrong.len()),
+    }
+}

@@ -1,0 +1,39 @@
+//! The alerts as the Prometheus Operator wants them, with the PodMonitors, and the
+//! scrape configurations for everybody else. The rules themselves are written by
+//! hand, in `monitoring/rules.yaml`.
+
+use std::path::PathBuf;
+
+use manifests::{OPERATOR_NAMESPACE, monitoring};
+use serde_json::{Value, json};
+
+use super::{GenerateError, Generated, HEAD};
+use testbed::prometheus::RULES;
+
+pub(super) fn files() -> Result<Vec<Generated>, GenerateError> {
+    let mut objects = monitoring::pod_monitors()?;
+    objects.push(rule_object()?);
+    let objects: Result<Vec<String>, _> = objects.iter().map(serde_yaml_ng::to_string).collect();
+    let scraped = json!({"scrape_configs": monitoring::scrape_configs()});
+    Ok(vec![
+        generated("prometheus-operator.yaml", &objects?.join("---\n")),
+        generated("scrape-configs.yaml", &serde_yaml_ng::to_string(&scraped)?),
+    ])
+}
+
+fn rule_object() -> Result<Value, GenerateError> {
+    let rules: Value = serde_yaml_ng::from_str(RULES)?;
+    Ok(json!({
+        "apiVersion": "monitoring.coreos.com/v1",
+        "kind": "PrometheusRule",
+        "metadata": {"name": "katazuke", "namespace": OPERATOR_NAMESPACE},
+        "spec": rules,
+    }))
+}
+
+fn generated(name: &str, text: &str) -> Generated {
+    Generated {
+        path: PathBuf::from("monitoring").join(name),
+        text: format!("{HEAD}{text}"),
+    }
+}

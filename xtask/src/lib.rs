@@ -1,0 +1,7 @@
+//! Development tasks behind `cargo xtask`.
+
+pub mod fuzz;
+pub mod generate;
+pub mod mutants;
+pub mod tests;
+pub mod tidy;

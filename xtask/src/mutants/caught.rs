@@ -1,0 +1,221 @@
+//! Runs `hunt` with a mutant's settings and reads what it says. A catch counts
+//! only when the same seed breaks nothing in the tree as it is.
+
+use std::path::Path;
+use std::process::Command;
+
+use super::MutantsError;
+use super::list::Mutant;
+use testbed::host::{bound, run, write};
+
+/// A rule that is switched off may let the world turn for ever.
+const SECONDS_MAX: &str = "300";
+
+/// A counterexample.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Caught {
+    /// The invariant.
+    pub broken: String,
+    /// The first seed.
+    pub seed: u64,
+    /// Faults that are left of it.
+    pub faults: u64,
+    /// Events from the first of them on.
+    pub events: u64,
+    /// Lines of its trace.
+    pub lines: u64,
+}
+
+/// What became of a mutant.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Verdict {
+    /// An invariant broke.
+    Caught(Caught),
+    /// None did that counts.
+    Missed {
+        /// Seeds that were run.
+        seeds: u64,
+        /// Invariants that broke and do not count.
+        others: Vec<String>,
+    },
+    /// The same seed breaks it without the mutant.
+    Spurious(u64),
+    /// It does not compile, panics or does not end.
+    Broken(String),
+}
+
+impl Verdict {
+    pub(super) fn cells(&self) -> [String; 5] {
+        match self {
+            // A path of the small world: no seed, and every step counts.
+            Verdict::Caught(caught) if caught.faults == 0 && caught.events == caught.lines => [
+                caught.broken.clone(),
+                "every state".to_owned(),
+                String::new(),
+                caught.events.to_string(),
+                caught.lines.to_string(),
+            ],
+            Verdict::Caught(caught) => [
+                caught.broken.clone(),
+                caught.seed.to_string(),
+                caught.faults.to_string(),
+                caught.events.to_string(),
+                caught.lines.to_string(),
+            ],
+            Verdict::Missed { seeds, .. } => {
+                let by = format!("MISSED ({seeds} seeds)");
+                [
+                    by,
+                    String::new(),
+                    String::new(),
+                    String::new(),
+                    String::new(),
+                ]
+            }
+            Verdict::Broken(_) => {
+                let by = "BROKEN".to_owned();
+                [
+                    by,
+                    String::new(),
+                    String::new(),
+                    String::new(),
+                    String::new(),
+                ]
+            }
+            Verdict::Spurious(seed) => {
+                let (by, seed) = ("SPURIOUS".to_owned(), seed.to_string());
+                [by, seed, String::new(), String::new(), String::new()]
+            }
+        }
+    }
+}
+
+impl std::fmt::Display for Verdict {
+    fn fmt(&self, to: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Verdict::Caught(caught) => write!(
+                to,
+                "caught by {} with seed {}; {} faults, {} events, {} lines",
+                caught.broken, caught.seed, caught.faults, caught.events, caught.lines
+            ),
+            Verdict::Missed { seeds, .. } => write!(to, "MISSED by {seeds} seeds"),
+            Verdict::Broken(why) => write!(to, "BROKEN: {why}"),
+            Verdict::Spurious(seed) => {
+                write!(to, "SPURIOUS: seed {seed} fails in the tree as it is")
+            }
+        }
+    }
+}
+
+/// Runs the mutant, and its seed in the original.
+pub(super) fn hunt(
+    program: &Path,
+    original: &Path,
+    mutant: &Mutant,
+    threads: u64,
+    trace: &Path,
+) -> Result<Verdict, MutantsError> {
+    let said = run(&mut command(program, mutant, 0, mutant.seeds, threads))?;
+    let verdict = read_verdict(&said);
+    write(trace, trace_of(&said))?;
+    let Verdict::Caught(caught) = &verdict else {
+        return Ok(verdict);
+    };
+    // The small world is exhausted without a mutant, too: every change does so.
+    if mutant.exhaust.is_some() {
+        return Ok(verdict);
+    }
+    let again = run(&mut command(original, mutant, caught.seed, 1, threads))?;
+    match read_verdict(&again) {
+        Verdict::Missed { .. } => Ok(verdict),
+        Verdict::Caught(_) | Verdict::Spurious(_) | Verdict::Broken(_) => {
+            Ok(Verdict::Spurious(caught.seed))
+        }
+    }
+}
+
+fn command(program: &Path, mutant: &Mutant, first: u64, seeds: u64, threads: u64) -> Command {
+    let mut command = bound("timeout");
+    command.args(["--kill-after=5", SECONDS_MAX]).arg(program);
+    if let Some(budget) = mutant.exhaust {
+        let numbers = budget.map(|number| number.to_string()).join(",");
+        command.arg(format!("exhaust={numbers}"));
+        return command;
+    }
+    command.arg(format!("first={first}"));
+    command.arg(format!("seeds={seeds}"));
+    command.arg(format!("threads={threads}"));
+    if let Some(replicas) = mutant.replicas {
+        command.arg(format!("replicas={replicas}"));
+    }
+    if let Some(story) = mutant.story {
+        command.arg(format!("story={story}"));
+    }
+    if let Some(acknowledge) = &mutant.acknowledge {
+        command.arg(format!("acknowledge={acknowledge}"));
+    }
+    if !mutant.breaks.is_empty() {
+        command.arg(format!("invariants={}", mutant.breaks.join(",")));
+    }
+    command
+}
+
+fn read_verdict(said: &str) -> Verdict {
+    let value = |key: &str| {
+        said.lines()
+            .filter_map(|line| line.split_once('='))
+            .find(|(known, _)| *known == key)
+            .map(|(_, value)| value.to_owned())
+    };
+    let number = |key: &str| value(key).and_then(|text| text.parse().ok()).unwrap_or(0);
+    match value("broken") {
+        Some(broken) => Verdict::Caught(Caught {
+            broken,
+            seed: number("seed"),
+            faults: number("faults"),
+            events: number("events"),
+            lines: number("lines"),
+        }),
+        None => Verdict::Missed {
+            seeds: number("seeds"),
+            others: said
+                .lines()
+                .filter_map(|line| line.strip_prefix("other="))
+                .map(str::to_owned)
+                .collect(),
+        },
+    }
+}
+
+fn trace_of(said: &str) -> String {
+    let lines = said.lines().filter_map(|line| line.strip_prefix('|'));
+    lines.flat_map(|line| [line, "\n"]).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_a_hunt_says_is_read() {
+        let said = "seeds=4\nother=L1 Recovers (seed 1)\nbroken=I1 X\nseed=3\nfaults=2\n\
+                    events=50\nlines=9\n|a=b\ncaught\n";
+        let caught = Caught {
+            broken: "I1 X".to_owned(),
+            seed: 3,
+            faults: 2,
+            events: 50,
+            lines: 9,
+        };
+        assert_eq!(read_verdict(said), Verdict::Caught(caught));
+        assert_eq!(trace_of(said), "a=b\n");
+        let missed = Verdict::Missed {
+            seeds: 400,
+            others: vec!["L1 Recovers (seed 1)".to_owned()],
+        };
+        assert_eq!(
+            read_verdict("seeds=400\nother=L1 Recovers (seed 1)\nmissed\n"),
+            missed
+        );
+    }
+}

@@ -1,0 +1,161 @@
+//! The list of mutants, `testing/sim/mutants.yaml`: which rule each switches off
+//! and by which text. Spaces and line ends do not count when a text is looked
+//! for, so that a formatter may move it; anything else must be exactly there,
+//! once, or the list is wrong and says so by name.
+
+use serde::Deserialize;
+use testbed::source_edit::Edit;
+
+/// Where the list is, from the top of the tree.
+pub const LIST: &str = "testing/sim/mutants.yaml";
+
+/// One rule, switched off.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Mutant {
+    /// A word for it.
+    pub name: String,
+    /// The rule that it breaks, as docs/clustering.md names it.
+    pub rule: String,
+    /// What is different.
+    pub what: String,
+    /// The changes, all at once.
+    pub edits: Vec<Edit>,
+    /// Worlds of this size only.
+    pub replicas: Option<u32>,
+    /// Worlds of this level only.
+    pub acknowledge: Option<String>,
+    /// This row of faults in every world (testing/sim/src/stories.rs).
+    pub story: Option<u32>,
+    /// So many seeds at most.
+    #[serde(default)]
+    pub seeds: u64,
+    /// Not seeds, but every state of the small world with so many faults, late
+    /// actions, stale looks, writes and requests.
+    pub exhaust: Option<[u8; 5]>,
+    /// The invariants that it may be caught by; any, if none is named.
+    #[serde(default)]
+    pub breaks: Vec<String>,
+    /// Why no test misses this rule, where that is known and accepted.
+    pub missed: Option<String>,
+}
+
+/// Why the list cannot be used.
+#[derive(Debug, thiserror::Error, PartialEq, Eq)]
+pub enum ListError {
+    /// It is not what it should be.
+    #[error("{LIST} cannot be read: {0}")]
+    Syntax(String),
+    /// A name that stands there twice, or an edit that changes nothing.
+    #[error("{LIST}: mutant `{name}`: {what}")]
+    Mutant {
+        /// Which.
+        name: String,
+        /// What is wrong, in a sentence.
+        what: String,
+    },
+}
+
+/// Reads the list.
+pub fn parse(text: &str) -> Result<Vec<Mutant>, ListError> {
+    let mutants: Vec<Mutant> =
+        serde_yaml_ng::from_str(text).map_err(|error| ListError::Syntax(error.to_string()))?;
+    for (number, mutant) in mutants.iter().enumerate() {
+        let wrong = |what: &str| ListError::Mutant {
+            name: mutant.name.clone(),
+            what: what.to_owned(),
+        };
+        if mutants.iter().take(number).any(|m| m.name == mutant.name) {
+            return Err(wrong("another one has this name"));
+        }
+        if mutant.edits.is_empty() {
+            return Err(wrong("it changes nothing"));
+        }
+    }
+    Ok(mutants)
+}
+
+impl Mutant {
+    /// The changed files, by their paths; edits of one file come one after the other.
+    pub fn apply(
+        &self,
+        read: impl Fn(&str) -> Option<String>,
+    ) -> Result<Vec<(String, String)>, ListError> {
+        let wrong = |what: String| ListError::Mutant {
+            name: self.name.clone(),
+            what,
+        };
+        let mut changed: Vec<(String, String)> = Vec::new();
+        for (number, edit) in self.edits.iter().enumerate() {
+            let so_far = changed.iter_mut().find(|(file, _)| *file == edit.file);
+            let text = match &so_far {
+                Some((_, text)) => Some(text.clone()),
+                None => read(&edit.file),
+            };
+            let Some(text) = text else {
+                return Err(wrong(format!("there is no {}", edit.file)));
+            };
+            let text = edit.apply(&text).map_err(|count| {
+                wrong(format!(
+                    "the text of edit {} stands {count} times in {}, and not once: bring it up to date",
+                    number + 1,
+                    edit.file
+                ))
+            })?;
+            match so_far {
+                Some((_, former)) => *former = text,
+                None => changed.push((edit.file.clone(), text)),
+            }
+        }
+        Ok(changed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn edit(find: &str, put: &str) -> Edit {
+        Edit {
+            file: "a.rs".to_owned(),
+            find: find.to_owned(),
+            put: put.to_owned(),
+        }
+    }
+
+    #[test]
+    fn a_place_is_found_however_it_is_broken_into_lines() {
+        let text = "fn a() {\n    one(\n        2,\n    )\n}\n";
+        let changed = edit("one(2,)\n", "three()\n").apply(text);
+        assert_eq!(changed, Ok("fn a() {\n    three()\n}\n".to_owned()));
+    }
+
+    #[test]
+    fn a_place_that_is_gone_or_there_twice_is_counted() {
+        assert_eq!(edit("x", "y").apply("a b"), Err(0));
+        assert_eq!(edit("x", "y").apply("x x"), Err(2));
+        assert_eq!(edit("", "y").apply("x x"), Err(0));
+    }
+
+    #[test]
+    fn a_mutant_whose_text_is_gone_is_named() {
+        let mutant = Mutant {
+            name: "r9".to_owned(),
+            rule: "R9".to_owned(),
+            what: "nothing".to_owned(),
+            edits: vec![edit("one", "two"), edit("two", "three")],
+            replicas: None,
+            acknowledge: None,
+            story: None,
+            exhaust: None,
+            seeds: 1,
+            breaks: Vec::new(),
+            missed: None,
+        };
+        let found = mutant.apply(|_| Some("one".to_owned()));
+        assert_eq!(found, Ok(vec![("a.rs".to_owned(), "three".to_owned())]));
+        let gone = mutant.apply(|_| Some("four".to_owned()));
+        let words = gone.map_err(|error| error.to_string());
+        assert!(words.is_err_and(|words| words.contains("`r9`") && words.contains("0 times")));
+    }
+}

@@ -1,0 +1,166 @@
+//! A copy of the crates that a simulated world is made of, in a workspace of
+//! its own below `target`. One rule at a time is switched off in it; the tree
+//! that people work in is never touched.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use super::MutantsError;
+use super::list::Mutant;
+use testbed::host::{create_folder, project_root, read, run, write};
+
+/// What a simulated world is made of.
+const CRATES: [&str; 3] = ["crates/gtid", "crates/core", "testing/sim"];
+/// What makes a workspace of them.
+const OTHERS: [&str; 3] = ["Cargo.toml", "Cargo.lock", "rust-toolchain.toml"];
+
+/// The copy.
+#[derive(Debug)]
+pub(super) struct Copy {
+    folder: PathBuf,
+    /// The texts as they were at the beginning, whoever edits them meanwhile.
+    originals: BTreeMap<String, String>,
+    /// Files that differ from the original now.
+    changed: Vec<String>,
+}
+
+impl Copy {
+    /// Copies; what is the same already keeps its time, so that cargo builds little.
+    pub(super) fn make() -> Result<Self, MutantsError> {
+        let root = project_root();
+        let copy = Self {
+            folder: root.join("target/mutants"),
+            originals: originals(&root)?,
+            changed: Vec::new(),
+        };
+        for path in files_below(&copy.tree())? {
+            let known = path.strip_prefix(copy.tree()).unwrap_or(&path);
+            if !copy.originals.contains_key(&*known.to_string_lossy()) {
+                testbed::host::remove_file(&path)?;
+            }
+        }
+        for (file, text) in &copy.originals {
+            copy.put(file, text)?;
+        }
+        Ok(copy)
+    }
+
+    pub(super) fn folder(&self) -> &Path {
+        &self.folder
+    }
+
+    fn tree(&self) -> PathBuf {
+        self.folder.join("tree")
+    }
+
+    fn put(&self, file: &str, text: &str) -> Result<(), MutantsError> {
+        let to = self.tree().join(file);
+        let same = std::fs::read_to_string(&to).is_ok_and(|there| there == text);
+        match same {
+            true => Ok(()),
+            false => Ok(write(&to, text)?),
+        }
+    }
+
+    /// Switches one rule off, and every other one on again.
+    pub(super) fn become_mutant(&mut self, mutant: &Mutant) -> Result<(), MutantsError> {
+        let changes = mutant.apply(|file| self.originals.get(file).cloned())?;
+        self.restore()?;
+        for (file, text) in &changes {
+            self.put(file, text)?;
+        }
+        self.changed = changes.into_iter().map(|(file, _)| file).collect();
+        Ok(())
+    }
+
+    fn restore(&mut self) -> Result<(), MutantsError> {
+        for file in std::mem::take(&mut self.changed) {
+            if let Some(text) = self.originals.get(&file) {
+                self.put(&file, text)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn cargo(&self) -> Command {
+        let mut command = testbed::host::cargo_command();
+        command
+            .current_dir(self.tree())
+            .env("CARGO_TARGET_DIR", self.folder.join("target"))
+            .env("CARGO_BUILD_BUILD_DIR", self.folder.join("target"));
+        command
+    }
+
+    /// Builds, and keeps the program under a name of its own.
+    pub(super) fn build(&self, name: &str) -> Result<PathBuf, MutantsError> {
+        let mut command = self.cargo();
+        command.args([
+            "build",
+            "--offline",
+            "--quiet",
+            "-p",
+            "sim",
+            "--bin",
+            "hunt",
+        ]);
+        command.args(["--message-format", "json-render-diagnostics"]);
+        let messages = run(command.stderr(Stdio::inherit()))?;
+        let built = messages
+            .lines()
+            .filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok())
+            .find_map(|message| message.get("executable")?.as_str().map(PathBuf::from))
+            .ok_or(MutantsError::NoProgram)?;
+        let program = self.folder.join(format!("hunt-{name}"));
+        std::fs::copy(&built, &program).map_err(|source| MutantsError::Copy {
+            path: program.clone(),
+            source,
+        })?;
+        Ok(program)
+    }
+
+    /// Whether the pictures of the core's tests show the difference.
+    pub(super) fn pictures_see_it(&self) -> bool {
+        let mut command = self.cargo();
+        command.args(["test", "--offline", "--quiet", "-p", "katazuke-core"]);
+        !testbed::host::succeed(&mut command)
+    }
+}
+
+/// Everything that the copy consists of, by its path from the top.
+fn originals(root: &Path) -> Result<BTreeMap<String, String>, MutantsError> {
+    let mut paths: Vec<PathBuf> = OTHERS.iter().map(|file| root.join(file)).collect();
+    for name in CRATES {
+        paths.extend(files_below(&root.join(name))?);
+    }
+    let mut originals = BTreeMap::new();
+    for path in paths {
+        let file = path.strip_prefix(root).unwrap_or(&path);
+        originals.insert(file.to_string_lossy().into_owned(), read(&path)?);
+    }
+    if let Some(manifest) = originals.get_mut("Cargo.toml") {
+        // Cargo rejects a workspace member that does not exist.
+        *manifest = manifest.replace(r#", "xtask"]"#, "]");
+    }
+    Ok(originals)
+}
+
+fn files_below(folder: &Path) -> Result<Vec<PathBuf>, MutantsError> {
+    if !folder.exists() {
+        create_folder(folder)?;
+    }
+    let failed = |source| MutantsError::Copy {
+        path: folder.to_path_buf(),
+        source,
+    };
+    let mut files = Vec::new();
+    for entry in std::fs::read_dir(folder).map_err(failed)? {
+        let path = entry.map_err(failed)?.path();
+        match path.is_dir() {
+            true => files.extend(files_below(&path)?),
+            false => files.push(path),
+        }
+    }
+    files.sort();
+    Ok(files)
+}

@@ -1,0 +1,179 @@
+//! One step of a test run, and how it is executed.
+
+use std::process::{Command, ExitStatus, Stdio};
+
+use super::process::run_within;
+use testbed::cluster::{self, ClusterError};
+use testbed::host::{
+    HostError, Progress, cargo_command, go_command, local_kube, project_root, run, this_program,
+};
+use testbed::image::{ImageError, MysqlImage, mysql_root};
+
+/// A row of the closing table.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Step {
+    pub(super) title: &'static str,
+    /// Ends a hanging step. Several times the expected duration.
+    pub(super) timeout_minutes: u64,
+    pub(super) action: Action,
+}
+
+/// Arguments are separated by spaces.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Action {
+    Cargo(&'static str),
+    Xtask(&'static str),
+    /// A `go` subcommand on all packages of hack/local-cluster.
+    Go(&'static str),
+    Tests(Tests),
+}
+
+/// Tests from one integration test target.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Tests {
+    pub(super) target: &'static str,
+    /// Parts of test names. Each must match a test; an empty list selects all tests.
+    pub(super) filters: &'static [&'static str],
+    pub(super) threads: u8,
+    pub(super) fixture: Fixture,
+}
+
+/// What the runner provides to the tests.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Fixture {
+    None,
+    /// The root file system of the MySQL image.
+    Mysqld,
+    /// A new local cluster, so that a failed step cannot affect the next one.
+    Cluster,
+}
+
+/// Why a step failed.
+#[derive(Debug, thiserror::Error)]
+pub enum StepError {
+    /// The command exited with an error.
+    #[error("`{command}` failed ({status})")]
+    Failed {
+        /// The command line.
+        command: String,
+        /// Its exit status.
+        status: ExitStatus,
+    },
+    /// The command reached its time limit.
+    #[error("`{command}` did not finish within {minutes} minutes and was killed")]
+    TimedOut {
+        /// The command line.
+        command: String,
+        /// The limit.
+        minutes: u64,
+    },
+    /// A selected test was renamed or removed.
+    #[error("no test matches `{0}`; update xtask/src/tests/plan.rs")]
+    UnmatchedFilter(&'static str),
+    /// A process could not be located or awaited.
+    #[error("could not run the step: {0}")]
+    Process(#[from] std::io::Error),
+    /// The MySQL image could not be built.
+    #[error("could not prepare the MySQL image: {0}")]
+    Image(#[from] ImageError),
+    /// The local cluster could not be removed.
+    #[error("could not take the local cluster down: {0}")]
+    Cluster(#[from] ClusterError),
+    /// A program or file is unavailable.
+    #[error(transparent)]
+    Host(#[from] HostError),
+}
+
+/// Allows for compiling Kubernetes where no prebuilt binaries are available.
+const CLUSTER_UP_TIMEOUT_MINUTES: u64 = 60;
+
+impl Step {
+    pub(super) fn run(&self) -> Result<(), StepError> {
+        let minutes = self.timeout_minutes;
+        match self.action {
+            Action::Cargo(arguments) => run_within(&mut cargo(arguments), minutes),
+            Action::Xtask(arguments) => run_within(&mut xtask(arguments)?, minutes),
+            Action::Go(subcommand) => {
+                // Downloads the modules and fills Go's build cache.
+                local_kube(&Progress::shown())?;
+                run_within(go_command(subcommand).arg("./..."), minutes)
+            }
+            Action::Tests(tests) => tests.run(minutes),
+        }
+    }
+}
+
+impl Tests {
+    fn run(&self, minutes: u64) -> Result<(), StepError> {
+        let listing = run(self.command().arg("--list").stderr(Stdio::inherit()))?;
+        check_filters(self.filters, &listing)?;
+        let mut command = self.command();
+        command.args(self.filters);
+        command.arg(format!("--test-threads={}", self.threads));
+        match self.fixture {
+            Fixture::None => run_within(&mut command, minutes),
+            Fixture::Mysqld => run_within(with_mysqld(&mut command)?, minutes),
+            Fixture::Cluster => {
+                let mut up = xtask("cluster up --fresh")?;
+                run_within(&mut up, CLUSTER_UP_TIMEOUT_MINUTES)?;
+                let result = run_within(command.arg("--nocapture"), minutes);
+                result.and(cluster::down().map_err(StepError::from))
+            }
+        }
+    }
+
+    /// Selects the whole workspace: `--package` would resolve different features and
+    /// rebuild the dependencies.
+    fn command(&self) -> Command {
+        cargo(&format!("test --workspace --test {} --", self.target))
+    }
+}
+
+/// The test harness reports success for a filter that matches nothing.
+fn check_filters(filters: &[&'static str], listing: &str) -> Result<(), StepError> {
+    match filters.iter().find(|filter| !listing.contains(**filter)) {
+        Some(filter) => Err(StepError::UnmatchedFilter(filter)),
+        None => Ok(()),
+    }
+}
+
+fn cargo(arguments: &str) -> Command {
+    in_project(cargo_command(), arguments)
+}
+
+fn xtask(arguments: &str) -> Result<Command, StepError> {
+    Ok(in_project(Command::new(this_program()?), arguments))
+}
+
+fn in_project(mut command: Command, arguments: &str) -> Command {
+    command
+        .current_dir(project_root())
+        .args(arguments.split(' '));
+    command
+}
+
+fn with_mysqld(command: &mut Command) -> Result<&mut Command, StepError> {
+    let root = mysql_root(MysqlImage::V9_7, &Progress::shown())?;
+    Ok(command.env("KATAZUKE_MYSQL_ROOT", root))
+}
+
+/// `cargo xtask bench rejoin`: compares binary log truncation with a new clone.
+pub fn measure_rejoin(megabytes: u64) -> Result<(), StepError> {
+    let mut command = cargo("bench --profile dev --workspace --bench rejoin -- --megabytes");
+    run_within(with_mysqld(command.arg(megabytes.to_string()))?, 30)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_filter_without_a_matching_test_is_an_error() {
+        let listing = "failover::kill: test\ntrim::rejoin: test\n";
+        assert!(check_filters(&["failover::", "trim::rejoin"], listing).is_ok());
+        assert!(matches!(
+            check_filters(&["failover::", "trim::renamed"], listing),
+            Err(StepError::UnmatchedFilter("trim::renamed"))
+        ));
+    }
+}

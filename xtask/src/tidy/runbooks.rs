@@ -1,0 +1,127 @@
+//! Whoever is woken finds a page: every alert has one of its name, every page has an
+//! alert, and the list of both is whole. What alerts and dashboard ask for is a metric
+//! that there is: a name that nobody exports would stay silent for ever.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use super::Finding;
+use super::tree::{Tree, TreeError};
+use testbed::prometheus::alerts;
+
+const RULES: &str = "monitoring/rules.yaml";
+const DASHBOARD: &str = "monitoring/dashboard.json";
+const METRICS: &str = "docs/metrics.md";
+const PAGES: &str = "docs/runbooks";
+const LIST: &str = "docs/runbooks/README.md";
+
+pub(super) fn check(tree: &Tree) -> Result<Vec<Finding>, TreeError> {
+    let rules = tree.text(Path::new(RULES))?;
+    let list = tree.text(Path::new(LIST))?;
+    let alerts = alerts(rules);
+    let mut findings = Vec::new();
+    let mut found = |path: &str, what: String| {
+        findings.push(Finding::new(Path::new(path), None, what));
+    };
+    for alert in &alerts {
+        let page = format!("{PAGES}/{alert}.md");
+        if !tree.has(Path::new(&page)) {
+            found(RULES, format!("{alert} has no page: {page}"));
+        }
+        if !rules.contains(&format!("runbook: {page}\n")) {
+            found(RULES, format!("{alert} does not lead to its page"));
+        }
+        if !list.contains(&format!("]({alert}.md)")) {
+            found(LIST, format!("{alert} is not in the list"));
+        }
+    }
+    for file in tree.texts() {
+        let is_page = file.path.starts_with(PAGES) && file.path != Path::new(LIST);
+        let alert = file.path.file_stem().unwrap_or_default().to_string_lossy();
+        if is_page && !alerts.contains(&*alert) {
+            found(&file.path.to_string_lossy(), "has no alert".to_owned());
+        }
+    }
+    let known = tree.text(Path::new(METRICS))?;
+    for path in [RULES, DASHBOARD] {
+        let text = tree.text(Path::new(path))?;
+        let unknown = metrics(text)
+            .into_iter()
+            .filter(|metric| !is_known(metric, known));
+        for metric in unknown {
+            found(path, format!("{metric} is not in {METRICS}"));
+        }
+    }
+    Ok(findings)
+}
+
+/// Words that are names of our metrics.
+fn metrics(text: &str) -> BTreeSet<&str> {
+    let words = text.split(|c: char| !(c.is_ascii_alphanumeric() || matches!(c, '_' | ':')));
+    let ours = |word: &&str| word.starts_with("katazuke_") || word.starts_with("mysql_");
+    words.filter(ours).collect()
+}
+
+/// By its name, that of its histogram, or that of its family (`mysql_global_status_*`).
+fn is_known(metric: &str, known: &str) -> bool {
+    let histogram = metric.trim_end_matches("_bucket");
+    let mut families = known.match_indices("_*`").filter_map(|(end, _)| {
+        let (_, family) = known[..=end].rsplit_once('`')?;
+        Some(family)
+    });
+    known.contains(&format!("`{histogram}`")) || families.any(|family| metric.starts_with(family))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const RULE: &str =
+        "  - alert: A\n    expr: katazuke_a == 1\n      runbook: docs/runbooks/A.md\n";
+
+    fn found(files: &[(&str, &str)]) -> Vec<String> {
+        let mut tree = Tree::default();
+        tree.add(RULES, RULE);
+        tree.add(
+            DASHBOARD,
+            "rate(katazuke_b_bucket[1m]) mysql_global_status_c",
+        );
+        tree.add(
+            METRICS,
+            "| `katazuke_a` | `katazuke_b` | `mysql_global_status_*` |",
+        );
+        tree.add(LIST, "[A](A.md)");
+        tree.add("docs/runbooks/A.md", "# A");
+        for (path, text) in files {
+            tree.add(*path, *text);
+        }
+        let findings = check(&tree).unwrap();
+        findings.iter().map(ToString::to_string).collect()
+    }
+
+    #[test]
+    fn an_alert_with_its_page_and_metrics_that_there_are_is_fine() {
+        assert_eq!(found(&[]), [""; 0]);
+    }
+
+    #[test]
+    fn what_is_missing_on_either_side_is_found() {
+        let other = RULE.replace("alert: A", "alert: B");
+        assert_eq!(
+            found(&[(RULES, &other)]),
+            [
+                "monitoring/rules.yaml: B has no page: docs/runbooks/B.md",
+                "monitoring/rules.yaml: B does not lead to its page",
+                "docs/runbooks/README.md: B is not in the list",
+                "docs/runbooks/A.md: has no alert",
+            ]
+        );
+        assert_eq!(
+            found(&[(METRICS, "`katazuke_a` `katazuke_bb`")]),
+            [
+                "monitoring/dashboard.json: katazuke_b_bucket is not in docs/metrics.md",
+                "monitoring/dashboard.json: mysql_global_status_c is not in docs/metrics.md",
+            ]
+        );
+    }
+}
