@@ -1,5 +1,5 @@
-//! Everything Katazuke can do to a cluster, one variant each. Performing them
-//! is one match in the operator; printing them is a dry run.
+//! The side effects that a plan can request. The operator executes them; printing them gives a dry
+//! run.
 
 use gtid::{GtidSet, Uuid};
 
@@ -10,184 +10,184 @@ use crate::record::{Ordinal, Record};
 /// One side effect.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Action {
-    /// Compare-and-swap the record to this value (R1).
+    /// Replace the HA record by compare-and-swap (R1).
     Record(Box<Record>),
-    /// Order an agent; carries the record's version (R2).
+    /// Send a command to an agent. It carries the HA record's version (R2).
     Order {
-        /// To whom.
+        /// The target instance.
         to: Ordinal,
-        /// For which server; `None` where there is no data yet.
+        /// The expected server UUID; `None` if the instance has no data yet.
         uuid: Option<Uuid>,
-        /// What.
+        /// The command to run.
         directive: Directive,
     },
     /// Set or remove the role label of a Pod.
     Role {
-        /// Which instance.
+        /// The instance to label.
         of: Ordinal,
         /// `None` removes it.
         role: Option<Role>,
     },
-    /// Lead writers to the Pod that has the primary's label, beside Kubernetes, which is
-    /// late.
+    /// Route the primary Service to the labeled Pod with a fallback EndpointSlice, because the
+    /// EndpointSlice controller is late.
     LeadWriters {
-        /// The primary; `None`: no more, for Kubernetes does it.
+        /// The primary; `None` removes the fallback.
         to: Option<Ordinal>,
     },
-    /// Create the claim, if it is missing, and the Pod of an instance.
+    /// Create an instance's Pod, and its PVC if that is missing.
     CreateInstance {
-        /// Which.
+        /// The instance to create.
         ordinal: Ordinal,
         /// Volume generation.
         generation: u32,
     },
     /// Delete a Pod, with its uid as precondition.
     DeletePod {
-        /// Which instance.
+        /// The Pod's instance.
         ordinal: Ordinal,
-        /// Precondition.
+        /// The expected Pod UID.
         uid: String,
         /// Reason, for the event.
         why: String,
     },
-    /// Mark a claim as kept: what is on it, since when, and why.
+    /// Annotate a PVC as retained, with its GTIDs, the time and the reason.
     KeepVolume {
-        /// The instance that was on it.
+        /// The instance that used the PVC.
         ordinal: Ordinal,
-        /// Number in its name.
+        /// The volume generation.
         generation: u32,
-        /// Precondition.
+        /// The expected PVC UID.
         uid: String,
-        /// What is on it, where that is known.
+        /// The GTIDs on the volume, if known.
         gtids: Option<GtidSet>,
-        /// Why it is kept.
+        /// The reason for retaining the PVC.
         why: String,
     },
-    /// Take that mark away: an instance is on it again.
+    /// Remove the retention annotations from a PVC that is in use again.
     UseVolume {
-        /// Which instance.
+        /// The instance that uses the PVC.
         ordinal: Ordinal,
-        /// Number in its name.
+        /// The volume generation.
         generation: u32,
-        /// Precondition.
+        /// The expected PVC UID.
         uid: String,
     },
-    /// Delete a claim, with uid and version as precondition.
+    /// Delete a PVC, with UID and `resourceVersion` preconditions.
     DeleteVolume(Deletable),
 }
 
-/// What an agent is ordered to do; the agent's side is `wire::Act`.
+/// A command for an agent. Its wire form is `wire::Command`.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Directive {
-    /// New data directory on an empty volume.
+    /// Initialize a data directory on an empty volume.
     Initialise,
-    /// Clone from this instance onto an empty volume.
+    /// Clone a donor onto an empty volume.
     Clone {
-        /// Donor.
+        /// The instance to clone from.
         donor: Ordinal,
-        /// Its uuid.
+        /// The donor's server UUID.
         donor_uuid: Uuid,
     },
-    /// Open the gate, read-only.
+    /// Start mysqld read-only.
     Boot,
-    /// Open the gate for the recorded primary.
+    /// Start mysqld on the recorded primary.
     Resume,
-    /// A new uuid, then boot: what it lacks was given its old one (fact 21).
+    /// Start mysqld with a new UUID, so that it cannot reuse GTIDs that it lacks (fact 21).
     RenewUuid,
-    /// Replicate, ACKs off.
+    /// Start replication with acknowledgements disabled.
     Follow {
-        /// Primary.
+        /// The primary to replicate from.
         source: Ordinal,
-        /// Its uuid.
+        /// The primary's server UUID.
         source_uuid: Uuid,
-        /// Precondition: R is inside.
+        /// Precondition: this set contains everything the replica has received.
         within: GtidSet,
     },
-    /// ACKs on.
+    /// Enable semi-sync acknowledgements on a replica.
     Admit {
         /// The primary's uuid.
         source_uuid: Uuid,
     },
-    /// Receiver stopped, ACKs off.
+    /// Stop the receiver thread and disable acknowledgements.
     Fence,
-    /// mysqld killed, never resumes under this version.
+    /// Kill mysqld and prevent it from resuming under this record version.
     FenceSelf,
     /// Apply everything received.
     CatchUp,
-    /// Become a source with this k, still closed.
+    /// Become a semi-sync source, without enabling client access yet.
     Promote {
-        /// Precondition: executed ⊇ this.
+        /// Precondition: `gtid_executed` contains this set.
         until: GtidSet,
         /// Acknowledgements to wait for.
         k: u32,
     },
-    /// Source semi-sync on with k, or off with 0.
+    /// Enable source semi-sync, or disable it if `k` is 0.
     SemiSync {
         /// Acknowledgements to wait for.
         k: u32,
     },
-    /// Serve writes.
+    /// Enable writes on the primary.
     Open {
-        /// As recorded.
+        /// The required acknowledgements in the HA record.
         k: u32,
     },
-    /// Serve reads, as a replica.
+    /// Enable reads on a replica.
     ServeReads,
-    /// Serve reads, as a primary that may not take writes yet.
+    /// Enable reads on a primary that cannot accept writes yet.
     OpenReads,
-    /// No clients.
+    /// Disable client access.
     CloseReads,
-    /// super_read_only within a bound.
+    /// Set `super_read_only` on the primary for a switchover.
     Freeze {
-        /// The transition.
+        /// The transition ID.
         id: String,
-        /// Bound.
+        /// How long to wait for running transactions.
         wait_milliseconds: u64,
     },
-    /// Clean shutdown where harmless, else SIGKILL.
+    /// Stop mysqld: cleanly if no commit is waiting, otherwise with SIGKILL.
     Stop,
-    /// Archive the tail, cut it off the last binlog, boot and look.
+    /// Save the errant transactions, truncate the last binlog, then start mysqld and verify.
     Trim {
-        /// The deposed record's epoch.
+        /// The epoch of the former primary's `deposed` entry.
         epoch: u64,
-        /// What the tail begins above.
+        /// The GTIDs to retain.
         kept: GtidSet,
     },
-    /// Archive the tail, empty the volume.
+    /// Save the errant transactions, then delete the data for a re-clone.
     Discard {
-        /// The deposed record's epoch.
+        /// The epoch of the former primary's `deposed` entry.
         epoch: u64,
-        /// What the tail begins above.
+        /// The GTIDs that are not errant.
         kept: GtidSet,
     },
-    /// Archive and reset relay logs.
+    /// Save any errant transactions in the relay logs, then reset the relay logs.
     DiscardRelayLogs {
-        /// What they begin above.
+        /// The GTIDs that are not errant.
         kept: GtidSet,
     },
-    /// An archived tail has been kept for as long as the spec says.
+    /// Delete saved rolled-back transactions whose retention period has expired.
     DropArchive {
-        /// Its name.
+        /// The directory name on the volume.
         name: String,
-        /// Precondition: it holds these.
+        /// Precondition: the directory contains these GTIDs.
         gtids: GtidSet,
-        /// Precondition, by the agent's own clock.
+        /// Precondition: the minimum age by the agent's clock.
         older_than_seconds: u64,
     },
-    /// Application account.
+    /// Create the application account.
     EnsureApp,
-    /// Nothing but what every order brings: the level of acknowledgement, and
-    /// who may replicate.
+    /// Apply only what every command carries: the durability level and the list of unlocked
+    /// replication accounts.
     Enforce,
-    /// Forced settings that somebody changed, as forced again.
+    /// Revert forced variables that were changed at runtime.
     PutBack {
-        /// Variables; what they are set to is the agent's own list.
+        /// The variable names. The agent knows the required values.
         settings: Vec<String>,
     },
 }
 
 impl Directive {
-    /// The word for it in logs, events, metrics and refusals.
+    /// The stable name used in logs, events, metrics and rejections.
     pub fn name(&self) -> &'static str {
         match self {
             Directive::Initialise => "Initialise",

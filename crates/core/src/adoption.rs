@@ -1,20 +1,19 @@
-//! R4: what the agents of this very resource know of a record that is newer than
-//! `status.ha`, and what can be rebuilt of it. Nothing is guessed: an agent that
-//! is not heard may have seen more, and a change that was under way is not known
-//! to its end. Never decides that a record is rebuilt: that is a human's consent.
+//! Reconstructs a lost or stale HA record from the state that the agents store (R4).
+//!
+//! Every agent must respond, because an unreachable one may have seen a newer version. The result
+//! is written only with an administrator's approval.
 
 use crate::alone::Told;
 use crate::observed::{Agent, LeftVolume, Memory, Mode, Observed, Request, Seen, Volume};
 use crate::record::{Acknowledge, Generation, Member, Ordinal, Record};
 use crate::request;
 
-/// How far the rebuilt record is ahead of the newest version that any agent has
-/// seen. A version beyond that one may have been recorded and lost before it was
-/// told to anybody, and an order that carries it may still be on its way: agents
-/// refuse it as soon as they have heard of the rebuilt record (R2).
+/// Added to the newest version that any agent has seen. A later version may have been recorded and
+/// lost, with its commands still in flight. Agents reject those commands once they have seen the
+/// reconstructed record (R2).
 const AHEAD: u64 = 1_000;
 
-/// What may be rebuilt.
+/// The parts of the HA record that were recovered from the agents.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Rebuilt {
     told: Told,
@@ -24,19 +23,19 @@ pub(crate) struct Rebuilt {
 }
 
 impl Rebuilt {
-    /// The newest version that anybody has seen.
+    /// The newest record version that any agent has seen.
     pub(crate) fn version(&self) -> u64 {
         self.told.version
     }
 
-    /// Whom it names as primary.
+    /// The primary in that version.
     pub(crate) fn primary(&self) -> &Member {
         &self.primary
     }
 
-    /// The record. The epoch stays, so that what agents noted of it still counts.
-    /// Nothing of it is proved before the primary has heard of it ([`Record::adopted`]),
-    /// and the weaker level is recorded until every acker is seen to do more (R3).
+    /// Builds the HA record. The epoch is kept so that the agents' marks for it still apply. The
+    /// record allows no failover until it is verified ([`Record::adopted`]), and states the weaker
+    /// durability level until every semi-sync replica reports the stronger one (R3).
     pub(crate) fn record(&self, observed: &Observed) -> Record {
         let version = self.told.version + AHEAD;
         let lost = &observed.record;
@@ -54,20 +53,20 @@ impl Rebuilt {
             bootstrap: None,
             generations: self.generations.clone(),
             given_up: Vec::new(),
-            // A request of the time that was lost may have been dealt with.
+            // A lost version may already have handled the current request.
             handled_requests: match &observed.request {
                 Some(Request { id, to }) => request::handled_with(observed, id, *to),
                 None => lost.handled_requests.clone(),
             },
             handled_consents: lost.handled_consents.clone(),
             adopted: Some(version),
-            // The primary answers, and so tells it anew.
+            // The primary's agent is reachable and will report this again.
             not_strict: None,
         }
     }
 }
 
-/// The newest version of the record that anybody who answers has seen.
+/// The newest record version that a reachable agent has seen, and that agent's instance.
 pub(crate) fn newest(observed: &Observed) -> Option<(Ordinal, u64)> {
     let mut newest: Option<(Ordinal, u64)> = None;
     for ordinal in observed.instances.keys().copied() {
@@ -81,13 +80,12 @@ pub(crate) fn newest(observed: &Observed) -> Option<(Ordinal, u64)> {
     newest
 }
 
-/// A resource that is to go on with the volumes of a former one, and of which
-/// nothing is recorded yet.
+/// Whether `spec.adopt` is set and the HA record is still empty.
 pub(crate) fn takes_over(observed: &Observed) -> bool {
     observed.spec.adopts && observed.record.version == 0
 }
 
-/// The newest volume of an instance, which is the one that was used last.
+/// The generation of an instance's newest volume, which is the one it used last.
 pub(crate) fn newest_volume(observed: &Observed, ordinal: Ordinal) -> Option<u32> {
     let instance = observed.instances.get(&ordinal);
     let claim = instance.and_then(|instance| instance.claim.present());
@@ -98,11 +96,12 @@ pub(crate) fn newest_volume(observed: &Observed, ordinal: Ordinal) -> Option<u32
         .max()
 }
 
-/// A volume that was made after what is recorded: a generation is recorded before
-/// its claim is made (R1). One that is marked as kept, or given up, says nothing.
+/// A PVC with a later generation than recorded. It shows that the record is stale, because
+/// generations are recorded before their PVCs are created (R1). PVCs that are retained or pending
+/// deletion are ignored.
 pub(crate) fn volume_of_later(observed: &Observed) -> Option<&LeftVolume> {
     let left = observed.left.present()?;
-    // An instance that has a Pod is heard sooner or later, and says more.
+    // An instance with a Pod will eventually report its version, which is better evidence.
     let has_pod = |ordinal: Ordinal| {
         let instance = observed.instances.get(&ordinal);
         instance.is_some_and(|instance| !instance.pod.is_absent())
@@ -113,12 +112,12 @@ pub(crate) fn volume_of_later(observed: &Observed) -> Option<&LeftVolume> {
     })
 }
 
-/// Nobody has decided about it.
+/// Whether the PVC is neither retained nor pending deletion.
 fn is_open(observed: &Observed, volume: &LeftVolume) -> bool {
     volume.kept.is_none() && observed.record.given_up(&volume.uid).is_none()
 }
 
-/// What can be rebuilt; else what is missing, and what to do about it.
+/// Reconstructs the record, or returns what prevents it.
 pub(crate) fn rebuilt(observed: &Observed) -> Result<Rebuilt, String> {
     for ordinal in witnesses(observed) {
         answers(observed, ordinal)?;
@@ -131,7 +130,7 @@ pub(crate) fn rebuilt(observed: &Observed) -> Result<Rebuilt, String> {
         return Err(format!("version {version} names no primary"));
     };
     if told.ackers.len() < told.k as usize {
-        // Whoever was verified could be elected, no member among them (fo-2).
+        // A verified non-member could have been elected without any member knowing (fo-2).
         return Err(format!(
             "version {version} names fewer ackers than the {} that a commit waits for, so that another one may have been made primary by nobody's word but its own",
             told.k
@@ -154,14 +153,14 @@ pub(crate) fn rebuilt(observed: &Observed) -> Result<Rebuilt, String> {
     })
 }
 
-/// Every instance that is wanted, recorded, or has a Pod: each may have seen more than the others.
+/// Every instance that is desired, recorded or has a Pod. Any of them may have the newest version.
 fn witnesses(observed: &Observed) -> impl Iterator<Item = Ordinal> {
     let all = observed.instances.iter();
     all.filter(|(ordinal, instance)| observed.is_needed(**ordinal) || !instance.pod.is_absent())
         .map(|(ordinal, _)| *ordinal)
 }
 
-/// What an instance has seen that spec.replicas leaves out is on its volume.
+/// Fails if an instance beyond `spec.replicas` left a volume, which may store a newer version.
 fn unheard_volumes(observed: &Observed) -> Result<(), String> {
     let left = observed.left.present().into_iter().flatten();
     let mut unheard = left.filter(|volume| {
@@ -180,7 +179,7 @@ fn unheard_volumes(observed: &Observed) -> Result<(), String> {
     }
 }
 
-/// Its agent tells what it has seen.
+/// Fails unless the instance's agent reports a record version.
 fn answers(observed: &Observed, ordinal: Ordinal) -> Result<(), String> {
     let name = observed.name(ordinal);
     let silent = |why: &str| {
@@ -201,7 +200,7 @@ fn answers(observed: &Observed, ordinal: Ordinal) -> Result<(), String> {
     }
 }
 
-/// What becomes of one that has a volume and no Pod, while the status is behind.
+/// Explains when an instance without a Pod gets one while the HA record is stale.
 pub(crate) fn made_to_be_heard(observed: &Observed, ordinal: Ordinal) -> String {
     let name = observed.name(ordinal);
     match observed.spec.mode {
@@ -212,8 +211,8 @@ pub(crate) fn made_to_be_heard(observed: &Observed, ordinal: Ordinal) -> String 
     }
 }
 
-/// An agent without its volume, or on a new one, has forgotten what it had seen; on
-/// one of another resource it tells of that one.
+/// Fails if the volume is locked, new or from another cluster, because the agent then cannot report
+/// the versions it has seen.
 fn has_seen(name: &str, agent: &Agent) -> Result<(), String> {
     if agent.memory == Memory::OfAnotherResource {
         return Err(of_another(name));
@@ -247,7 +246,7 @@ fn of_another(name: &str) -> String {
     format!("what {name} has seen is of another resource, whose volume was kept")
 }
 
-/// Two records of one version would be two histories.
+/// Fails if two agents report different records for the same version.
 fn agree(observed: &Observed, witness: Ordinal, told: &Told) -> Result<(), String> {
     for ordinal in witnesses(observed).filter(|ordinal| *ordinal != witness) {
         let Some(Memory::Record { told: other, .. }) =
@@ -255,7 +254,7 @@ fn agree(observed: &Observed, witness: Ordinal, told: &Told) -> Result<(), Strin
         else {
             continue;
         };
-        // How many instances are wanted is no part of the record.
+        // The desired instance count is not part of the record.
         let same = Told {
             instances: told.instances,
             ..(**other).clone()
@@ -272,9 +271,8 @@ fn agree(observed: &Observed, witness: Ordinal, told: &Told) -> Result<(), Strin
     Ok(())
 }
 
-/// How far a change came that was under way is not known. It does not matter where no
-/// server runs and the primary has everything that anybody has: whoever else took writes,
-/// they are there, and nobody takes any more.
+/// The outcome of an interrupted transition is unknown. That is safe only if no mysqld is running
+/// and the primary has every transaction that any instance has.
 fn nobody_has_more(observed: &Observed, primary: &Member) -> Result<(), String> {
     let held = |of: Ordinal| {
         let agent = observed
@@ -312,8 +310,8 @@ fn holds_its_server(observed: &Observed, primary: &Member) -> Result<(), String>
     }
 }
 
-/// The volumes that the Pods use. Of an instance that is made anew the record
-/// may have named the next one already; the newest of one that left is its last.
+/// The volume generation of each instance: the one its Pod uses or, for a removed instance, the
+/// newest. Fails if a rebuild has already created a newer PVC than the Pod uses.
 fn generations(observed: &Observed) -> Result<Vec<Generation>, String> {
     let Some(left) = observed.left.present() else {
         return Err("which volumes no instance uses is not known yet".to_owned());

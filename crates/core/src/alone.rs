@@ -1,22 +1,18 @@
-//! Section 12: what an agent may do by itself when no operator has followed its
-//! stream for ten seconds. A replica boots and waits. A primary whose mysqld
-//! ended may resume *its own epoch*, under the version that it was last told,
-//! and is opened as under section 9.
+//! Decides what an agent does after ten seconds without an operator (section 12).
 //!
-//! Never makes or changes a record, never elects, never promotes: whatever was
-//! begun by an operator is left to an operator.
+//! A replica starts and waits. A primary whose mysqld exited may resume its own epoch under the
+//! last version it received, and enables writes as in section 9. Record changes, elections and
+//! unfinished transitions are left to the operator.
 //!
-//! Why nothing is lost when an operator comes back in the middle: peers promise
-//! nothing, they only tell what is on their disk. Commits of the resumed primary
-//! need k acknowledgements. A failover fences |K|−k+1 members of K before it
-//! elects anybody (fo-2), a fence survives the restart of agent and mysqld (R2,
-//! skip_replica_start), and only an order starts a receiver; so at most k−1
-//! members are left to acknowledge, whatever was answered here and whenever.
-//! Opening asks for k members that hold everything: one of them is among the
-//! |K|−k+1, so whatever was read at the resumed primary is in its R, hence in U.
-//! What is late here is harmless: a deposed primary that opens serves old rows
-//! to whoever is still connected, like one that was cut off, and acknowledges
-//! nothing.
+//! An operator may return at any point, because safety does not depend on the peers' answers
+//! remaining true:
+//!
+//! - A commit needs k acknowledgements. A failover fences |K|−k+1 members before the election
+//!   (fo-2), fences survive restarts (R2, `skip_replica_start`), and only a command starts a
+//!   receiver. At most k−1 members can therefore acknowledge to the resumed primary.
+//! - Enabling writes needs k members that hold everything. One of them is among the fenced, so
+//!   every row read from the resumed primary reaches its successor.
+//! - A former primary that resumes late serves stale reads but confirms no commit.
 
 use std::collections::BTreeMap;
 
@@ -25,32 +21,32 @@ use gtid::{GtidSet, Uuid};
 use crate::observed::{Access, Receiver};
 use crate::record::{Member, Ordinal, Record};
 
-/// No stream for this long, on the agent's own clock.
+/// The agent acts autonomously after this long without an operator on its watch stream.
 pub const ALONE_AFTER_MILLISECONDS: u64 = 10_000;
 
-/// The record as the last order told of it, read from the agent's volume.
+/// The part of the HA record that commands carry and the agent stores on its volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Told {
-    /// Its version, the highest that this agent has seen.
+    /// The record version, the highest that this agent has seen.
     pub version: u64,
-    /// Its epoch.
+    /// The epoch of that version.
     pub epoch: u64,
-    /// Instances wanted: N.
+    /// The desired number of instances (N).
     pub instances: u32,
-    /// Whose epoch it is.
+    /// The primary of the epoch.
     pub primary: Option<Member>,
     /// Acknowledgements that a commit waits for.
     pub k: u32,
-    /// K.
+    /// The semi-sync replicas (K).
     pub ackers: Vec<Member>,
-    /// What every primary must hold.
+    /// The GTID set that every future primary must contain.
     pub watermark: GtidSet,
-    /// The id of a transition that was under way.
+    /// The ID of the transition in progress, if any.
     pub transition: Option<String>,
 }
 
 impl Told {
-    /// What an order under this record tells.
+    /// The topology that a command carries under this record.
     pub fn of(record: &Record, instances: u32) -> Told {
         Told {
             version: record.version,
@@ -68,77 +64,77 @@ impl Told {
 /// This agent and its instance.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Myself {
-    /// Which instance.
+    /// The instance's ordinal.
     pub ordinal: Ordinal,
-    /// `None`: the last order told nothing of the record.
+    /// The stored topology; `None` if the last command carried none.
     pub told: Option<Told>,
     /// The version of the last `FenceSelf`.
     pub fenced_version: Option<u64>,
-    /// What holds it back whatever the others say, in words: an order stopped it, its Pod is being deleted.
+    /// A local reason to stay stopped, such as a `Stop` command or a terminating Pod.
     pub held: Option<String>,
-    /// Its mysqld.
+    /// The state of the local mysqld.
     pub mysqld: Mine,
 }
 
 /// The mysqld of this agent.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Mine {
-    /// Behind the gate.
+    /// Stopped at the start gate.
     Gated(Files),
-    /// Behind the gate without anything that could be started, in words.
+    /// Stopped without usable data, for the given reason.
     Unfit(String),
     /// Starting.
     Starting,
-    /// Answering.
+    /// Running and responding.
     Running(Mysqld),
 }
 
-/// A data directory, read before boot.
+/// The state of a data directory, read before mysqld starts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Files {
-    /// From auto.cnf.
+    /// The server UUID from `auto.cnf`.
     pub uuid: Option<Uuid>,
     /// GTIDs of its binlogs.
     pub binlog: GtidSet,
 }
 
-/// A mysqld that answers.
+/// The state of the running local mysqld.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mysqld {
-    /// Its uuid.
+    /// The server UUID.
     pub uuid: Uuid,
-    /// Executed, and the last binlog file with its waiters.
+    /// `gtid_executed` plus the last binlog, which includes waiting commits.
     pub written: GtidSet,
-    /// The source that is configured, in words.
+    /// A description of the configured replication source, if any.
     pub follows: Option<String>,
-    /// Whom it serves.
+    /// The client access that is enabled.
     pub access: Access,
-    /// As a source: `None` when off, else k.
+    /// The acknowledgements that commits wait for; `None` if source semi-sync is off.
     pub semi_sync: Option<u32>,
 }
 
-/// What another agent answered, from its disk and its server.
+/// The state reported by another instance's agent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Peer {
-    /// Its life.
+    /// The peer's incarnation.
     pub incarnation: String,
-    /// The highest version on its disk, read after everything else: a fence is
-    /// on disk before it acts, so what is told here was true before any fence.
+    /// The highest persisted record version, read after the other fields. A fence is persisted
+    /// before it takes effect, so they predate any fence with a higher version.
     pub seen_version: u64,
-    /// Its server.
+    /// The server UUID.
     pub uuid: Option<Uuid>,
-    /// R; `None`: not known.
+    /// The executed and retrieved GTIDs (R), if known.
     pub received: Option<GtidSet>,
-    /// Whom its running server follows.
+    /// The replication status, if the server is running as a replica.
     pub follows: Option<Follows>,
 }
 
-/// The replica's side.
+/// A peer's replication status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Follows {
     /// The source's uuid.
     pub source: Uuid,
-    /// The receiver.
+    /// The state of the receiver thread.
     pub receiver: Receiver,
     /// rpl_semi_sync_replica_enabled.
     pub semi_sync_enabled: bool,
@@ -149,25 +145,25 @@ pub struct Follows {
 /// The next safe step.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Step {
-    /// It is as far as it can get by itself.
+    /// No further step is possible or needed.
     Nothing,
-    /// Closed, and why.
+    /// Keep client access disabled, for the given reason.
     Stay(String),
     /// Start mysqld read-only, offline, receivers stopped.
     Boot,
-    /// Wait for k acknowledgements; still closed.
+    /// Configure source semi-sync, without enabling client access yet.
     SemiSync {
-        /// As recorded.
+        /// The recorded number of required acknowledgements.
         k: u32,
     },
-    /// Serve.
+    /// Enable writes.
     Open {
-        /// As recorded.
+        /// The recorded number of required acknowledgements.
         k: u32,
     },
 }
 
-/// Decides; `peers` holds those who answered just now.
+/// Returns the next step. `peers` contains the agents that have just responded.
 pub fn decide(me: &Myself, peers: &BTreeMap<Ordinal, Peer>) -> Step {
     match role(me) {
         Ok(Role::Replica) => replica(me),
@@ -176,7 +172,7 @@ pub fn decide(me: &Myself, peers: &BTreeMap<Ordinal, Peer>) -> Step {
     }
 }
 
-/// Whose answers would change what is decided.
+/// The peers whose state can affect the decision.
 pub fn whom_to_ask(me: &Myself) -> Vec<Ordinal> {
     let open = matches!(&me.mysqld, Mine::Running(mysqld) if mysqld.access == Access::Writes);
     match (role(me), &me.mysqld) {
@@ -192,7 +188,7 @@ enum Role<'a> {
     Replica,
 }
 
-/// What this agent was last told to be, as far as its own disk bears it out.
+/// The instance's role in the stored topology, if the local data confirms it.
 fn role(me: &Myself) -> Result<Role<'_>, String> {
     if let Some(why) = &me.held {
         return Err(why.clone());
@@ -236,7 +232,7 @@ fn role(me: &Myself) -> Result<Role<'_>, String> {
     Ok(Role::Primary(told))
 }
 
-/// Its receiver is started by an operator.
+/// Starts mysqld only. Starting the receiver is left to the operator.
 fn replica(me: &Myself) -> Step {
     match &me.mysqld {
         Mine::Gated(_) => Step::Boot,
@@ -254,7 +250,7 @@ fn primary(me: &Myself, told: &Told, peers: &BTreeMap<Ordinal, Peer>) -> Step {
     step.unwrap_or_else(Step::Stay)
 }
 
-/// re-1, with what the agents know.
+/// Checks from the peers' reports that the primary can restart in place (re-1).
 fn resume(told: &Told, files: &Files, peers: &BTreeMap<Ordinal, Peer>) -> Result<Step, String> {
     nobody_knows_more(told, peers)?;
     let missing = told.watermark.subtract(&files.binlog);
@@ -279,7 +275,7 @@ fn resume(told: &Told, files: &Files, peers: &BTreeMap<Ordinal, Peer>) -> Result
     Ok(Step::Boot)
 }
 
-/// Section 9, as far as agents can see it by themselves.
+/// Enables writes once k attached members hold everything the primary has (section 9).
 fn open(told: &Told, mysqld: &Mysqld, peers: &BTreeMap<Ordinal, Peer>) -> Result<Step, String> {
     if let Some(source) = &mysqld.follows {
         return Err(format!("it still follows {source}"));
@@ -300,8 +296,8 @@ fn open(told: &Told, mysqld: &Mysqld, peers: &BTreeMap<Ordinal, Peer>) -> Result
     Ok(Step::Open { k: told.k })
 }
 
-/// A version that this agent has not seen may be a fence, or the record of
-/// another primary. To boot would commit a tail that is better cut.
+/// A newer version may be a fence or name another primary. Starting mysqld would then commit
+/// unacknowledged transactions that could otherwise be truncated.
 fn nobody_knows_more(told: &Told, peers: &BTreeMap<Ordinal, Peer>) -> Result<(), String> {
     let ahead = peers
         .iter()
@@ -315,7 +311,7 @@ fn nobody_knows_more(told: &Told, peers: &BTreeMap<Ordinal, Peer>) -> Result<(),
     }
 }
 
-/// At least k members of K of which `of` holds; else who does not, and why.
+/// Requires at least k members to pass the check. The error lists those that fail it.
 fn enough(
     told: &Told,
     peers: &BTreeMap<Ordinal, Peer>,
@@ -345,7 +341,7 @@ fn enough(
     ))
 }
 
-/// Would acknowledge if the primary were there.
+/// Checks that the peer would acknowledge if the primary were running.
 fn follows(told: &Told, member: &Member, peer: &Peer) -> Result<(), String> {
     if peer.uuid != Some(member.uuid) {
         return Err("is another server now".to_owned());
@@ -365,7 +361,7 @@ fn follows(told: &Told, member: &Member, peer: &Peer) -> Result<(), String> {
     }
 }
 
-/// Acknowledges.
+/// Checks that the peer is connected and acknowledging.
 fn attached(told: &Told, member: &Member, peer: &Peer) -> Result<(), String> {
     follows(told, member, peer)?;
     match &peer.follows {

@@ -1,12 +1,12 @@
-//! What a person asks for by annotation and does not get: each that is not carried out,
-//! with its reason. A key that is misspelt is one of them, or nobody would ever hear of it.
+//! Collects the annotations that the operator rejects. Unknown keys are included, so that a
+//! misspelling is reported.
 
 use crate::consent::{self, Asked, Refused};
 use crate::observed::Observed;
 use crate::situation::Situation;
 use crate::{by_hand, request};
 
-/// All of them, as closed sentences.
+/// Every rejected annotation, with its reason.
 pub fn refused(observed: &Observed, situation: Situation) -> Vec<Refused> {
     let unknown = observed
         .unknown_annotations

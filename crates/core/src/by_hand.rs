@@ -1,11 +1,8 @@
-//! Instances that a person keeps out of service, by the annotation
-//! `mysql.katazuke.dev/fenced`: which of them are out, and the sentence for each.
-//! One leaves as if it were more than spec.replicas asks for, but its Pod and its
-//! volume stay, and nothing is begun there before it is unfenced.
+//! Manual fencing with the `mysql.katazuke.dev/fenced` annotation.
 //!
-//! Never weakens a rule for that: an instance that is needed is treated as any other
-//! until it may leave (R5). Not the fence of fo-1, which stops a receiver, proves
-//! something, and ends by itself.
+//! A fenced instance is removed as in a scale-down, but its Pod and volume stay untouched until it
+//! is unfenced. An instance that the cluster needs keeps working until it can leave safely (R5).
+//! This is unrelated to the failover fence (fo-1).
 
 mod missed;
 
@@ -19,15 +16,14 @@ use crate::semisync::{acknowledging, k_needed, k_wanted};
 use crate::situation::Situation;
 use crate::standing::Standing;
 
-/// Out of service: neither the primary nor an acker, and not missed as one.
+/// Whether the fence is in effect: the instance is not a member, and the cluster can spare it.
 pub(crate) fn is_out(observed: &Observed, ordinal: Ordinal) -> bool {
     observed.is_fenced_by_hand(ordinal)
         && is_no_member(observed, ordinal)
         && !missed::is_missed(observed, ordinal)
 }
 
-/// Those whose fence took effect, as `status.instances` says it (`Fenced`): whoever
-/// observes next has it from there.
+/// The instances shown as `Fenced` in `status.instances`, from where the next pass reads them.
 pub fn out(observed: &Observed) -> BTreeSet<Ordinal> {
     let fenced = observed.by_hand.fenced.iter().copied();
     fenced
@@ -46,13 +42,13 @@ fn is_no_member(observed: &Observed, ordinal: Ordinal) -> bool {
     record.primary.is_some() && !recorded
 }
 
-/// Acknowledgements that others must be able to give before one leaves for a fence:
-/// also those that a commit shall wait for again (`whenShort: Continue`).
+/// The acknowledgements that other replicas must provide before a fence takes effect. This is at
+/// least the k for `spec.replicas`, even while `whenShort: Continue` has lowered it.
 pub(crate) fn k_to_keep(observed: &Observed) -> u32 {
     observed.record.k.max(k_wanted(observed.spec.replicas))
 }
 
-/// Out, or an acker that nothing keeps: nothing is begun there any more.
+/// Whether the instance is fenced, or about to be, so that no new work may start on it.
 pub(crate) fn is_left_alone(observed: &Observed, ordinal: Ordinal) -> bool {
     let leaves = |member: &Member| kept_because(observed, member).is_none();
     is_out(observed, ordinal)
@@ -60,8 +56,8 @@ pub(crate) fn is_left_alone(observed: &Observed, ordinal: Ordinal) -> bool {
             && observed.record.acker(ordinal).is_some_and(leaves))
 }
 
-/// Whether its mysqld would run without another order: it does, or its agent was
-/// last told that it is a member, and starts it when no operator answers (section 12).
+/// Whether mysqld is running, or the agent still considers itself a member and would start it
+/// autonomously (section 12).
 pub(crate) fn is_to_be_stopped(agent: &Agent, ordinal: Ordinal) -> bool {
     let is_me = |member: &Member| member.ordinal == ordinal;
     let starts_alone = match &agent.memory {
@@ -77,16 +73,16 @@ fn runs(agent: &Agent) -> bool {
     !matches!(agent.mysqld, Mysqld::Gated { .. })
 }
 
-/// A former primary that was not frozen.
+/// Detects a former primary that was never made read-only.
 fn takes_writes(agent: &Agent) -> bool {
     let server = agent.server();
     server.is_some_and(|server| matches!(server.access, Access::Writes | Access::Opening))
 }
 
-/// Where one stands that is out.
+/// The replica state of an instance whose fence is in effect.
 pub(crate) fn standing(observed: &Observed, ordinal: Ordinal) -> Standing {
     let silent = match observed.instances.get(&ordinal).map(|seen| &seen.agent) {
-        // Not by a shutdown, which may answer OK to whoever waits there (fact 5).
+        // A clean shutdown could confirm unreplicated commits (fact 5).
         Some(Seen::Present(agent)) if takes_writes(agent) => return Standing::ToKill,
         Some(Seen::Present(agent)) if runs(agent) => return Standing::ToStop,
         Some(Seen::Present(_)) => String::new(),
@@ -101,8 +97,8 @@ pub(crate) fn standing(observed: &Observed, ordinal: Ordinal) -> Standing {
     ))
 }
 
-/// Why the primary does not hand over although it is to be fenced. Its successor
-/// needs ackers, and the one that leaves is none.
+/// The reason why a fenced primary cannot switch over yet. It needs a successor and k other
+/// semi-sync replicas.
 pub(crate) fn primary_kept_because(observed: &Observed) -> Option<String> {
     let k = k_to_keep(observed) as usize;
     let stay = acknowledging(observed)
@@ -117,14 +113,14 @@ pub(crate) fn primary_kept_because(observed: &Observed) -> Option<String> {
     })
 }
 
-/// Whether the primary is to hand over for that.
+/// Whether the primary is fenced and can switch over.
 pub(crate) fn primary_leaves(observed: &Observed) -> bool {
     let primary = observed.record.primary_ordinal();
     primary.is_some_and(|primary| observed.is_fenced_by_hand(primary))
         && primary_kept_because(observed).is_none()
 }
 
-/// Of one that there is and that is not out yet: what its fence waits for.
+/// The reason why an existing instance's fence is still pending.
 fn waits_for(observed: &Observed, ordinal: Ordinal) -> String {
     let record = &observed.record;
     let why = match record.acker(ordinal) {
@@ -140,12 +136,12 @@ fn waits_for(observed: &Observed, ordinal: Ordinal) -> String {
     format!("{} is to be fenced, and {why}", observed.name(ordinal))
 }
 
-/// Nobody could ever take its place.
+/// Whether this is the primary of a single-instance cluster, which cannot be fenced.
 fn is_the_only_one(observed: &Observed, ordinal: Ordinal) -> bool {
     observed.spec.replicas == 1 && observed.record.primary_ordinal() == Some(ordinal)
 }
 
-/// The first that is fenced, or is to be, as a sentence: the cluster lacks it.
+/// Describes the first active or pending fence, which makes the cluster degraded.
 pub(crate) fn first(observed: &Observed) -> Option<String> {
     let mut there = observed.by_hand.fenced.iter().copied();
     let ordinal = there.find(|ordinal| {
@@ -164,7 +160,7 @@ fn sentence(observed: &Observed, ordinal: Ordinal) -> String {
     }
 }
 
-/// What the annotation names and nobody can fence.
+/// The entries of the annotation that cannot be fenced.
 pub(crate) fn refused(observed: &Observed) -> Vec<Refused> {
     let named = observed.by_hand.fenced.iter().filter_map(|ordinal| {
         let name = observed.name(*ordinal);
@@ -190,8 +186,7 @@ pub(crate) fn refused(observed: &Observed) -> Vec<Refused> {
         .collect()
 }
 
-/// What became of each instance that is to be fenced, in every situation: a fence may
-/// be what a cluster waits for.
+/// Describes every fence. Reported in all situations, because a fence may block recovery.
 pub(crate) fn sentences(observed: &Observed, situation: Situation) -> Vec<String> {
     let can_be = |ordinal: &&Ordinal| {
         observed.instances.contains_key(*ordinal) && !is_the_only_one(observed, **ordinal)

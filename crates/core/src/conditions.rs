@@ -1,6 +1,5 @@
-//! What is said about a cluster: conditions with reasons from a closed list,
-//! and a line per instance. Derived from the same picture as the judgement, so
-//! that they cannot disagree with it.
+//! Status conditions and per-instance reports. They are derived from the same snapshot as the
+//! situation, so they cannot disagree with it.
 
 use gtid::GtidSet;
 
@@ -25,14 +24,14 @@ pub struct Condition {
     pub kind: &'static str,
     /// `None` is Unknown.
     pub status: Option<bool>,
-    /// One word of a closed list.
+    /// A CamelCase reason from a fixed list.
     pub reason: &'static str,
-    /// A sentence with names and values.
+    /// The human-readable message.
     pub message: String,
 }
 
 impl Condition {
-    /// In Kubernetes' words.
+    /// The status as Kubernetes spells it.
     pub fn status_word(&self) -> &'static str {
         match self.status {
             Some(true) => "True",
@@ -45,18 +44,18 @@ impl Condition {
 /// The reason of `Ready` while a changed spec is being rolled out.
 pub const ROLLING_OUT: &str = "RollingOut";
 
-/// One instance, for `status.instances`. Nothing that ticks.
+/// An entry of `status.instances`. It omits values that change on every pass.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InstanceReport {
-    /// Which.
+    /// The instance's ordinal.
     pub ordinal: Ordinal,
     /// Its verified role.
     pub role: Option<Role>,
     /// `Primary`, `Acker`, `Replica`, `Cloning`, `Gated`, `Unreachable`, `ErrantUnproven`, …
     pub situation: &'static str,
-    /// What it has and the primary has not; `None` while nobody can tell.
+    /// The GTIDs that the instance has and the primary lacks; `None` if not yet compared.
     pub errant: Option<GtidSet>,
-    /// What it waits for, or what is wrong.
+    /// What the instance is waiting for, or its problem.
     pub message: String,
 }
 
@@ -85,8 +84,8 @@ fn condition(
     }
 }
 
-/// What was not seen, or judged by a record that is not the newest, says nothing of
-/// the servers: they may well go on.
+/// Returns `Unknown` if the primary is unreachable or the HA record is stale, because the servers
+/// may still be serving.
 fn unknown(kind: &'static str, judgement: &Judgement) -> Option<Condition> {
     let is_unknown = matches!(
         judgement.situation,
@@ -113,22 +112,22 @@ fn serves_writes(observed: &Observed) -> bool {
         && !commits_hang(observed)
 }
 
-/// It takes writes, and nobody knows whose: the last of the room on its volume is used up
-/// without a word, or clients that connect now are led elsewhere.
+/// Whether a writable primary may be failing clients: its volume is nearly full, or the Service
+/// does not route to it.
 fn serves_perhaps(observed: &Observed) -> bool {
     let primary = observed.record.primary_ordinal();
     primary.is_some_and(|primary| observed.is_full(primary)) || route::is_astray_for_long(observed)
 }
 
-/// Section 9: reads without the proof that what they see stays.
+/// Whether the primary serves reads before k replicas hold all its data (section 9).
 fn lets_readers_through(observed: &Observed) -> bool {
     observed
         .primary_server()
         .is_some_and(|server| server.access == Access::Reads && server.replication.is_none())
 }
 
-/// kstatus: the spec is in place. Stays True when an instance is lost later;
-/// that is `Healthy`'s business.
+/// `Ready` follows kstatus: the spec has been applied. Losing a replica later affects only
+/// `Healthy`.
 fn ready(observed: &Observed, judgement: &Judgement) -> Condition {
     if let Some(unknown) = unknown("Ready", judgement) {
         return unknown;
@@ -164,7 +163,7 @@ fn ready(observed: &Observed, judgement: &Judgement) -> Condition {
     }
 }
 
-/// The last of a roll-out has its new Pod, and its mysqld has not answered yet.
+/// Whether a rollout is still waiting for a restarted mysqld to respond.
 fn restarts_last(observed: &Observed) -> bool {
     let is_away = |of| observed.server(of).is_none() && !by_hand::is_out(observed, of);
     observed.is_rolling_out && ordinals(observed).any(is_away)
@@ -174,8 +173,7 @@ fn ordinals(observed: &Observed) -> impl Iterator<Item = Ordinal> + use<> {
     (0..observed.spec.replicas).map(Ordinal)
 }
 
-/// In the cluster; also one that was, and was taken out of the acker set since
-/// it is gone, or since a person took it out: the spec still is in place.
+/// Whether the instance is a member, or was one until it became unreachable or was manually fenced.
 fn is_or_was_in(observed: &Observed, ordinal: Ordinal) -> bool {
     let record = &observed.record;
     let recorded = record.acker(ordinal).is_some() || record.primary_ordinal() == Some(ordinal);
@@ -224,7 +222,7 @@ fn healthy(judgement: &Judgement) -> Condition {
 
 fn durable(observed: &Observed) -> Condition {
     let (k, wanted) = (observed.record.k, k_wanted(observed.spec.replicas));
-    // Of the primary and of those that acknowledge: the others hold nothing that counts.
+    // Durability depends only on the primary and the semi-sync replicas.
     let counts = |of: Ordinal| {
         observed.record.primary_ordinal() == Some(of) || observed.record.acker(of).is_some()
     };
@@ -301,7 +299,7 @@ fn failover_possible(observed: &Observed) -> Condition {
     }
 }
 
-/// A line per instance, in order.
+/// One report per instance, ordered by ordinal.
 pub fn instances(observed: &Observed) -> Vec<InstanceReport> {
     observed
         .instances
@@ -359,7 +357,7 @@ fn errant(standing: &Standing) -> Option<GtidSet> {
         | Standing::ErrantUnproven { errant, .. }
         | Standing::ToTrim { errant, .. }
         | Standing::ToDiscard { errant, .. } => Some(errant.clone()),
-        // Not compared, or not to the end.
+        // The comparison with the primary has not finished.
         Standing::NoPod
         | Standing::PodTrouble(_)
         | Standing::Unreachable(_)

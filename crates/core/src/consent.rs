@@ -1,10 +1,10 @@
-//! What a human consents to, by an annotation that names exactly what, and the
-//! command that says so. Parsed at the border; what does not name what is there
-//! is refused with the reason, never stretched; what was carried out is
-//! remembered in the record, so that applying it again repeats nothing.
+//! Annotations with which an administrator approves one specific recovery action.
 //!
-//! The proofs ([`Accepted`], [`Adopted`], [`LetGo`], [`GivenUp`]) are made here alone, by
-//! matching a consent with what is there.
+//! An approval that does not match the observed state is rejected. A handled approval is stored in
+//! the HA record, so reapplying it has no effect.
+//!
+//! The proof types [`PromotionApproval`], [`AdoptionApproval`], [`DiscardApproval`] and
+//! [`RebuildApproval`] can be constructed only here, from a matching approval.
 
 mod accepted;
 mod adopted;
@@ -29,24 +29,24 @@ pub(crate) use adopted::adopted;
 pub(crate) use let_go::{done, given_up, let_go};
 pub(crate) use offer::{discard_command, to_accept, to_adopt, to_choose};
 
-/// The annotations; an object has one of each.
+/// The approval annotations. A cluster has at most one of each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
-    /// This instance becomes primary with exactly what it holds; what it lacks
-    /// is given up (Blocked, AckedDataMissing, AckedDataUncertain).
+    /// Promote an instance and accept losing the transactions it lacks. Applies to `Blocked`,
+    /// `AckedDataMissing` and `AckedDataUncertain`.
     AcceptLoss,
-    /// Of instances that each hold what the other has not this one wins (Diverged).
+    /// Choose which of the diverged instances to promote. Applies to `Diverged`.
     Choose,
-    /// What nobody proved to be unneeded may go, after it is archived (re-4).
+    /// Save and roll back errant transactions that may have been acknowledged (re-4).
     Discard,
-    /// An instance is made anew on a volume beside its old one, which is kept.
+    /// Re-clone an instance onto a new PVC and retain the old one.
     Rebuild,
-    /// The record is rebuilt from what the agents know of it (StatusBehind).
+    /// Reconstruct the HA record from the agents' state. Applies to `StatusBehind`.
     Adopt,
 }
 
 impl Kind {
-    /// All of them.
+    /// Every kind of approval.
     pub const ALL: [Kind; 5] = [
         Kind::AcceptLoss,
         Kind::Choose,
@@ -55,7 +55,7 @@ impl Kind {
         Kind::Adopt,
     ];
 
-    /// What stands behind `mysql.katazuke.dev/`.
+    /// The annotation key without the `mysql.katazuke.dev/` prefix.
     pub fn word(self) -> &'static str {
         match self {
             Kind::AcceptLoss => "accept-loss",
@@ -67,71 +67,71 @@ impl Kind {
     }
 }
 
-/// One annotation as it was found.
+/// An approval annotation on the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Consent {
-    /// Which.
+    /// The annotation key.
     pub kind: Kind,
-    /// Its value, which is what the record remembers.
+    /// The annotation value, as stored in the HA record once handled.
     pub text: String,
-    /// What it names; else why it cannot be read.
+    /// The parsed value, or the parse error.
     pub subject: Result<Subject, String>,
 }
 
-/// What is consented to.
+/// The action that an approval allows.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Subject {
-    /// An instance becomes the primary after this epoch with exactly these.
+    /// Promote an instance that has exactly the given GTIDs.
     Primary {
-        /// The epoch that it ends.
+        /// The epoch that the promotion ends.
         epoch: u64,
-        /// Which instance.
+        /// The instance to promote.
         instance: Ordinal,
-        /// What it holds.
+        /// The instance's entire GTID set.
         gtids: GtidSet,
     },
-    /// These transactions of this server go.
+    /// Roll back errant transactions.
     Tail {
-        /// On which instance.
+        /// The instance that has them.
         instance: Ordinal,
-        /// The server.
+        /// The instance's server UUID.
         uuid: Uuid,
-        /// These, or fewer.
+        /// The largest set that may be rolled back.
         gtids: GtidSet,
     },
-    /// The volume of an instance is replaced.
+    /// Replace an instance's volume.
     Volume {
-        /// Which instance.
+        /// The instance to rebuild.
         instance: Ordinal,
-        /// Uid of the claim.
+        /// The UID of its current PVC.
         claim: String,
     },
-    /// This version of the record goes on, with this primary.
+    /// Reconstruct the HA record.
     Record {
-        /// The newest that an agent has seen.
+        /// The newest version that any agent has seen.
         version: u64,
-        /// The primary in it.
+        /// The primary in that version.
         primary: Ordinal,
-        /// The server that it is, and still is.
+        /// The primary's server UUID, which must be unchanged.
         uuid: Uuid,
     },
 }
 
-/// What a person asks for by annotation.
+/// The kinds of request annotation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Asked {
-    /// To decide what nobody can prove.
+    /// Approval of a recovery action.
     Consent(Kind),
-    /// To keep an instance out of service.
+    /// A manual fence.
     Fence,
-    /// To have another primary.
+    /// A switchover request.
     Switchover,
-    /// Nothing that there is.
+    /// An unrecognized key.
     Unknown,
 }
 
 impl Asked {
-    /// What can be asked for.
+    /// Every recognized annotation.
     pub fn known() -> impl Iterator<Item = Asked> {
         let consents = Kind::ALL.map(Asked::Consent);
         [Asked::Switchover, Asked::Fence]
@@ -139,7 +139,7 @@ impl Asked {
             .chain(consents)
     }
 
-    /// What stands behind `mysql.katazuke.dev/`.
+    /// The annotation key without the `mysql.katazuke.dev/` prefix.
     pub fn word(self) -> &'static str {
         match self {
             Asked::Consent(kind) => kind.word(),
@@ -150,16 +150,16 @@ impl Asked {
     }
 }
 
-/// An annotation, or a word of it, that is not carried out, and why.
+/// A rejected annotation, or a rejected entry of one.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Refused {
-    /// Which.
+    /// The annotation key.
     pub asked: Asked,
-    /// A sentence.
+    /// The reason for the rejection.
     pub why: String,
 }
 
-/// Those that were not dealt with.
+/// The approvals that have not been handled yet.
 fn open(observed: &Observed) -> impl Iterator<Item = &Consent> {
     let handled = &observed.record.handled_consents;
     observed
@@ -172,7 +172,7 @@ fn remembered(consent: &Consent) -> String {
     format!("{} {}", consent.kind.word(), consent.text)
 }
 
-/// The record that remembers this one, too; of each kind the last.
+/// Marks the approval as handled. The record keeps the latest of each kind.
 fn handled(next: Record, consent: &Consent) -> Record {
     let same = format!("{} ", consent.kind.word());
     let others = next.handled_consents.iter();
@@ -187,8 +187,7 @@ fn handled(next: Record, consent: &Consent) -> Record {
     }
 }
 
-/// What is not carried out, as a closed sentence each. What waits for the next
-/// step of its own work is not refused.
+/// The pending approvals that cannot be applied. One that is in progress is not rejected.
 pub(crate) fn refused(observed: &Observed, situation: Situation) -> Vec<Refused> {
     open(observed)
         .filter_map(|consent| {

@@ -1,11 +1,9 @@
-//! What becomes of the volume of an instance that leaves. It is given up only
-//! where `spec.deletion.onScaleDown` says so and everything on it was compared:
-//! the primary holds it all, or there is nothing. Whatever could not be compared
-//! is kept, with the reason. One that was replaced is kept for as long as
-//! `spec.rebuild` says. Never deletes on the word of a watch
-//! alone: what is given up is recorded first (R1), with a later generation, so that
-//! no instance is ever made on that volume again, whoever leads and however late a
-//! request is.
+//! Decides whether an unused PVC is retained or deleted.
+//!
+//! After a scale-down, a PVC is deleted only if `spec.deletion.onScaleDown` allows it and the
+//! volume is empty or the primary has all its transactions. A replaced PVC is retained as long as
+//! `spec.rebuild` specifies. A deletion is first recorded with a later volume generation (R1), so
+//! no leader reuses the PVC and a late delete request is safe.
 
 use gtid::GtidSet;
 
@@ -15,23 +13,23 @@ use crate::observed::{
 use crate::plan::GONE_MILLISECONDS;
 use crate::record::Ordinal;
 
-/// What is to become of a volume.
+/// The decision about a PVC after a scale-down.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Disposal {
-    /// To be given up.
+    /// Record the PVC as pending deletion.
     Delete,
-    /// To be kept and marked.
+    /// Retain and annotate the PVC.
     Keep {
-        /// What is on it, where that is known.
+        /// The GTIDs on the volume, if known.
         gtids: Option<GtidSet>,
-        /// Why it is kept.
+        /// The reason for retaining the PVC.
         why: String,
     },
-    /// Not known before its agent answers, or was silent for long.
+    /// Wait until the agent responds or times out.
     NotYet,
 }
 
-/// Of one that leaves, is recorded nowhere, and has stopped.
+/// Decides about the PVC of a surplus instance that is stopped and no longer a member.
 pub(crate) fn disposal(observed: &Observed, ordinal: Ordinal) -> Disposal {
     let scaled = format!("spec.replicas is {}", observed.spec.replicas);
     let why = match (observed.spec.on_scale_down, compared(observed, ordinal)) {
@@ -51,8 +49,8 @@ pub(crate) fn disposal(observed: &Observed, ordinal: Ordinal) -> Disposal {
     Disposal::Keep { gtids, why }
 }
 
-/// The primary holds everything that is on it. The gate is closed, so nothing is
-/// added there, and what a primary holds only grows.
+/// Checks that the primary has every transaction on the volume. That stays true, because mysqld is
+/// stopped and the primary's GTID set only grows.
 fn compared(observed: &Observed, ordinal: Ordinal) -> Result<(), String> {
     let Some(agent) = observed.agent(ordinal) else {
         return Err("its agent does not answer, so what is on it was not compared".to_owned());
@@ -81,7 +79,8 @@ fn compared(observed: &Observed, ordinal: Ordinal) -> Result<(), String> {
     }
 }
 
-/// Its agent may only be slow: a Pod runs, and it is not silent for long.
+/// Whether the agent may still report: its volume is locked, or its Pod is running and it has been
+/// unreachable only briefly.
 fn may_answer(observed: &Observed, ordinal: Ordinal) -> bool {
     let Some(instance) = observed.instances.get(&ordinal) else {
         return false;
@@ -97,9 +96,9 @@ fn may_answer(observed: &Observed, ordinal: Ordinal) -> bool {
     }
 }
 
-/// How long a volume is kept before it is given up; `None`: only a human deletes it. Its
-/// mark says that it was replaced, and its instance is on the newer one: where that
-/// instance has left since, this may be the last volume of it that holds anything.
+/// The retention period of an unused PVC; `None` if it never expires. Only a PVC marked as replaced
+/// expires, and only while its instance uses the newer one. If the instance was removed, this may
+/// be its last volume with data.
 pub fn kept_for_seconds(observed: &Observed, volume: &LeftVolume) -> Option<u64> {
     let LeftVolume {
         ordinal,
@@ -117,8 +116,8 @@ pub fn kept_for_seconds(observed: &Observed, volume: &LeftVolume) -> Option<u64>
     (is_replaced && keep > 0).then_some(keep)
 }
 
-/// A volume whose deletion is recorded, on which no instance is ever made again,
-/// and which no Pod uses. There is no other way to get one than the proof.
+/// Proof that a PVC is recorded as pending deletion, will never be reused and is not used by any
+/// Pod.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Deletable {
     ordinal: Ordinal,
@@ -127,7 +126,7 @@ pub struct Deletable {
 }
 
 impl Deletable {
-    /// The proof, on the record as read live.
+    /// Returns the proof if it holds. The HA record must come from a live read.
     pub fn proven_by(observed: &Observed, volume: &LeftVolume) -> Option<Self> {
         let LeftVolume {
             ordinal,
@@ -155,17 +154,17 @@ impl Deletable {
         })
     }
 
-    /// The instance that was on it.
+    /// The instance that used the PVC.
     pub fn ordinal(&self) -> Ordinal {
         self.ordinal
     }
 
-    /// Number in its name.
+    /// The volume generation.
     pub fn generation(&self) -> u32 {
         self.generation
     }
 
-    /// Uid of the claim.
+    /// The PVC's UID.
     pub fn uid(&self) -> &str {
         &self.uid
     }

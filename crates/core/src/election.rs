@@ -1,5 +1,5 @@
-//! Who becomes primary (fo-3, fo-4). Chooses among fenced members only; never
-//! looks at Pod readiness, at roles or at "Pod 0".
+//! Elects the new primary among the fenced members by their GTID sets (fo-3, fo-4). Pod readiness
+//! and role labels play no part.
 
 use gtid::GtidSet;
 
@@ -7,8 +7,8 @@ use crate::observed::Observed;
 use crate::record::Ordinal;
 use crate::semisync::{Fenced, FencedMember};
 
-/// Transactions that are applied within about a second: a candidate that has no more
-/// of them left costs its clients less than another hand-over would.
+/// A backlog that is applied in about a second, which costs less downtime than a second change of
+/// primary.
 const SOON_APPLIED_MAX: u128 = 1_000;
 
 /// The result of an election.
@@ -16,32 +16,32 @@ const SOON_APPLIED_MAX: u128 = 1_000;
 pub enum Election {
     /// This member holds everything and has applied it.
     Elected(Candidate),
-    /// This member holds everything; its applier is on the way.
+    /// This member has received everything and is still applying it.
     Applying(Ordinal),
-    /// This member holds everything and is behind the gate.
+    /// This member has received everything, but its mysqld is stopped.
     Boot(Ordinal),
-    /// Two members hold what the other has not (fo-3).
+    /// Two members each have transactions that the other lacks (fo-3).
     Diverged(String),
-    /// What was acknowledged before this epoch is not here (fo-3).
+    /// The members lack part of the watermark (fo-3).
     AckedDataMissing(String),
     /// Every member that holds everything has a broken applier, or does not start (fo-4).
     ApplierBroken(String),
-    /// Nobody can be elected, in words.
+    /// No member is eligible.
     Nobody(String),
 }
 
-/// The member that becomes primary, and U.
+/// The winner of an election.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Candidate {
-    /// Who.
+    /// The member to promote.
     pub member: FencedMember,
-    /// U: everything that can have been acknowledged.
+    /// Every transaction that can have been acknowledged (U).
     pub everything: GtidSet,
-    /// The other fenced members with R = U: K′.
+    /// The other fenced members that have all of U. They form the new semi-sync set (K′).
     pub ackers: Vec<FencedMember>,
 }
 
-/// Elects among the fenced.
+/// Elects a primary among the fenced members.
 pub fn elect(observed: &Observed, fenced: &Fenced) -> Election {
     let eligible: Vec<&FencedMember> = fenced
         .members()
@@ -77,7 +77,7 @@ pub fn elect(observed: &Observed, fenced: &Fenced) -> Election {
             holder.version,
             observed.is_full(ordinal),
             left > SOON_APPLIED_MAX,
-            // It would have to hand over again.
+            // A manually fenced primary would need another switchover.
             observed.is_fenced_by_hand(ordinal),
             left,
             ordinal,
@@ -86,7 +86,7 @@ pub fn elect(observed: &Observed, fenced: &Fenced) -> Election {
     choose(observed, fenced, &holders, everything)
 }
 
-/// The maximum of a chain of sets; `None` if they are not one (or none).
+/// The largest received set; `None` if there are no members or their sets have diverged.
 fn maximum(members: &[&FencedMember]) -> Option<GtidSet> {
     let mut maximum: Option<&GtidSet> = None;
     for member in members {
@@ -110,7 +110,7 @@ fn choose(
     for holder in holders {
         let ordinal = holder.member.ordinal;
         if holder.executed.contains(&everything) && holder.version.is_some() {
-            // One that is only as good as a member was not seen to prove what it holds.
+            // Verified non-members join K only through admission.
             let ackers = fenced
                 .members()
                 .iter()

@@ -1,7 +1,7 @@
-//! How long volumes take to make a write durable. Every commit waits for the primary's,
-//! and nobody takes over for that: writes come through, the others' storage is often the
-//! same, and it may be quick again before they had taken over. So it is said, with what
-//! a person can do. Never takes what is not known for quick.
+//! Detects volumes with high fsync latency.
+//!
+//! A slow primary is reported but not replaced: writes still succeed, the replicas often share the
+//! storage, and the delay may pass before a switchover finishes.
 
 use crate::by_hand;
 use crate::observed::Observed;
@@ -9,39 +9,39 @@ use crate::record::Ordinal;
 use crate::semisync::acknowledging;
 use crate::waits::is_slow_for_long;
 
-/// What an agent measured, of the last seconds.
+/// The fsync latency that an agent measured over the last few seconds.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Flush {
-    /// About so long.
+    /// The approximate latency.
     pub milliseconds: u64,
-    /// Since when, in words.
+    /// When the latency reached this level, formatted for messages.
     pub since: String,
 }
 
-/// A disk that is well needs a tenth of it, under load too. Said when it stays so.
+/// Reported if it persists. A healthy disk needs a tenth of this, even under load.
 const SLOW_MILLISECONDS: u64 = 100;
-/// A commit needs a few of them, one after another: clients feel it now. Said at once.
+/// Reported immediately, because a commit needs several sequential fsyncs.
 const BAD_MILLISECONDS: u64 = 200;
-/// No application waits for a commit that long.
+/// From this latency on, commits count as stalled.
 const HANGS_MILLISECONDS: u64 = 1_000;
 
 fn takes(observed: &Observed, of: Ordinal) -> Option<&Flush> {
     observed.agent(of)?.flush.as_ref()
 }
 
-/// Maybe only now.
+/// Whether the latest measurement is slow, however briefly.
 pub(crate) fn is_slow(observed: &Observed, of: Ordinal) -> bool {
     takes(observed, of).is_some_and(|flush| flush.milliseconds >= SLOW_MILLISECONDS)
 }
 
-/// Whether commits stand still for the volume of the primary.
+/// Whether the primary's fsync latency stalls commits.
 pub(crate) fn commits_hang(observed: &Observed) -> bool {
     let primary = observed.record.primary_ordinal();
     let flush = primary.and_then(|primary| takes(observed, primary));
     flush.is_some_and(|flush| flush.milliseconds >= HANGS_MILLISECONDS)
 }
 
-/// What is worth a word; `None`: it is quick, or slow for a moment, or that is not known.
+/// Reports a slow volume; `None` if it is fast, only briefly slow or unmeasured.
 pub(crate) fn slow(observed: &Observed, of: Ordinal) -> Option<String> {
     let is_primary = observed.record.primary_ordinal() == Some(of);
     let bound = match is_slow_for_long(observed, of) {
@@ -69,7 +69,7 @@ pub(crate) fn slow(observed: &Observed, of: Ordinal) -> Option<String> {
     })
 }
 
-/// Who could be the primary, as far as volumes go; empty where nobody is known to be better.
+/// Suggests a switchover if a semi-sync replica's volume is known to be fast.
 fn instead(observed: &Observed) -> String {
     let is_quick = |of: &Ordinal| takes(observed, *of).is_some() && !is_slow(observed, *of);
     let quick = acknowledging(observed).into_iter().find(is_quick);
@@ -84,7 +84,7 @@ fn instead(observed: &Observed) -> String {
     })
 }
 
-/// Of all instances that anybody expects to work.
+/// Reports the slow volumes of all instances that are in service.
 pub(crate) fn sentences(observed: &Observed) -> impl Iterator<Item = String> {
     let instances = observed.instances.keys().copied();
     let in_service = instances.filter(|of| !by_hand::is_out(observed, *of));

@@ -1,9 +1,9 @@
-//! Claims that somebody deleted and Pods still use. Kubernetes keeps such a claim until
-//! the last of these Pods is gone; then its volume goes, and nobody can take that back.
-//! So a Pod of ours that goes takes data along: never before others hold everything
-//! that is on it, and a person says so: `kubectl katazuke rebuild` gives the instance
-//! another volume. What a person deletes himself (a Pod, the cluster, its namespace) is
-//! not held up.
+//! Protects the data on terminating PVCs.
+//!
+//! A PVC deletion cannot be canceled, and completes when the last Pod that uses the PVC is gone.
+//! The operator therefore keeps that Pod until other instances have all its data and the instance
+//! is scaled down or moved with `kubectl katazuke rebuild`. It does not block a user's deletion of
+//! the Pod, cluster or namespace.
 
 use gtid::GtidSet;
 
@@ -16,11 +16,11 @@ use crate::record::Ordinal;
 use crate::semisync::acknowledging;
 use crate::standing::{Standing, standing};
 
-/// With fewer instances nobody is left to acknowledge while one is made anew.
+/// With fewer instances, no replica can acknowledge during a rebuild.
 const REPLICAS_MIN: u32 = 3;
 
-/// Whether data goes with the Pod of this instance. One that is recorded to be on another
-/// volume from now on was decided about.
+/// Whether deleting this instance's Pod would delete its data. False once the HA record assigns the
+/// instance a newer volume.
 pub fn is_last_use(observed: &Observed, ordinal: Ordinal) -> bool {
     let Some(instance) = observed.instances.get(&ordinal) else {
         return false;
@@ -53,8 +53,8 @@ fn all(observed: &Observed) -> impl Iterator<Item = Ordinal> {
     ordinals.filter(|ordinal| is_last_use(observed, *ordinal))
 }
 
-/// The picture without what the spec asks for and cannot have yet: instances that are to
-/// stop or to leave are needed to save what is on such a volume.
+/// Defers `spec.offline` and a scale-down while the instances are needed to copy the data off a
+/// terminating PVC.
 #[must_use]
 pub fn put_off(mut observed: Observed) -> Observed {
     let there: Vec<Ordinal> = all(&observed).collect();
@@ -71,7 +71,7 @@ pub fn put_off(mut observed: Observed) -> Observed {
         .map(|(ordinal, _)| ordinal.0 + 1)
         .max();
     let replicas = observed.spec.replicas;
-    // One that leaves needs no other volume.
+    // A surplus instance needs no replacement volume.
     if let Some(most) = most.filter(|most| *most > replicas)
         && there.iter().any(|ordinal| !observed.is_extra(*ordinal))
     {
@@ -81,7 +81,7 @@ pub fn put_off(mut observed: Observed) -> Observed {
     observed
 }
 
-/// The spec with what is put off.
+/// The spec as the user wrote it, including deferred changes.
 pub fn asked(observed: &Observed) -> Spec {
     let PutOff { offline, replicas } = observed.put_off;
     let spec = observed.spec.clone();
@@ -92,17 +92,17 @@ pub fn asked(observed: &Observed) -> Spec {
     }
 }
 
-/// What an instance holds and the primary has not; `None`: nothing, or not known.
+/// The GTIDs that the instance has and the primary lacks; `None` if empty or unknown.
 pub(crate) fn held_alone(observed: &Observed, ordinal: Ordinal) -> Option<GtidSet> {
     let primary = observed.primary_server()?;
     let received = observed.agent(ordinal)?.received()?;
     let more = received.subtract(&primary.written());
-    // The primary's own may be newer than its last word.
+    // The primary's own transactions may be newer than its last report.
     let alone = more.subtract(&more.only(primary.uuid));
     (!alone.is_empty()).then_some(alone)
 }
 
-/// Whether the others hold everything, and stay without it what they are; else why not.
+/// Checks that the other instances have all the data and stay healthy without this one.
 fn is_needless(observed: &Observed, ordinal: Ordinal) -> Result<(), String> {
     let record = &observed.record;
     let name = observed.name(ordinal);
@@ -151,16 +151,16 @@ fn is_needless(observed: &Observed, ordinal: Ordinal) -> Result<(), String> {
     }
 }
 
-/// Whether the Pod of this instance is not to be deleted by us.
+/// Whether the operator must keep this instance's Pod.
 pub(crate) fn is_held(observed: &Observed, ordinal: Ordinal) -> bool {
     is_last_use(observed, ordinal) && may_go(observed, ordinal).is_err()
 }
 
-/// Whether its Pod, and with it its data, may go; else why not. One that stays is rebuilt
-/// by that, which always needs a person's word.
+/// Checks that the Pod, and so its data, may be deleted. Unless the instance is surplus, that is a
+/// rebuild and needs approval.
 fn may_go(observed: &Observed, ordinal: Ordinal) -> Result<(), String> {
     is_needless(observed, ordinal)?;
-    // One that is being attached is left alone until it is: an order may be on its way.
+    // Wait until the instance has joined, because a command may be in flight.
     if !observed.is_extra(ordinal) && standing(observed, ordinal) != Standing::Acker {
         return Err(format!("{} is no acker yet", observed.name(ordinal)));
     }
@@ -173,7 +173,7 @@ fn may_go(observed: &Observed, ordinal: Ordinal) -> Result<(), String> {
     }
 }
 
-/// All of them, and what is done or to be done; `None` where there is none.
+/// Reports the terminating PVCs and the next step; `None` if there are none.
 pub fn sentence(observed: &Observed) -> Option<String> {
     let there: Vec<Ordinal> = all(observed).collect();
     let primary = observed.record.primary_ordinal();
@@ -196,7 +196,7 @@ pub fn sentence(observed: &Observed) -> Option<String> {
     ))
 }
 
-/// The command by which the disk of a claim outlives it.
+/// The command that sets the reclaim policy of a PVC's PersistentVolume to `Retain`.
 #[must_use]
 pub fn keep_disk(namespace: &str, claim: &str) -> String {
     format!(
@@ -229,8 +229,7 @@ fn what_is_next(observed: &Observed, next: Ordinal) -> String {
     format!("{name} needs another volume: {why}")
 }
 
-/// Of one that leaves and is no acker any more: what becomes of it; `None`: its volume is
-/// not being deleted.
+/// The scale-down progress of a surplus non-member; `None` unless its PVC is terminating.
 pub(crate) fn leaves_when(observed: &Observed, ordinal: Ordinal) -> Option<String> {
     is_last_use(observed, ordinal).then(|| match may_go(observed, ordinal) {
         Ok(()) => ": it is stopped, and its volume goes, for somebody deleted the claim".to_owned(),

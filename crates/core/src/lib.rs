@@ -1,14 +1,17 @@
-//! The pure core: what situation is a cluster in, and what is the next safe
-//! step? Values in, values out. Deliberately absent: async, clocks, randomness,
-//! clients, files, hash maps. The same core runs in the operator, the simulator
-//! and the checkers, so a decision can be replayed from what was observed.
+//! The clustering decisions: a cluster's situation and its next safe step.
 //!
-//! Order of reading, which is the order of a pass: [`observed`] (what was seen)
-//! → [`situation`] (judge) → [`plan`] (the switchboard) → [`action`] (everything
-//! Katazuke can do) → [`conditions`] (what is said about it). Rules in
-//! parentheses (fo-2, R5, re-3) are those of docs/clustering.md.
+//! The crate is pure, with no async code, clocks, randomness, I/O or hash maps. The operator,
+//! simulator and checkers share it, and any decision can be replayed from its input.
 //!
-//! Beside the pass stands [`alone`]: what an agent may do when no operator answers.
+//! A pass starts from a snapshot ([`observed`]), classifies it ([`judge`]), chooses side effects
+//! ([`plan()`], [`action`]) and derives the status ([`conditions`]). These stages use the rules in
+//! [`replication`], [`storage`] and [`requests`]. [`autonomous`] decides what an agent does without
+//! an operator.
+//!
+//! Comments use the symbols of docs/clustering.md: k is the number of required acknowledgements, K
+//! the recorded set of semi-sync replicas (members, or ackers), and R a server's executed and
+//! retrieved GTIDs. Section numbers and rule IDs (fo-2, R5) refer to that page, and "fact N" to
+//! docs/mysql-facts.md.
 
 pub mod action;
 mod adoption;

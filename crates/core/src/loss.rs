@@ -1,14 +1,13 @@
-//! Whether it can ever be proved again what was acknowledged (section 11). Only
-//! what was seen to be lost counts: one that does not answer may still come back
-//! with its proof. Never decides what is given up: that is a human's.
+//! Detects that the set of acknowledged transactions can no longer be determined (section 11). Only
+//! observed loss counts, because an unreachable member may still return.
 
 use crate::observed::{Agent, Mysqld, Observed, Volume};
 use crate::primary::{PrimaryView, adopted_unproven, view};
 use crate::record::{Acknowledge, Member};
 use crate::semisync::fenced_needed;
 
-/// The sentence, where the primary's data is seen to be gone and so many members
-/// of K are seen to have lost their proof that those left are too few (fo-2).
+/// Reports that the primary's data is gone and too few intact members remain for the failover
+/// quorum (fo-2).
 pub(crate) fn uncertain(observed: &Observed) -> Option<String> {
     let record = &observed.record;
     let primary = record.primary.as_ref()?;
@@ -45,7 +44,7 @@ pub(crate) fn uncertain(observed: &Observed) -> Option<String> {
     ))
 }
 
-/// A member, what it holds, and what became of its proof.
+/// Describes a member's GTIDs and what it has lost.
 fn told(observed: &Observed, member: &Member) -> String {
     let name = observed.name(member.ordinal);
     let lost = how_lost(observed, member);
@@ -75,13 +74,13 @@ fn told(observed: &Observed, member: &Member) -> String {
 }
 
 enum Lost {
-    /// In another life now, which does not prove what was acknowledged in that one.
+    /// The member has this new incarnation and may have lost acknowledged transactions.
     Memory(String),
-    /// Its volume holds something else, or nothing.
+    /// The volume is empty or has another server's data.
     Data,
 }
 
-/// Seen to be lost; never what was not seen.
+/// The member's observed loss; `None` if it is intact or unreachable.
 fn how_lost(observed: &Observed, member: &Member) -> Option<Lost> {
     let agent = observed.agent(member.ordinal)?;
     let data_is_gone = match (&agent.mysqld, &agent.volume) {

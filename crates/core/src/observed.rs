@@ -1,6 +1,5 @@
-//! What was seen of a cluster in one pass. Parsed at the border; times are
-//! durations already, so that nothing here needs a clock. What could not be
-//! seen is [`Seen::Unknown`], never absent.
+//! The snapshot of a cluster that one pass decides on. Times are already converted to durations, so
+//! no clock is needed. A failed observation is [`Seen::Unknown`], not absent.
 
 mod drift;
 mod left;
@@ -32,28 +31,28 @@ pub use wanted::{
     ByHand, Mode, OnScaleDown, PutOff, Reads, Rebuild, Request, Spec, Waits, WhenShort,
 };
 
-/// Present, absent, or not seen. Nothing destructive may rest on `Unknown`.
+/// The result of an observation. No destructive action may be based on `Unknown`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Seen<T> {
-    /// It is there.
+    /// The object exists.
     Present(T),
-    /// It is proved not to be there.
+    /// The object is confirmed not to exist.
     Absent,
-    /// It could not be asked.
+    /// The object could not be observed.
     Unknown(Silence),
 }
 
-/// How long and why nothing was heard.
+/// How long and why an observation has been failing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Silence {
-    /// Since the last word.
+    /// The time since the last response.
     pub milliseconds: u64,
-    /// What was tried and how it failed.
+    /// The error of the last attempt.
     pub why: String,
 }
 
 impl<T> Seen<T> {
-    /// The value, where there is one.
+    /// The value, if present.
     pub fn present(&self) -> Option<&T> {
         match self {
             Seen::Present(value) => Some(value),
@@ -61,44 +60,44 @@ impl<T> Seen<T> {
         }
     }
 
-    /// True only where it is proved absent.
+    /// Whether the object is confirmed not to exist.
     pub fn is_absent(&self) -> bool {
         matches!(self, Seen::Absent)
     }
 }
 
-/// One pass's picture.
+/// The snapshot of a cluster for one pass.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Observed {
-    /// The cluster's name, for names in sentences.
+    /// The cluster's name.
     pub cluster: String,
-    /// Its namespace, for commands in sentences.
+    /// The cluster's namespace.
     pub namespace: String,
-    /// What the user wants, validated, without what is put off.
+    /// The validated spec, without deferred changes.
     pub spec: Spec,
-    /// What [`crate::last_use`] puts off of it.
+    /// Spec changes that are deferred because of a terminating PVC.
     pub put_off: PutOff,
     /// `status.ha`, read live.
     pub record: Record,
-    /// Every instance that is wanted or exists.
+    /// Every instance that is desired or exists.
     pub instances: BTreeMap<Ordinal, Instance>,
     /// Volumes that no instance uses.
     pub left: Seen<Vec<LeftVolume>>,
-    /// A planned switchover that was asked for.
+    /// The switchover requested by annotation.
     pub request: Option<Request>,
-    /// What the annotation for that says, where it is no request ([`crate::request`]).
+    /// The value of the switchover annotation, if it is invalid.
     pub strange_request: Option<String>,
     /// The status says that a changed spec is being rolled out.
     pub is_rolling_out: bool,
-    /// What a human consents to.
+    /// The approval annotations.
     pub consents: Vec<Consent>,
-    /// Which instances a person keeps out of service.
+    /// The manually fenced instances.
     pub by_hand: ByHand,
-    /// What stands behind `mysql.katazuke.dev/` in annotations that there are not.
+    /// Unrecognized annotation keys, without the `mysql.katazuke.dev/` prefix.
     pub unknown_annotations: Vec<String>,
-    /// Where writers are led; `None`: not known.
+    /// The endpoints of the primary Service, if known.
     pub writers_led_to: Option<Route>,
-    /// For how long what [`crate::waits`] names has held.
+    /// How long each timed condition has held.
     pub waits: Waits,
 }
 
@@ -107,166 +106,165 @@ pub struct Observed {
 pub struct Instance {
     /// Its Pod.
     pub pod: Seen<Pod>,
-    /// Its volume claim of the current generation.
+    /// The PVC of the current volume generation.
     pub claim: Seen<Claim>,
-    /// What its agent says.
+    /// The state reported by the agent.
     pub agent: Seen<Agent>,
-    /// The last order that its agent refused at the record's version.
+    /// The last command that the agent rejected at the current record version.
     pub refusal: Option<Refusal>,
 }
 
-/// A refused order; memory only, asked again after a restart of the operator.
+/// A rejected command. It is kept only in memory, so a restarted operator retries it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refusal {
-    /// Name of the act.
+    /// The command's name.
     pub act: String,
-    /// Version that the order carried.
+    /// The record version that the command carried.
     pub version: u64,
-    /// The agent's sentence.
+    /// The agent's error message.
     pub message: String,
 }
 
-/// A Pod, as far as clustering cares.
+/// The state of a Pod that is relevant to clustering.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pod {
-    /// For preconditions.
+    /// The Pod's UID, for delete preconditions.
     pub uid: String,
-    /// It is being deleted.
+    /// The Pod is terminating.
     pub deleting: bool,
-    /// All its containers have ended and will not start again, or its node is declared out of service.
+    /// All containers have terminated permanently, or the node is declared out of service.
     pub ended: bool,
-    /// The role label that it has now.
+    /// The current role label.
     pub role: Option<Role>,
-    /// It was built from another spec than the one wanted now.
+    /// The Pod was created from an outdated spec.
     pub outdated: bool,
-    /// Why it does not run, in the kubelet's or scheduler's words with names.
+    /// The kubelet's or scheduler's message about why the Pod is not running.
     pub trouble: Option<String>,
-    /// Reason word of that trouble (`ImagePullBackOff`, `Unschedulable`, …).
+    /// The reason for that message, such as `ImagePullBackOff` or `Unschedulable`.
     pub trouble_reason: Option<String>,
 }
 
-/// A volume claim.
+/// The state of a PersistentVolumeClaim.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[expect(clippy::struct_excessive_bools, reason = "none excludes another")]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct Claim {
-    /// Identifies the volume in `bootstrap`.
+    /// The PVC's UID.
     pub uid: String,
-    /// Number in its name.
+    /// The volume generation.
     pub generation: u32,
-    /// Its instance has served on it once.
+    /// The instance has served clients from this volume before.
     pub served: bool,
-    /// It is marked as kept ([`LeftVolume`]).
+    /// The PVC is annotated as retained after a scale-down or rebuild.
     pub kept: bool,
-    /// It has any mark: that one, or of a cluster that was deleted.
+    /// The PVC has any retention mark, including one left by a deleted cluster.
     pub marked: bool,
-    /// Somebody deleted it: it is gone with the last Pod that uses it.
+    /// The PVC is terminating and disappears with the last Pod that uses it.
     pub deleting: bool,
 }
 
-/// What an agent says.
+/// The state reported by an agent.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Agent {
-    /// Its life.
+    /// Changes with a node reboot, a new Pod or a loss of relay logs.
     pub incarnation: String,
     /// Highest version that it has persisted.
     pub seen_version: u64,
     /// Version at which it fenced itself.
     pub self_fenced: Option<u64>,
-    /// Epochs in which it may have answered OK without k acknowledgements.
+    /// Epochs in which commits may have been confirmed without k acknowledgements.
     pub not_strict: BTreeSet<u64>,
-    /// The volume.
+    /// The state of the data volume.
     pub volume: Volume,
-    /// The process.
+    /// The state of the mysqld process.
     pub mysqld: Mysqld,
-    /// Its Pod got SIGTERM.
+    /// The agent has received SIGTERM.
     pub terminating: bool,
-    /// Long work under way, in words.
+    /// A description of the running background job, such as a clone.
     pub job: Option<String>,
-    /// How the last long work failed.
+    /// The error of the last background job.
     pub job_failure: Option<String>,
-    /// For how long these facts have been the same.
+    /// How long this state has been unchanged.
     pub settled_milliseconds: u64,
-    /// Since its kept connection to mysqld last answered.
+    /// The time since mysqld last responded on the agent's persistent connection.
     pub unanswered_milliseconds: u64,
-    /// Since its receiver last heard from the source; `None`: it follows nobody.
+    /// The time since the receiver last got data or a heartbeat; `None` without a source.
     pub source_silent_milliseconds: Option<u64>,
-    /// Room on its volume.
+    /// The free space on the volume.
     pub room: Room,
-    /// How its volume makes writes durable; `None`: not known, which is not quick.
+    /// The volume's fsync latency; `None` means unmeasured, not fast.
     pub flush: Option<Flush>,
-    /// Tails that were undone and are kept on its volume.
+    /// The rolled-back transactions saved on the volume.
     pub archives: Vec<Archive>,
-    /// It opened its server for writes without an operator (section 12): when and
-    /// under which version, in words.
+    /// When and under which version the agent enabled writes without an operator (section 12).
     pub resumed_alone: Option<String>,
-    /// What it remembers of the record.
+    /// The agent's stored copy of the HA record.
     pub memory: Memory,
 }
 
-/// An undone tail, as far as its end is concerned: it decides nothing else.
+/// A directory of saved rolled-back transactions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Archive {
-    /// Its name on the volume.
+    /// The directory name.
     pub name: String,
-    /// What is in it.
+    /// The saved transactions.
     pub gtids: GtidSet,
-    /// Since it was archived; `None`: not known, and kept.
+    /// The time since they were saved. A directory of unknown age never expires.
     pub age_seconds: Option<u64>,
 }
 
 /// The data volume as its agent reads it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Volume {
-    /// Locked by a predecessor: nothing known.
+    /// Locked by a previous Pod, so the contents are unknown.
     Locked,
     /// No data.
     Empty,
-    /// Half an initialisation.
+    /// An incomplete initialization.
     PartialInitialise,
-    /// Half a clone, or an undo that has to go on with a clone.
+    /// An incomplete clone, or a rollback that must continue with a clone.
     PartialClone,
-    /// Data.
+    /// A complete data directory.
     Data(OnDisk),
-    /// Not readable, in words.
+    /// Unreadable, with the error.
     Unreadable(String),
 }
 
-/// Facts read from the files before boot.
+/// The state of a data directory, read before mysqld starts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OnDisk {
-    /// From auto.cnf.
+    /// The server UUID from `auto.cnf`.
     pub uuid: Option<Uuid>,
-    /// In the binlogs.
+    /// The GTIDs in the binlogs.
     pub binlog: GtidSet,
-    /// In the relay logs.
+    /// The GTIDs in the relay logs.
     pub relay: GtidSet,
     /// The last two binlog files, oldest first.
     pub tail: Vec<Tail>,
-    /// An undo was begun and is not finished.
+    /// The marker of an unfinished rollback.
     pub undo: Option<Undo>,
 }
 
-/// The durable marker of an undo under way. It was proved when it was written.
+/// The durable marker of a rollback in progress, written once it is proven safe or approved.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Undo {
-    /// The server whose tail is undone.
+    /// The server whose transactions are rolled back.
     pub uuid: Uuid,
-    /// Epoch of the deposed record that proved it.
+    /// The epoch of the `deposed` entry that justified the rollback.
     pub epoch: u64,
-    /// What stays.
+    /// The GTIDs to retain.
     pub kept: GtidSet,
-    /// How.
+    /// The rollback method.
     pub how: Undoing,
-    /// Why a trim was given up, in words; empty where none was.
+    /// The reason why binlog truncation was abandoned; empty if it was not.
     pub why: String,
 }
 
-/// How a tail is undone.
+/// How errant transactions are rolled back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Undoing {
-    /// Cut off, the rest stays.
+    /// Truncate the binlog and keep the remaining data.
     Trim,
-    /// With all data.
+    /// Delete all data and re-clone.
     Discard,
 }
 
@@ -275,11 +273,11 @@ pub enum Undoing {
 pub struct Tail {
     /// Its GTIDs.
     pub gtids: GtidSet,
-    /// The same in the order of the file, an interval each; empty where that is not told.
+    /// The same GTIDs in file order, one interval each; empty if the agent does not report it.
     pub order: Vec<GtidSet>,
     /// Its in-use flag: set after a crash, until a recovery is finished (fact 4).
     pub in_use: bool,
-    /// It holds a Stop event, or proves nothing because it cannot be parsed.
+    /// The file has a Stop event, or is unparsable and may have one.
     pub stopped: bool,
 }
 
@@ -290,21 +288,21 @@ pub struct Tail {
     reason = "a handful of values per pass, nearly all of them Running"
 )]
 pub enum Mysqld {
-    /// Behind the gate.
+    /// Stopped at the start gate.
     Gated {
-        /// Starts in a row that ended before it answered, and the last error.
+        /// Consecutive starts in which mysqld exited before responding.
         failed_starts: u32,
-        /// Last ERROR line.
+        /// The last ERROR line in the mysqld log.
         message: Option<String>,
     },
     /// Starting.
     Starting,
-    /// Answering.
+    /// Running.
     Running(Server),
 }
 
-/// So many starts in vain, [`RESTART_AFTER_MILLISECONDS`](crate::standing::RESTART_AFTER_MILLISECONDS)
-/// apart where nobody is in a hurry, are as good as a silence of that length.
+/// After this many failed starts, mysqld counts as unable to start. Non-urgent retries are 30 s
+/// apart, which matches the timeout for an unreachable member.
 const FAILED_STARTS_MAX: u32 = 2;
 
 impl Agent {
@@ -316,7 +314,7 @@ impl Agent {
         }
     }
 
-    /// The files, while no mysqld changes them.
+    /// The data directory, only while mysqld is stopped and cannot change it.
     pub fn gated_data(&self) -> Option<&OnDisk> {
         match (&self.mysqld, &self.volume) {
             (Mysqld::Gated { .. }, Volume::Data(data)) => Some(data),
@@ -324,7 +322,7 @@ impl Agent {
         }
     }
 
-    /// R: everything this server has, executed or received, always both (section 1).
+    /// The received set R: executed and retrieved GTIDs (section 1).
     pub fn received(&self) -> Option<GtidSet> {
         if let Some(server) = self.server() {
             return Some(server.received());
@@ -332,15 +330,15 @@ impl Agent {
         self.gated_data().map(|data| data.binlog.union(&data.relay))
     }
 
-    /// The uuid of its data.
+    /// The server UUID, from mysqld or the data directory.
     pub fn uuid(&self) -> Option<Uuid> {
         self.server()
             .map(|server| server.uuid)
             .or_else(|| self.gated_data().and_then(|data| data.uuid))
     }
 
-    /// Whether it shows no data of this server: it has none, another's, or none that can
-    /// be read. One that starts has what it had.
+    /// Whether the volume is empty, unreadable or has another server's data. A starting mysqld is
+    /// assumed to have its previous data.
     pub(crate) fn lacks_data_of(&self, uuid: Uuid) -> bool {
         match self.mysqld {
             Mysqld::Starting => false,
@@ -348,7 +346,7 @@ impl Agent {
         }
     }
 
-    /// Why its mysqld does not start, in its words.
+    /// The startup error, if mysqld has repeatedly failed to start.
     pub(crate) fn start_failure(&self) -> Option<String> {
         match &self.mysqld {
             Mysqld::Gated {
@@ -362,14 +360,14 @@ impl Agent {
         }
     }
 
-    /// Why it cannot take over, however much it holds, until somebody mends it.
+    /// A startup or applier error that prevents promotion until it is fixed.
     pub(crate) fn hindrance(&self) -> Option<String> {
         self.start_failure()
             .or_else(|| self.server().and_then(Server::hindrance))
     }
 
-    /// For whom an order is meant: while a tail is undone its server, until the
-    /// volume has another one's uuid.
+    /// The server UUID to put in commands. During a rollback, this is the marker's UUID until the
+    /// server has a new one.
     pub fn addressee(&self) -> Option<Uuid> {
         let undone = || Some(self.gated_data()?.undo.as_ref()?.uuid);
         self.uuid().or_else(undone)
@@ -377,14 +375,14 @@ impl Agent {
 }
 
 impl Observed {
-    /// The agent of an instance, where it answers.
+    /// The state of an instance's agent, if it is reachable.
     pub fn agent(&self, ordinal: Ordinal) -> Option<&Agent> {
         self.instances
             .get(&ordinal)
             .and_then(|instance| instance.agent.present())
     }
 
-    /// Whether the volume of an instance has no room left, as its agent says.
+    /// Whether the instance's agent reports a full volume.
     pub fn is_full(&self, ordinal: Ordinal) -> bool {
         self.agent(ordinal)
             .is_some_and(|agent| agent.room == Room::Full)
@@ -395,7 +393,7 @@ impl Observed {
         self.agent(ordinal).and_then(Agent::server)
     }
 
-    /// The recorded primary's running server, if it is the recorded one.
+    /// The recorded primary's server, if it is running with the recorded UUID.
     pub fn primary_server(&self) -> Option<&Server> {
         let primary = self.record.primary.as_ref()?;
         self.server(primary.ordinal)

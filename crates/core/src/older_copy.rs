@@ -1,18 +1,17 @@
-//! re-1, repeated until the primary opens: it was started again from an older copy of its
-//! volume, and others hold what it wrote since. Only before it opens: what it writes
-//! from then on is newer than anybody's word of it.
+//! Detects a primary that was started from an older copy of its volume (re-1). The check ends when
+//! writes are enabled, because replicas can then be ahead of the primary's last report.
 
 use crate::observed::{Access, Agent, Observed};
 use crate::record::Member;
 use crate::semisync::others;
 use crate::standing::SETTLED_MILLISECONDS;
 
-/// Who holds more of the primary's own transactions than itself; `None`: nobody seen.
+/// Reports an instance that has transactions with the primary's UUID that the primary lacks.
 pub(crate) fn older_copy(observed: &Observed, primary: &Member) -> Option<String> {
     let server = observed.primary_server()?;
     let is_closed = matches!(server.access, Access::Closed | Access::Reads);
     let written = server.written();
-    // Whoever is attached may have it from the primary, just now.
+    // An attached replica may have just received them from the primary.
     let is_apart = |agent: &Agent| {
         let follows = agent.server().and_then(|it| it.follows(primary.uuid));
         follows.is_none() && agent.settled_milliseconds >= SETTLED_MILLISECONDS

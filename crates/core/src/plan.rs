@@ -1,6 +1,5 @@
-//! plan: the switchboard. Total, pure, one safe step per pass. What could not
-//! be seen is never taken for gone; a promotion needs the proof that the acker
-//! set is fenced, as a type ([`crate::semisync::Fenced`]).
+//! Chooses one safe step per pass for each situation. An unobserved object is not treated as
+//! absent, and an election requires the `Fenced` proof.
 
 mod accept;
 mod adopt;
@@ -44,19 +43,19 @@ pub(crate) use volumes::is_being_deleted;
 /// What to do in this pass.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Plan {
-    /// All is as wanted: no writes.
+    /// The cluster matches its spec.
     Settled,
-    /// These side effects, independent of each other. A plan that changes the
-    /// record holds no order (orders carry only committed versions, R2).
+    /// Execute these independent actions. A plan that changes the HA record has no agent commands,
+    /// because commands carry only committed versions (R2).
     Do(Vec<Action>),
-    /// Nothing can be done before something changes; the sentence names the gate.
+    /// No action is possible yet, for the given reason.
     Wait(String),
-    /// Nothing will be done before a human decides; the sentence says what to do.
+    /// An administrator must intervene, as the message explains.
     NeedsHuman(String),
 }
 
-/// The next safe step. Whatever planned it, no Pod of ours goes that takes the last
-/// use of a claim along while its data is needed: `why` says so.
+/// Returns the next safe step. Pod deletions that would destroy needed data on a terminating PVC
+/// are filtered out.
 pub fn plan(observed: &Observed, judgement: &Judgement) -> Plan {
     let ends_use = |action: &Action| matches!(action, Action::DeletePod { ordinal, .. } if last_use::is_held(observed, *ordinal));
     match next(observed, judgement) {
@@ -69,7 +68,7 @@ pub fn plan(observed: &Observed, judgement: &Judgement) -> Plan {
     }
 }
 
-/// The switchboard.
+/// Dispatches to the planner for the situation.
 fn next(observed: &Observed, judgement: &Judgement) -> Plan {
     let next = match judgement.situation {
         Situation::Deleting | Situation::Paused => return Plan::Wait(judgement.why.clone()),
@@ -79,7 +78,7 @@ fn next(observed: &Observed, judgement: &Judgement) -> Plan {
         Situation::FailingOver => failover::plan(observed),
         Situation::SwitchingOver => switchover::plan(observed),
         Situation::Promoting => primary::promote(observed),
-        // Before fo-5 the old primary may go on, whatever keeps the failover from going on.
+        // A blocked failover can be aborted until the new primary is recorded (fo-5).
         Situation::Blocked
         | Situation::Diverged
         | Situation::AckedDataMissing
@@ -95,7 +94,7 @@ fn next(observed: &Observed, judgement: &Judgement) -> Plan {
         | Situation::Healthy => serving(observed),
     };
     let mut steps = Steps::default();
-    // Before anything that rests on the acknowledgements of this epoch.
+    // This must be recorded before any step that relies on the epoch's acknowledgements.
     steps.record(primary::note_not_strict(observed));
     steps.extend(next);
     if judgement.situation != Situation::Offline {
@@ -143,8 +142,8 @@ fn next(observed: &Observed, judgement: &Judgement) -> Plan {
     }
 }
 
-/// R4: one write, by consent; on an older record nothing else is done than what
-/// lets the agents be heard.
+/// With a stale HA record, only writes an approved reconstruction or creates Pods so that the
+/// agents can report (R4).
 fn behind(observed: &Observed, judgement: &Judgement) -> Plan {
     if let Some(adopted) = consent::adopted(observed) {
         return Plan::Do(vec![Action::Record(Box::new(adopted.record(observed)))]);
@@ -156,8 +155,8 @@ fn behind(observed: &Observed, judgement: &Judgement) -> Plan {
     }
 }
 
-/// The primary runs: open it, attach the others, follow the spec. The first
-/// change of the record wins; orders wait for it.
+/// Plans for a running primary: enables writes, attaches replicas and applies the spec. The first
+/// record change wins, and commands wait for it.
 fn serving(observed: &Observed) -> Steps {
     let mut steps = Steps::default();
     steps.record(
@@ -188,7 +187,7 @@ fn serving(observed: &Observed) -> Steps {
     steps
 }
 
-/// Actions of a pass under collection.
+/// Collects the actions of one pass.
 #[derive(Debug, Default)]
 struct Steps {
     record: Option<Record>,
@@ -234,7 +233,7 @@ impl Steps {
         }
     }
 
-    /// R2: where the record changes, orders wait for the committed version.
+    /// Drops the commands if the record changes, because they need a committed version (R2).
     fn finish(self) -> Vec<Action> {
         let Steps { record, mut others } = self;
         if let Some(record) = record {

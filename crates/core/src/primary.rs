@@ -1,6 +1,6 @@
-//! How the recorded primary looks, and whether it may be given up (fo-0).
-//! Three sides are kept apart: operator ↔ agent, acker ↔ primary, and what the
-//! agent says of its own child.
+//! Failure detection for the recorded primary (fo-0), and the preconditions for a failover or
+//! restart. It distinguishes three links: operator to agent, agent to mysqld, and replica to
+//! primary.
 
 use crate::observed::{Agent, Mysqld, Observed, Receiver, Seen, Server, Tail, Volume};
 use crate::older_copy::older_copy;
@@ -12,36 +12,36 @@ use crate::semisync::{
 use crate::standing::is_login_that_hangs;
 use crate::waits::GIVEN_UP_WHEN_FULL_AFTER_MILLISECONDS;
 
-/// How the recorded primary looks.
+/// The observed state of the recorded primary.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PrimaryView {
-    /// mysqld answers on the kept connection.
+    /// mysqld responds on the agent's persistent connection.
     Answers,
     /// mysqld is being started.
     Starting,
-    /// mysqld is gone, says its agent; `clean`: by a shutdown that may have
-    /// answered OK to waiters (fact 5), so only it can go on.
+    /// The agent reports that mysqld has exited. A clean shutdown may have confirmed unreplicated
+    /// commits (fact 5), so only this server can then continue.
     Down {
-        /// A Stop event stands at the end of its binlog.
+        /// The binlog ends with a Stop event.
         clean: bool,
     },
-    /// mysqld lives and does not answer.
+    /// mysqld is running but does not respond.
     Stuck {
-        /// For how long.
+        /// The time since the last response.
         milliseconds: u64,
     },
-    /// Its agent does not answer.
+    /// The agent is unreachable or cannot read its volume.
     Silent {
-        /// For how long.
+        /// The time since the last response.
         milliseconds: u64,
-        /// Why, in words.
+        /// The cause.
         why: String,
     },
-    /// Its agent answers, but the recorded server's data is not on the volume.
+    /// The agent responds, but the volume lacks the recorded server's data.
     DataGone,
 }
 
-/// Looks at the recorded primary.
+/// Classifies the recorded primary.
 pub fn view(observed: &Observed, primary: &Member) -> PrimaryView {
     let agent = match observed
         .instances
@@ -92,11 +92,9 @@ fn gated(agent: &Agent, primary: &Member) -> PrimaryView {
     }
 }
 
-/// Whether the last shutdown may have answered OK to somebody who waited (fact 5). A
-/// file that ends with a Stop and holds no transaction was written by a server that
-/// nobody waited for, such as one that ended while it started: the file before it
-/// tells. Waiters are never in an older file than the last one that was written to
-/// (fact 3).
+/// Whether the last shutdown was clean and so may have confirmed waiting commits (fact 5). Stopped
+/// binlogs without transactions, as from an aborted startup, are skipped. Waiting commits are
+/// always in the last file that was written to (fact 3).
 fn may_have_answered(tail: &[Tail]) -> bool {
     let told = tail
         .iter()
@@ -105,18 +103,18 @@ fn may_have_answered(tail: &[Tail]) -> bool {
     told.or(tail.last()).is_some_and(|file| file.stopped)
 }
 
-/// What fo-0 says.
+/// The result of failure detection (fo-0).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Suspicion {
-    /// It answers, or is being started.
+    /// The primary is responding or starting.
     None,
-    /// It does not, but this proves nothing yet; the sentence says what is waited for.
+    /// The primary does not respond, but its failure is not confirmed.
     Unclear(String),
-    /// It is lost; the sentence says how that is known.
+    /// The primary has failed, with the evidence.
     Lost(String),
 }
 
-/// fo-0. A message is not a fence: this only decides whether to begin.
+/// Decides whether to start a failover (fo-0). Safety comes from the fencing that follows.
 pub fn suspicion(observed: &Observed, primary: &Member) -> Suspicion {
     let name = observed.name(primary.ordinal);
     let bound = observed.spec.silence_milliseconds;
@@ -136,13 +134,13 @@ pub fn suspicion(observed: &Observed, primary: &Member) -> Suspicion {
             "the volume of {name} does not hold server {} any more",
             primary.uuid
         )),
-        // Sentences go into the status: nothing in them may tick.
+        // Omit the duration, which would change the status on every pass.
         PrimaryView::Stuck { .. } => confirm(
             observed,
             &format!("mysqld of {name} does not answer its agent"),
         ),
-        // The ackers' own clocks say enough where the operator's begins anew with
-        // every Pod: one that never gets an address is silent for 0 ms for ever.
+        // The members' timers also count, because the operator's restarts with every Pod and stays
+        // at 0 ms for a Pod without an IP address.
         PrimaryView::Silent { milliseconds, why }
             if milliseconds < bound && !enough_say_silent(observed, bound) =>
         {
@@ -158,8 +156,8 @@ pub fn suspicion(observed: &Observed, primary: &Member) -> Suspicion {
     }
 }
 
-/// A full volume: its statements fail or wait, and the hand-over that was tried
-/// for that did not come about. Given up only for somebody who has room.
+/// Treats a primary with a full volume as failed if the switchover has timed out and a member has
+/// free space.
 fn full_for_too_long(observed: &Observed, primary: &Member) -> Option<String> {
     let bound = GIVEN_UP_WHEN_FULL_AFTER_MILLISECONDS;
     let has_room = |member: &Member| {
@@ -179,10 +177,9 @@ fn full_for_too_long(observed: &Observed, primary: &Member) -> Option<String> {
     })
 }
 
-/// Its commits wait and its ackers have heard nothing from it for twice the
-/// bound: replication is cut, or a waiting ACL statement lets nobody log in
-/// (fact 7). Given up only where a failover can be proved now; else it stays,
-/// since waiting commits may still be acknowledged.
+/// Detects waiting commits while the members receive nothing for twice `silenceSeconds`, as in a
+/// partition or login deadlock (fact 7). This is a failure only if a failover is possible now;
+/// otherwise the commits may still be acknowledged.
 fn cut_off_from_ackers(observed: &Observed, name: &str) -> Suspicion {
     let waits = observed
         .primary_server()
@@ -198,9 +195,9 @@ fn cut_off_from_ackers(observed: &Observed, name: &str) -> Suspicion {
     ))
 }
 
-/// No commit ends, fewer are attached than have to acknowledge them, and nobody gets in to: an
-/// account statement among them holds the lock that every login needs (fact 7). Only the end
-/// of mysqld ends that. Silence alone does not say so: a network that is mended lets them in.
+/// Detects a login deadlock: an account statement waits for an ACK while holding the lock that
+/// replicas need to log in (fact 7). Only a restart resolves it. The receiver's error distinguishes
+/// it from a network partition, which can heal.
 pub(crate) fn lets_nobody_in(observed: &Observed) -> bool {
     let Some(server) = observed.primary_server().filter(|server| server.stalled) else {
         return false;
@@ -211,7 +208,7 @@ pub(crate) fn lets_nobody_in(observed: &Observed) -> bool {
             let attached = |it: &Server| it.follows(server.uuid).is_some();
             agent.server().is_some_and(attached)
         }
-        // Not heard of for so long: whatever ended that may have ended its receiver's login.
+        // After a long outage, the receiver may have been disconnected too.
         Some(Seen::Unknown(silence)) => silence.milliseconds < bound,
         Some(Seen::Absent) | None => false,
     };
@@ -229,7 +226,7 @@ pub(crate) fn lets_nobody_in(observed: &Observed) -> bool {
     attached < observed.record.k as usize && others(observed).any(is_kept_out)
 }
 
-/// The second side: do the ackers hear the primary?
+/// Confirms a failure if enough members also receive nothing from the primary.
 fn confirm(observed: &Observed, first: &str) -> Suspicion {
     let silent: Vec<Ordinal> = observed
         .record
@@ -259,10 +256,10 @@ fn ackers_in_words(observed: &Observed, silent: &[Ordinal]) -> String {
     }
 }
 
-/// fo-0 by the words of ackers that answer, none of it by what was not seen.
+/// Whether a quorum reports a silent primary. Unreachable members do not count here.
 fn enough_say_silent(observed: &Observed, bound: u64) -> bool {
     let say = observed.record.ackers.iter().filter(|member| {
-        // One that is stuck itself hears nobody.
+        // An unresponsive replica is no evidence about the primary.
         !observed.is_stuck(member.ordinal)
             && observed
                 .agent(member.ordinal)
@@ -278,13 +275,13 @@ fn acker_hears_nothing(observed: &Observed, member: &Member) -> bool {
         None => true,
         Some(agent) => match agent.source_silent_milliseconds {
             Some(silent) => silent >= observed.spec.silence_milliseconds,
-            // Behind the gate, or following nobody: it hears nothing.
+            // The server is stopped or has no source.
             None => true,
         },
     }
 }
 
-/// Whether a failover could be proved now (fo-2, before the fences are asked for).
+/// Checks, before fencing, that a lossless failover is possible now (fo-2).
 pub fn provable(observed: &Observed) -> Result<(), String> {
     let record = &observed.record;
     if let Some(why) = adopted_unproven(observed) {
@@ -319,7 +316,7 @@ pub fn provable(observed: &Observed) -> Result<(), String> {
     }
 }
 
-/// |K| < k: one verified instance is enough (fo-2).
+/// With |K| < k, one verified instance is enough (fo-2).
 fn somebody_verified(observed: &Observed) -> Result<(), String> {
     let mut lacking = Vec::new();
     for ordinal in others(observed) {
@@ -336,8 +333,7 @@ fn somebody_verified(observed: &Observed) -> Result<(), String> {
     ))
 }
 
-/// R4: what a record says that was rebuilt from what the agents know; `None`: it
-/// was not, or it is proved meanwhile.
+/// Reports a reconstructed HA record that has not been verified yet (R4).
 pub(crate) fn adopted_unproven(observed: &Observed) -> Option<String> {
     let version = observed.record.adopted?;
     let primary = observed.record.primary_ordinal()?;
@@ -348,10 +344,9 @@ pub(crate) fn adopted_unproven(observed: &Observed) -> Option<String> {
     ))
 }
 
-/// The primary's own agent noted that commits of this epoch may have got their
-/// OK without acknowledgements (a shutdown, semi-sync switched off): then no
-/// acker can prove what was acknowledged, and only the primary can go on. What was
-/// heard of it once is recorded; what an agent that is gone never said is not known.
+/// Reports that commits in this epoch may have been confirmed without acknowledgements, after a
+/// clean shutdown or with semi-sync off. Only the primary can then continue. The mark comes from
+/// its agent or the record; one that was never reported is unknown.
 pub(crate) fn answered_without(observed: &Observed) -> Option<String> {
     let primary = observed.record.primary.as_ref()?;
     let epoch = observed.record.epoch;
@@ -366,7 +361,7 @@ pub(crate) fn answered_without(observed: &Observed) -> Option<String> {
     })
 }
 
-/// fo-3, foreseen: what the ackers have does not grow while the primary is gone.
+/// Checks the watermark ahead of fo-3. The members receive nothing more once the primary fails.
 fn watermark_reached(observed: &Observed) -> Result<(), String> {
     let mut all = gtid::GtidSet::new();
     for member in &observed.record.ackers {
@@ -375,7 +370,7 @@ fn watermark_reached(observed: &Observed) -> Result<(), String> {
         };
         match agent.received() {
             Some(received) => all = all.union(&received),
-            // Starting: not known yet.
+            // mysqld is starting, so its GTIDs are not known yet.
             None => return Ok(()),
         }
     }
@@ -388,8 +383,7 @@ fn watermark_reached(observed: &Observed) -> Result<(), String> {
     }
 }
 
-/// fo-4, foreseen: neither a broken applier nor a mysqld that does not start mends itself
-/// by the loss of its primary.
+/// Checks ahead of fo-4 that at least one member can start and apply its relay logs.
 fn somebody_applies(observed: &Observed) -> Result<(), String> {
     let mut broken = Vec::new();
     for member in &observed.record.ackers {
@@ -410,8 +404,7 @@ fn somebody_applies(observed: &Observed) -> Result<(), String> {
     }
 }
 
-/// An acker that may still answer: an operator that has just begun to lead has
-/// heard from nobody yet, and unknown is not absent.
+/// A potential candidate that has been unreachable only briefly, as after a change of leader.
 pub fn not_heard_yet(observed: &Observed) -> Option<Ordinal> {
     let bound = observed.spec.silence_milliseconds;
     let record = &observed.record;
@@ -427,7 +420,7 @@ pub fn not_heard_yet(observed: &Observed) -> Option<Ordinal> {
     })
 }
 
-/// Whether the recorded primary may start again where it is (re-1); else why not.
+/// Checks that the recorded primary can restart in place (re-1).
 pub fn resumable(observed: &Observed, primary: &Member) -> Result<(), String> {
     let name = observed.name(primary.ordinal);
     let Some(data) = observed.agent(primary.ordinal).and_then(Agent::gated_data) else {
@@ -452,8 +445,8 @@ pub fn resumable(observed: &Observed, primary: &Member) -> Result<(), String> {
         if *ordinal == primary.ordinal {
             continue;
         }
-        // A member's R counts as a whole. Anybody else may hold a tail of its own
-        // (a deposed server): of that, only what the primary itself wrote counts.
+        // A member's whole received set counts. A non-member may have errant transactions, so only
+        // those with the primary's UUID count.
         let counts = match observed.record.acker(*ordinal) {
             Some(_) => received,
             None => received.only(primary.uuid),

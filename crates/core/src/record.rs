@@ -1,11 +1,10 @@
-//! The durable truth of a cluster's clustering, `status.ha` (section 2). Every
-//! change is a new value with a higher version, written by compare-and-swap
-//! (R1). Nothing here is ever stronger than what the servers enforce (R3).
+//! The HA record, `status.ha` (section 2). Every change is a compare-and-swap that raises the
+//! version (R1). The record never promises more than the servers enforce (R3).
 
 use gtid::{GtidSet, Uuid};
 use serde::{Deserialize, Serialize};
 
-/// More requests than anybody keeps in a repository to be put back from.
+/// The number of handled requests to keep, enough to cover GitOps reverts.
 const REQUESTS_MAX: usize = 20;
 
 /// An instance's number: `<cluster>-<ordinal>`.
@@ -19,13 +18,13 @@ impl std::fmt::Display for Ordinal {
     }
 }
 
-/// `Received` or `Fsynced` (section 3).
+/// The durability level: what a replica's acknowledgement guarantees (section 3).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Acknowledge {
-    /// An ACK says that the relay log was written: proof as long as the incarnation lives.
+    /// The relay log was written. This holds until the incarnation changes.
     #[default]
     Received,
-    /// An ACK says that the relay log was fsynced: proof as long as the disk lives.
+    /// The relay log was fsynced. This holds as long as the disk survives.
     Fsynced,
 }
 
@@ -39,20 +38,20 @@ impl Acknowledge {
     }
 }
 
-/// A server in one life of its memory.
+/// The identity of a server in one incarnation.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Member {
-    /// Which instance.
+    /// The instance's ordinal.
     pub ordinal: Ordinal,
-    /// Which data.
+    /// The server UUID, which identifies the data.
     pub uuid: Uuid,
-    /// Which life: changes with reboot, node loss or a new Pod. What stands behind `+`
-    /// changes with nothing but a loss of what was received.
+    /// Changes with a reboot, node loss or new Pod. The suffix after `+` changes only when received
+    /// transactions are lost.
     pub incarnation: String,
 }
 
 impl Member {
-    /// Whether what it acknowledged in the recorded life still counts in this one.
+    /// Whether the given incarnation still has everything that the recorded one acknowledged.
     pub fn is_as_good_in(&self, incarnation: &str, acknowledge: Acknowledge) -> bool {
         match acknowledge {
             Acknowledge::Received => self.incarnation == incarnation,
@@ -65,14 +64,14 @@ fn losses(incarnation: &str) -> Option<&str> {
     Some(incarnation.split_once('+')?.1)
 }
 
-/// What a transition is for.
+/// The kind of a transition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Kind {
-    /// The primary is lost (section 6).
+    /// An unplanned change of primary (section 6).
     Failover,
-    /// The primary hands over (section 7).
+    /// A planned change of primary (section 7).
     Switchover,
-    /// The acker set changes (R5).
+    /// A change of the semi-sync set or an increase of k (R5).
     Reconfigure,
 }
 
@@ -87,16 +86,16 @@ impl Kind {
     }
 }
 
-/// How far a transition has come.
+/// The current step of a transition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Step {
-    /// fo-1 to fo-4: the ackers are stopped, the candidate is chosen.
+    /// The members are being fenced and a candidate elected (fo-1 to fo-4).
     Fencing,
-    /// so-2, so-3: the primary is frozen.
+    /// The primary is being made read-only (so-2, so-3).
     Demoting,
-    /// fo-6, so-5: the new primary is recorded and is being opened.
+    /// The new primary is recorded and is being made writable (fo-6, so-5).
     Promoting,
-    /// R5: members leave.
+    /// Members are being removed or replaced, or k is being raised (R5).
     Removing,
 }
 
@@ -112,50 +111,49 @@ impl Step {
     }
 }
 
-/// A step that was begun and has to be finished or undone, whoever leads.
+/// A topology change in progress, which any leader can finish or abort.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Transition {
-    /// Names it in orders, events and logs; the request's id for a switchover.
+    /// The ID in commands, events and logs. A requested switchover uses the request's ID.
     pub id: String,
-    /// What for.
+    /// The kind of change.
     pub kind: Kind,
-    /// How far.
+    /// The current step.
     pub step: Step,
-    /// The version that began this step: facts count from there on.
+    /// The version that started this step. Reports from older versions do not count.
     pub since: u64,
-    /// The primary that is left.
+    /// The old primary.
     pub from: Option<Ordinal>,
-    /// The primary to be; where the acker set changes, the member that lives
-    /// again and takes its own place.
+    /// The new primary or, for `Reconfigure`, the member that rejoins with a new identity.
     pub to: Option<Ordinal>,
-    /// Members that leave the acker set.
+    /// The members that leave the semi-sync set.
     pub out: Vec<Ordinal>,
 }
 
-/// A server that was primary and may hold what nobody else has.
+/// A former primary that may have transactions its successor lacks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Deposed {
-    /// Its uuid; never elected while this record is open.
+    /// The server UUID, which cannot be elected while this entry exists.
     pub uuid: Uuid,
-    /// The epoch that it lost.
+    /// The epoch in which the server was primary.
     pub epoch: u64,
-    /// U of fo-3 or G of so-3: what of it was kept.
+    /// The GTID set that the successor started with (U in fo-3, G in so-3).
     pub kept: GtidSet,
-    /// Whether everything it answered OK is in `kept` (fo-5).
+    /// Whether `kept` contains every commit that the server confirmed (fo-5).
     pub strict: bool,
-    /// An instance left without being asked what it noted of this epoch (re-3): only
-    /// this server itself can still prove anything, by its own notes, if it returns.
+    /// An instance was removed without reporting its `notStrict` marks. Only this server's own
+    /// marks can now justify a rollback (re-3).
     pub unasked: bool,
-    /// Why it was deposed.
+    /// The reason for the change of primary.
     pub why: String,
 }
 
-/// Which volume is being initialised.
+/// The volume that is being initialized.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Bootstrap {
     /// The instance.
     pub instance: Ordinal,
-    /// Uid of its claim.
+    /// The PVC's UID.
     pub volume: String,
 }
 
@@ -168,76 +166,72 @@ pub struct Generation {
     pub generation: u32,
 }
 
-/// A volume that is to be deleted: its instance left, and the primary holds
-/// everything that is on it; or it was replaced, and kept for long enough.
+/// A PVC pending deletion, after a scale-down or at the end of its retention period.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GivenUp {
-    /// The instance that was on it.
+    /// The instance that used the PVC.
     pub instance: Ordinal,
-    /// Number in its name.
+    /// The volume generation.
     pub generation: u32,
-    /// Uid of its claim.
+    /// The PVC's UID.
     pub volume: String,
 }
 
-/// `status.ha`.
+/// The HA record, stored in `status.ha`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
     /// Raised by every change (R1). 0: nothing was ever recorded.
     pub version: u64,
     /// Raised by a change of primary, an abort, and the CAS that leaves k = 0.
     pub epoch: u64,
-    /// Who may be written to.
+    /// The only server that may accept writes.
     pub primary: Option<Member>,
     /// Acknowledgements that a commit waits for.
     pub k: u32,
-    /// What an acknowledgement proves.
+    /// The durability level that is guaranteed.
     pub acknowledge: Acknowledge,
-    /// What the servers are told that it shall prove: never less than
-    /// `acknowledge`, which follows when every acker is seen to do it (R3).
+    /// The durability level sent to the servers. It is never weaker than `acknowledge`, which
+    /// follows once every member reports it (R3).
     pub enforce: Acknowledge,
-    /// K: only these can acknowledge.
+    /// The semi-sync replicas (K). Only they may acknowledge.
     pub ackers: Vec<Member>,
-    /// Every acknowledged write up to the last change of primary is in here.
+    /// Contains every write acknowledged before the last change of primary.
     pub watermark: GtidSet,
-    /// What is under way.
+    /// The topology change in progress.
     pub transition: Option<Transition>,
     /// Former primaries, until verified.
     pub deposed: Vec<Deposed>,
-    /// Initialisation under way.
+    /// The initialization in progress.
     pub bootstrap: Option<Bootstrap>,
-    /// Rebuilt instances.
+    /// The volume generations of rebuilt instances.
     pub generations: Vec<Generation>,
-    /// Volumes to be deleted, until they are.
+    /// The PVCs pending deletion.
     pub given_up: Vec<GivenUp>,
-    /// Ids of the last switchover requests that were dealt with (done or refused), the
-    /// newest at the end: an annotation that is applied again repeats nothing, also where
-    /// a tool puts an older one back.
+    /// The latest completed or aborted switchover requests, oldest first. Reapplying one of these
+    /// annotations has no effect.
     pub handled_requests: Vec<String>,
-    /// The last consent of each kind that was carried out, as it was given: so
-    /// that a re-applied annotation repeats nothing.
+    /// The last handled approval of each kind, so that reapplying it has no effect.
     pub handled_consents: Vec<String>,
-    /// The version at which it was rebuilt from what the agents know (R4), until
-    /// the servers are seen to be as it says: no failover is provable before.
+    /// The version at which the record was reconstructed from the agents (R4). It disables
+    /// automatic failover until the record is verified.
     pub adopted: Option<u64>,
-    /// The epoch of which the primary's agent said that commits may have been answered
-    /// without acknowledgements; counts as long as it is the present one. The agent may be
-    /// gone when it matters.
+    /// An epoch in which commits may have been confirmed without acknowledgements. Copied from the
+    /// primary's agent, which may be lost. It applies only while that epoch is current.
     pub not_strict: Option<u64>,
 }
 
-/// Of a request that was dealt with: its id stands before its target.
+/// Extracts the request ID from an entry of `handled_requests`.
 pub fn id_of(handled: &str) -> &str {
     handled.split(' ').next().unwrap_or_default()
 }
 
 impl Record {
-    /// Whether the primary that it names is being opened.
+    /// Whether the recorded primary is being promoted.
     pub fn opens_primary(&self) -> bool {
         matches!(self.step(), Some(Step::Promoting))
     }
 
-    /// Whether the primary that it names is being left for another one.
+    /// Whether a failover or switchover is replacing the recorded primary.
     pub fn leaves_primary(&self) -> bool {
         matches!(self.step(), Some(Step::Fencing | Step::Demoting))
     }
@@ -256,7 +250,7 @@ impl Record {
         }
     }
 
-    /// The requests that are dealt with once this one is.
+    /// The handled requests with this one appended.
     #[must_use]
     pub fn handled_with(&self, request: &str) -> Vec<String> {
         let mut handled = self.handled_requests.clone();
@@ -265,12 +259,12 @@ impl Record {
         handled.split_off(handled.len().saturating_sub(REQUESTS_MAX))
     }
 
-    /// The acker with this ordinal.
+    /// The semi-sync replica with this ordinal.
     pub fn acker(&self, ordinal: Ordinal) -> Option<&Member> {
         self.ackers.iter().find(|member| member.ordinal == ordinal)
     }
 
-    /// Whether this member leaves K for good (R5): nobody takes its place.
+    /// Whether this member is being removed from K rather than replaced (R5).
     pub fn leaves(&self, ordinal: Ordinal) -> bool {
         self.transition.as_ref().is_some_and(|transition| {
             transition.out.contains(&ordinal) && transition.to != Some(ordinal)
@@ -282,7 +276,7 @@ impl Record {
         self.primary.as_ref().map(|primary| primary.ordinal)
     }
 
-    /// The latest open record of a deposed server.
+    /// The latest `deposed` entry for a server UUID.
     pub fn deposed(&self, uuid: Uuid) -> Option<&Deposed> {
         self.deposed
             .iter()
@@ -290,7 +284,7 @@ impl Record {
             .max_by_key(|deposed| deposed.epoch)
     }
 
-    /// Whether the volume with this uid is given up.
+    /// The pending deletion of the PVC with this UID, if any.
     pub fn given_up(&self, volume: &str) -> Option<&GivenUp> {
         self.given_up
             .iter()

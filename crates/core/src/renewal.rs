@@ -1,26 +1,26 @@
-//! A primary that was recorded with less than is known of (override) takes a
-//! new uuid before it is opened (section 1, fact 21): its own deposed record is
-//! open as long as it has the old one. Never touches a server that is open.
+//! Gives a force-promoted primary a new UUID before it accepts writes, so that it cannot reuse the
+//! GTIDs of lost transactions (section 1, fact 21). A `deposed` entry for the primary's own UUID
+//! triggers this.
 
 use crate::observed::{Agent, Mysqld, Observed};
 use crate::record::{Member, Record, Step};
 
-/// What is next.
+/// The next step of a UUID renewal.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Renewal {
-    /// Its mysqld runs under the old uuid: it ends first.
+    /// Stop mysqld, which is running with the old UUID.
     Stop,
-    /// It starts: wait.
+    /// Wait for mysqld to start.
     Wait,
-    /// The old uuid goes, mysqld starts.
+    /// Remove the old UUID and start mysqld.
     Renew,
-    /// Behind the gate with the new one.
+    /// Start mysqld, which already has a new UUID.
     Boot,
-    /// It runs under a new one, with what it was recorded with.
+    /// Record the new UUID.
     Record(Box<Record>),
 }
 
-/// `None` where nothing is to be renewed, or where what was recorded is not there.
+/// The next step; `None` if no renewal is due or the server's GTIDs differ from the watermark.
 pub(crate) fn renewal(observed: &Observed) -> Option<Renewal> {
     let record = &observed.record;
     let transition = record.transition.as_ref()?;

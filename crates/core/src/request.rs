@@ -1,14 +1,13 @@
-//! The annotation `mysql.katazuke.dev/switchover`: read, or refused with the way to
-//! write it. Never guesses: a word that is taken for something else moves the primary
-//! to where nobody wanted it.
+//! Parses and validates the `mysql.katazuke.dev/switchover` annotation. Parsing is strict, because
+//! a misread value could promote the wrong instance.
 
 use crate::consent::{Asked, Refused};
 use crate::observed::{Observed, Request};
 use crate::record::{Ordinal, id_of};
 
 impl Request {
-    /// Reads `<id>` or `<id> to=<instance or ordinal>`; an instance alone is the id
-    /// and the target. `None` of an empty text; of one that is none of these, the text.
+    /// Parses `<id>` or `<id> to=<instance or ordinal>`. An instance name alone is both ID and
+    /// target. Returns `None` for an empty value, and an invalid value as the error.
     pub fn parse(cluster: &str, text: &str) -> Result<Option<Self>, String> {
         let by_name = |word: &str| -> Option<Ordinal> {
             let number = word.strip_prefix(cluster)?.strip_prefix('-')?;
@@ -36,17 +35,16 @@ impl Request {
     }
 }
 
-/// An id is kept in the status, with some before it, and a status that is too large cannot
-/// be written at all.
+/// Limits the size of the status, which stores the latest IDs.
 const ID_BYTES_MAX: usize = 128;
 
-/// Whether a word can be the id of a request: `to=shop-1` is where the id was forgotten.
+/// Whether this is a valid request ID. Rejecting `=` catches `to=shop-1` without an ID.
 pub fn is_id(word: &str) -> bool {
     let fits = (1..=ID_BYTES_MAX).contains(&word.len());
     fits && !word.contains('=') && !word.contains(char::is_whitespace)
 }
 
-/// The beginning of what somebody wrote, for a sentence about it.
+/// Truncates user input for a message.
 fn shown(text: &str) -> String {
     match text.char_indices().nth(ID_BYTES_MAX) {
         Some((end, _)) => format!("{}…", &text[..end]),
@@ -54,8 +52,7 @@ fn shown(text: &str) -> String {
     }
 }
 
-/// What is asked for and was not carried out yet. An instance that there is not can never
-/// be the primary: the request waits until somebody writes another one.
+/// The unhandled request, unless its target does not exist.
 pub(crate) fn open(observed: &Observed) -> Option<&Request> {
     unanswered(observed).filter(|request| nobody(observed, request).is_none())
 }
@@ -65,15 +62,15 @@ fn unanswered(observed: &Observed) -> Option<&Request> {
     handled(observed, request).is_none().then_some(request)
 }
 
-/// How it was dealt with, if it was.
+/// The request's entry in `handled_requests`, if any.
 fn handled<'o>(observed: &'o Observed, request: &Request) -> Option<&'o str> {
     let mut all = observed.record.handled_requests.iter();
     all.find(|handled| id_of(handled) == request.id)
         .map(String::as_str)
 }
 
-/// All that are dealt with once this one is. With its target: where that is another one
-/// later, it is not repeated, and that can be said.
+/// The handled requests with this one appended. The target is stored so that reusing the ID for
+/// another target can be reported.
 pub(crate) fn handled_with(observed: &Observed, id: &str, to: Option<Ordinal>) -> Vec<String> {
     observed.record.handled_with(&match to {
         Some(to) => format!("{id}{TO}{}", observed.name(to)),
@@ -83,7 +80,7 @@ pub(crate) fn handled_with(observed: &Observed, id: &str, to: Option<Ordinal>) -
 
 const TO: &str = " to=";
 
-/// The present request under the id of another one that was dealt with.
+/// Reports a request that reuses a handled ID with a different target.
 fn repeated(observed: &Observed) -> Option<String> {
     let request = observed.request.as_ref()?;
     let to = observed.name(request.to?);
@@ -96,12 +93,12 @@ fn repeated(observed: &Observed) -> Option<String> {
     })
 }
 
-/// The instance that it names, where there is none of that name.
+/// The request's target, if no such instance exists.
 fn nobody(observed: &Observed, request: &Request) -> Option<Ordinal> {
     request.to.filter(|to| !observed.instances.contains_key(to))
 }
 
-/// The annotation, where it cannot be read, or names an instance that there is not.
+/// Rejects an annotation that is invalid, reuses an ID or names an unknown instance.
 pub(crate) fn refused(observed: &Observed) -> Option<Refused> {
     let cluster = &observed.cluster;
     if let Some(to) = unanswered(observed).and_then(|request| nobody(observed, request)) {

@@ -1,28 +1,28 @@
-//! Room on a data volume. A server without any is worse than a dead one: each
-//! statement fails or waits, nothing ends, and it acknowledges nothing that it
-//! could not write. Never names a number that moves: sentences must not tick.
+//! Classifies the free space on a data volume. On a full volume, mysqld keeps running, but writes
+//! fail or hang and nothing is acknowledged. Levels replace byte counts so that the status does not
+//! change on every pass.
 
-/// mysqld needs some of it at once (a tablespace grows by up to 4 MiB, a binlog
-/// transaction is written as a whole), and so does an archive of a tail.
+/// Headroom for tablespace growth (up to 4 MiB at a time), whole binlog transactions and saved
+/// rolled-back transactions.
 const FULL_BYTES_MAX: u64 = 32 * 1024 * 1024;
-/// Small volumes would be called full while most of them is free.
+/// Lowers the threshold for small volumes, which would otherwise count as full too early.
 const FULL_PERCENT_MAX: u64 = 2;
 
-/// How much room there is.
+/// The level of free space on a volume.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Room {
     /// Enough, or not known.
     #[default]
     Enough,
-    /// It works. Nothing is begun here that needs room: one that was full counts
-    /// again only with twice as much, or it would go back and forth.
+    /// Less than twice the `Full` threshold is free. The server works, but is not admitted or
+    /// chosen for a switchover, which prevents flapping.
     Scarce,
     /// Statements fail or wait, or soon will.
     Full,
 }
 
 impl Room {
-    /// What this much free space of so much is worth; a size of 0 is not known.
+    /// Classifies the free space. A total of 0 means unknown.
     pub fn of(total_bytes: u64, free_bytes: u64) -> Room {
         let full_below = (total_bytes / 100 * FULL_PERCENT_MAX).min(FULL_BYTES_MAX);
         if free_bytes < full_below {

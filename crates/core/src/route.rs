@@ -1,8 +1,7 @@
-//! Whether clients that come through the Service in front of the primary reach it. Katazuke
-//! says by a label who it is; that clients are led there is the work of Kubernetes' own
-//! controllers, which may be late: by a minute after an outage of the API server. So after
-//! a second Katazuke leads there too, beside them and until they have followed, and says
-//! where that is not enough. Never asks who should be the primary.
+//! Checks that the primary Service routes to the primary.
+//!
+//! The EndpointSlice controller can lag behind the role label, by up to a minute after an API
+//! server outage. The operator then adds a fallback EndpointSlice until it catches up.
 
 use std::collections::BTreeSet;
 
@@ -10,23 +9,22 @@ use crate::action::Action;
 use crate::observed::{Access, Observed, Role, Server};
 use crate::record::Ordinal;
 
-/// Kubernetes takes some tenths of a second after each change of the primary. It is not
-/// waited for any longer.
+/// The delay before adding the fallback. Kubernetes normally needs a few tenths of a second.
 pub const LED_AFTER_MILLISECONDS: u64 = 1_000;
 
-/// By then clients are led there, whoever does it.
+/// The delay before incorrect routing is reported.
 pub const ASTRAY_AFTER_MILLISECONDS: u64 = 3_000;
 
-/// Where clients of the Service in front of the primary come to.
+/// The endpoints of the primary Service.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Route {
-    /// Led by Kubernetes.
+    /// The endpoints managed by Kubernetes.
     pub theirs: BTreeSet<Ordinal>,
-    /// Led by us, beside it.
+    /// The endpoint in the operator's fallback EndpointSlice.
     pub ours: Option<Ordinal>,
 }
 
-/// Whether Kubernetes leads writers to others than the primary, or to nobody, now.
+/// Whether the Kubernetes-managed endpoints lack the writable, labeled primary.
 pub(crate) fn is_astray(observed: &Observed) -> bool {
     let (Some(primary), Some(route)) = (
         observed.record.primary_ordinal(),
@@ -40,31 +38,31 @@ pub(crate) fn is_astray(observed: &Observed) -> bool {
         && !route.theirs.contains(&primary)
 }
 
-/// Whether the label of its Pod asks Kubernetes to lead writers there.
+/// Whether the primary Service selects the instance's Pod.
 fn is_labelled_for_writers(observed: &Observed, of: Ordinal) -> bool {
     let instance = observed.instances.get(&of);
     let role = instance.and_then(|instance| instance.pod.present()?.role);
     role.is_some_and(Role::takes_writes)
 }
 
-/// Whether writers may come to an instance, by its label or by what is written down.
+/// Whether the instance has the primary label or is still an endpoint of the primary Service.
 pub(crate) fn leads_writers_to(observed: &Observed, of: Ordinal) -> bool {
     let route = observed.writers_led_to.as_ref();
     is_labelled_for_writers(observed, of) || route.is_some_and(|route| route.theirs.contains(&of))
 }
 
-/// What is done about it, and taken back when Kubernetes leads there itself.
+/// Adds the fallback endpoint, or removes it once Kubernetes has caught up.
 pub(crate) fn lead(observed: &Observed) -> Option<Action> {
     let ours = observed.writers_led_to.as_ref()?.ours;
     let primary = observed.record.primary_ordinal();
     let is_late = observed.waits.astray_milliseconds >= LED_AFTER_MILLISECONDS;
-    // Another operator has counted nothing yet, and takes nothing back for that.
+    // A new leader's timer starts at zero, which must not remove an existing fallback.
     let is_needed = is_astray(observed) && (is_late || ours == primary);
     let to = primary.filter(|_| is_needed);
     (to != ours).then_some(Action::LeadWriters { to })
 }
 
-/// Whether clients that connect now do not reach the primary, and it stays so.
+/// Whether new connections persistently miss the primary, with no fallback in place.
 pub(crate) fn is_astray_for_long(observed: &Observed) -> bool {
     let ours = observed.writers_led_to.as_ref().and_then(|it| it.ours);
     stays_astray(observed) && ours != observed.record.primary_ordinal()
@@ -74,7 +72,7 @@ fn stays_astray(observed: &Observed) -> bool {
     observed.waits.astray_milliseconds >= ASTRAY_AFTER_MILLISECONDS && is_astray(observed)
 }
 
-/// Said where it stays so.
+/// Reports persistently incorrect routing.
 pub(crate) fn sentence(observed: &Observed) -> Option<String> {
     let primary = observed.record.primary_ordinal()?;
     let (name, cluster) = (observed.name(primary), &observed.cluster);

@@ -1,5 +1,4 @@
-//! The acker set K: who can acknowledge, who is attached, who is proved to be
-//! stopped. Never counts what was not seen.
+//! The semi-sync set K: which members may acknowledge, are attached or are proven fenced.
 
 mod heard;
 
@@ -19,7 +18,7 @@ pub fn k_wanted(replicas: u32) -> u32 {
     replicas / 2
 }
 
-/// So many ackers a commit waits for, or shall where it waits for none now.
+/// The recorded k or, while that is 0, the k for `spec.replicas`.
 pub(crate) fn k_needed(observed: &Observed) -> u32 {
     match observed.record.k {
         0 => k_wanted(observed.spec.replicas),
@@ -27,13 +26,12 @@ pub(crate) fn k_needed(observed: &Observed) -> u32 {
     }
 }
 
-/// How large K must be before k may be raised: with exactly k ackers the loss
-/// of one would stop writes at once, so one more where there can be one. Not where
-/// k was lost: with k = 0 an OK is worth one server, and nothing is provable.
+/// The size that K needs before k is raised. Above k = 1 it includes a spare, so that one failure
+/// does not block writes. Recovery from k = 0 is urgent and needs no spare.
 pub fn ackers_before_raising(observed: &Observed) -> usize {
     let (record, replicas) = (&observed.record, observed.spec.replicas);
     let k = k_wanted(replicas);
-    // Only `Continue` lowers it so; one that was scaled up from 1 has it, too.
+    // This state results from `Continue`, or from scaling up a single instance.
     let may_be_lost = observed.spec.when_short == WhenShort::Continue;
     let was_lost = may_be_lost && record.k == 0 && record.epoch > 1;
     let wanted = if k <= 1 || was_lost {
@@ -44,10 +42,9 @@ pub fn ackers_before_raising(observed: &Observed) -> usize {
     wanted as usize
 }
 
-/// How many members of K must be fenced so that no commit can be acknowledged
-/// any more: |K|−k+1; nothing can have been acknowledged with |K| < k; with
-/// k = 0 nothing is ever provable (fo-2), nor by a record that was rebuilt and
-/// that the primary has not made true yet (R4).
+/// The number of members to fence so that no commit can be acknowledged: |K|−k+1, or 0 if |K| < k
+/// (fo-2). `None` if no number suffices: k is 0, or the record is reconstructed and unverified
+/// (R4).
 pub fn fenced_needed(record: &Record) -> Option<usize> {
     if record.adopted.is_some() {
         return None;
@@ -65,8 +62,7 @@ pub(crate) fn nothing_acknowledged(record: &Record) -> bool {
     fenced_needed(record) == Some(0)
 }
 
-/// Where nothing was acknowledged in this epoch: whoever is verified and no
-/// member as recorded.
+/// The verified non-members, which are electable only while |K| < k.
 pub(crate) fn as_good_as_members(observed: &Observed) -> Vec<Member> {
     match nothing_acknowledged(&observed.record) {
         true => others(observed)
@@ -84,9 +80,8 @@ pub(crate) fn others(observed: &Observed) -> impl Iterator<Item = Ordinal> {
     all.filter(move |ordinal| primary != Some(*ordinal))
 }
 
-/// Where nothing was acknowledged in this epoch, whoever holds the watermark and
-/// nothing of unknown origin (section 8 is done with it) is as good as a member;
-/// else why not.
+/// Checks that an instance has the watermark and no transactions of unknown origin (section 8).
+/// While |K| < k, this makes it electable.
 pub(crate) fn verified(observed: &Observed, ordinal: Ordinal) -> Result<Member, String> {
     let record = &observed.record;
     if by_hand::is_out(observed, ordinal) {
@@ -119,41 +114,40 @@ pub(crate) fn verified(observed: &Observed, ordinal: Ordinal) -> Result<Member, 
     })
 }
 
-/// A member that is proved to be stopped, with R read after the stop.
+/// A member whose receiver is confirmed stopped, with its GTIDs read afterward.
 #[derive(Debug, Clone, PartialEq)]
 pub struct FencedMember {
-    /// Who.
+    /// The member's identity.
     pub member: Member,
-    /// R.
+    /// The executed and retrieved GTIDs (R).
     pub received: GtidSet,
-    /// What it has applied of it.
+    /// The executed GTIDs.
     pub executed: GtidSet,
-    /// mysqld's version; `None` while it is behind the gate.
+    /// The MySQL version; `None` while mysqld is stopped.
     pub version: Option<(u16, u16, u16)>,
-    /// Why it cannot apply what it received, if so.
+    /// The error that prevents it from applying its relay logs, if any.
     pub hindrance: Option<String>,
 }
 
-/// Proof that so few members of K can still acknowledge that no commit can be
-/// (fo-2). There is no other way to get one.
+/// Proof that enough members are fenced for the old primary to confirm no more commits (fo-2).
 #[derive(Debug, Clone, PartialEq)]
 pub struct Fenced {
     members: Vec<FencedMember>,
 }
 
-/// Why there is no such proof (yet).
+/// The reason why the fencing quorum is not met.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unfenced {
-    /// |K|−k+1; `None`: never, since k = 0.
+    /// The quorum, |K|−k+1; `None` if no number suffices.
     pub needed: Option<usize>,
-    /// How many are fenced.
+    /// The number of fenced members.
     pub fenced: usize,
-    /// Who is missing and why.
+    /// The members that are not fenced, each with the reason.
     pub missing: Vec<(Ordinal, String)>,
 }
 
 impl Fenced {
-    /// The proof, if the members of K seen fenced since version `since` are enough.
+    /// Returns the proof if enough members report being fenced at version `since` or later.
     pub fn proven_by(observed: &Observed, since: u64) -> Result<Fenced, Unfenced> {
         let mut members = Vec::new();
         let mut missing = Vec::new();
@@ -170,7 +164,7 @@ impl Fenced {
                 Err(why) => missing.push((member.ordinal, why)),
             }
         }
-        // With |K| < k one fenced member is needed all the same: somebody has to be elected.
+        // With |K| < k, the election still needs one fenced candidate.
         let needed = fenced_needed(&observed.record).map(|needed| needed.max(1));
         match needed {
             Some(needed) if members.len() >= needed => Ok(Fenced { members }),
@@ -188,7 +182,7 @@ impl Fenced {
     }
 }
 
-/// Fenced, R read after it, incarnation unchanged (with `Fsynced`: nothing lost); else why not.
+/// Checks that a member is intact and fenced, and that its GTIDs were read after the fence.
 pub fn fenced_member(
     observed: &Observed,
     member: &Member,
@@ -237,7 +231,7 @@ fn running_fenced(server: &Server, member: &Member, since: u64) -> Result<Fenced
     })
 }
 
-/// The agent of a member, if it answers and its incarnation still proves what it acknowledged.
+/// The member's agent, if it is reachable and still has everything it acknowledged.
 pub fn reachable_life<'a>(
     observed: &'a Observed,
     member: &Member,
@@ -267,8 +261,8 @@ pub fn reachable_life<'a>(
     .to_owned())
 }
 
-/// Whether this member acknowledges now, as its own agent says (section 4). Not
-/// while the agent itself gets no answer: TCP keeps a stopped receiver attached.
+/// Whether the member's agent reports it connected with ACKs on (section 4). An unresponsive mysqld
+/// does not count, although its TCP connection stays open.
 pub fn is_attached(observed: &Observed, member: &Member) -> bool {
     let Some(primary) = &observed.record.primary else {
         return false;
@@ -289,7 +283,7 @@ pub fn is_attached(observed: &Observed, member: &Member) -> bool {
             .is_some_and(|r| r.semi_sync_enabled && r.semi_sync_active)
 }
 
-/// The attached ackers.
+/// The members that are connected to the primary with ACKs on.
 pub fn attached(observed: &Observed) -> Vec<Ordinal> {
     observed
         .record
@@ -300,15 +294,14 @@ pub fn attached(observed: &Observed) -> Vec<Ordinal> {
         .collect()
 }
 
-/// The attached ackers that can write down what they receive: one without room
-/// acknowledges nothing, and says nothing of it.
+/// The attached members without those on a full volume, which silently stop acknowledging.
 pub fn acknowledging(observed: &Observed) -> Vec<Ordinal> {
     let mut ackers = attached(observed);
     ackers.retain(|ordinal| !observed.is_full(*ordinal));
     ackers
 }
 
-/// Whether what a server holds is held as the record says of its acknowledgements.
+/// Whether the server meets the recorded durability level.
 pub fn proves(record: &Record, server: &Server) -> bool {
     match record.acknowledge {
         Acknowledge::Received => true,
@@ -316,8 +309,7 @@ pub fn proves(record: &Record, server: &Server) -> bool {
     }
 }
 
-/// Whether a server has received everything up to the end of the primary's
-/// binlog, and has it as safely as the record says.
+/// Whether a replica has received the primary's entire binlog at the recorded durability level.
 pub fn holds(observed: &Observed, ordinal: Ordinal, primary: &Server) -> bool {
     let Some(server) = observed.server(ordinal) else {
         return false;
@@ -325,7 +317,7 @@ pub fn holds(observed: &Observed, ordinal: Ordinal, primary: &Server) -> bool {
     if !proves(&observed.record, server) {
         return false;
     }
-    // An end that was not read is no bar.
+    // An unread position is zero, which every replica would satisfy.
     let end_is_known = primary.binlog_end != Position::default();
     server
         .follows(primary.uuid)
@@ -334,7 +326,7 @@ pub fn holds(observed: &Observed, ordinal: Ordinal, primary: &Server) -> bool {
             && server.received().contains(&primary.written()))
 }
 
-/// Whether everything that a primary has is held by at least k attached ackers (section 9).
+/// Whether at least k attached members hold all the primary's data (section 9).
 pub fn everything_held(observed: &Observed, primary: &Server) -> bool {
     let holders = attached(observed)
         .into_iter()
@@ -343,16 +335,15 @@ pub fn everything_held(observed: &Observed, primary: &Server) -> bool {
     holders >= observed.record.k as usize
 }
 
-/// Proof that a member of K acknowledges nothing more to the primary that lives,
-/// and that the primary's facts were read after that (R5 (1) and (2), at the
-/// source). There is no other way to get one; that an order was sent proves nothing.
+/// Proof that the primary has locked out a member and read its own state afterward (R5, steps 1 and
+/// 2). It requires the agent's report; sending the command is not enough.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LockedOut {
     member: Member,
 }
 
 impl LockedOut {
-    /// The proof, if the primary's agent says so since version `since`; else why not.
+    /// Returns the proof if the primary's agent reports the lock at version `since` or later.
     pub fn proven_by(
         observed: &Observed,
         member: &Member,
@@ -361,7 +352,7 @@ impl LockedOut {
         let Some(server) = observed.primary_server() else {
             return Err("the primary does not answer".to_owned());
         };
-        // Whoever has obeyed this version lets no older order open the account again.
+        // From this version on, the agent rejects older commands that would unlock the account.
         if server.as_of_version < since {
             return Err("the primary has not locked its replication account yet".to_owned());
         }
@@ -376,17 +367,15 @@ impl LockedOut {
         }
     }
 
-    /// Who is locked out.
+    /// The member that is locked out.
     pub fn member(&self) -> &Member {
         &self.member
     }
 }
 
-/// Whose replication accounts are open on an instance (section 14). On the
-/// primary only those of K, without those that leave it, and of instances that
-/// are seen to be unable to acknowledge: a member of an older K that was never
-/// fenced and reconnects by itself must not acknowledge to a primary that does
-/// not count it (R3).
+/// The instances whose replication accounts are unlocked on a server (section 14). The primary
+/// allows only remaining members and instances that cannot acknowledge, so that an unfenced former
+/// member cannot reconnect and acknowledge (R3).
 pub fn may_replicate(observed: &Observed, from: Ordinal) -> Vec<Ordinal> {
     let is_primary = observed.record.primary_ordinal() == Some(from);
     observed
@@ -406,9 +395,8 @@ fn may_attach(observed: &Observed, ordinal: Ordinal) -> bool {
     observed.record.acker(ordinal).is_some() || (stays && is_harmless(observed, ordinal))
 }
 
-/// Whether an instance outside K is seen to acknowledge nothing, now and later.
-/// A late order of the time when it was a member could switch its ACKs on; it
-/// refuses that one when it has heard of the present version (R2), or has no data.
+/// Whether a non-member has ACKs off and no late command can enable them, because it has seen the
+/// current version (R2) or has no data.
 pub(crate) fn is_harmless(observed: &Observed, ordinal: Ordinal) -> bool {
     let Some(agent) = observed.agent(ordinal) else {
         return false;
@@ -428,9 +416,8 @@ pub(crate) fn is_harmless(observed: &Observed, ordinal: Ordinal) -> bool {
     silent && (no_data || has_heard(observed, ordinal, agent))
 }
 
-/// It has heard of the present version, or is let in by the primary already.
-/// After a record was rebuilt (R4) it must have heard of that one, too: what was
-/// recorded before, and lost, may have made a member of it.
+/// Whether the agent has seen the current version, or its account is already unlocked. It must also
+/// have seen a reconstructed record, since a lost version may have made it a member (R4).
 pub(crate) fn has_heard(observed: &Observed, ordinal: Ordinal, agent: &Agent) -> bool {
     let let_in = observed
         .primary_server()
@@ -440,8 +427,7 @@ pub(crate) fn has_heard(observed: &Observed, ordinal: Ordinal, agent: &Agent) ->
     (let_in && agent.seen_version >= rebuilt_at) || agent.seen_version >= observed.record.version
 }
 
-/// Whether a receiver that may replicate knocks at the primary, whose list may
-/// be older than what is seen now.
+/// Whether an allowed replica is still connecting, so the primary's account list may be stale.
 pub(crate) fn somebody_knocks(observed: &Observed) -> bool {
     let knocks = |server: &Server| {
         server
@@ -456,7 +442,7 @@ pub(crate) fn somebody_knocks(observed: &Observed) -> bool {
     })
 }
 
-/// Whether a primary takes writes.
+/// Whether the server accepts writes.
 pub fn serves_writes(server: &Server) -> bool {
     server.access == Access::Writes
 }
@@ -465,7 +451,7 @@ pub fn serves_writes(server: &Server) -> bool {
 mod tests {
     use super::*;
 
-    /// No way around it: what makes a proof asks for this number (fo-2).
+    /// Every fencing proof depends on this quorum (fo-2).
     #[test]
     fn by_a_rebuilt_record_nothing_is_ever_fenced_enough() {
         let of = |adopted| {

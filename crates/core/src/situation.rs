@@ -1,6 +1,5 @@
-//! judge: what situation is this cluster in? Named situations in written
-//! priority order. Never decides what to do, never reads Pod readiness as a
-//! proof of anything.
+//! Classifies a cluster snapshot into a [`Situation`], checking in priority order. Pod readiness is
+//! not used as evidence.
 
 mod behind;
 mod serving;
@@ -24,71 +23,71 @@ use crate::semisync::{Fenced, Unfenced, as_good_as_members, attached};
 use crate::standing::{Standing, remedy, standing, trouble_of};
 use crate::steady;
 
-/// Nouns; the first that holds is the one. Shared by code, status, events, metrics and docs.
+/// The phase of a cluster. The first that applies wins. The names appear in the status, events,
+/// metrics and docs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Situation {
     /// The resource is being deleted.
     Deleting,
-    /// Agents know a newer record than the status holds (R4).
+    /// The agents have seen a newer HA record than the status contains (R4).
     StatusBehind,
     /// `spec.paused`.
     Paused,
     /// `spec.offline`.
     Offline,
-    /// Nothing recorded yet; Pods and volumes are being made, the first instance is being initialised.
+    /// No primary is recorded yet. Pods are being created or the first instance initialized.
     Bootstrapping,
-    /// fo-1 to fo-4.
+    /// The members are being fenced and a new primary elected (fo-1 to fo-4).
     FailingOver,
-    /// so-2, so-3.
+    /// The primary is being made read-only for a switchover (so-2, so-3).
     SwitchingOver,
-    /// fo-6, so-5: the new primary is recorded and is being opened.
+    /// The new primary is recorded and is being made writable (fo-6, so-5).
     Promoting,
-    /// The R of the fenced are not a chain (fo-3).
+    /// Fenced members each have transactions that another lacks (fo-3).
     Diverged,
-    /// U does not hold the watermark (fo-3).
+    /// The fenced members lack part of the watermark (fo-3).
     AckedDataMissing,
-    /// The primary's data is gone, and so many ackers lost what would prove what
-    /// they acknowledged that nobody ever can (section 11).
+    /// The primary's data is gone, and too few members are intact to determine what was
+    /// acknowledged (section 11).
     AckedDataUncertain,
-    /// No candidate's applier gets to U (fo-4).
+    /// No candidate can apply all received transactions (fo-4).
     ApplierBroken,
-    /// The primary is lost and no candidate is provable (fo-2).
+    /// The primary has failed and a lossless failover cannot be proven (fo-2).
     Blocked,
-    /// The primary is silent for a while that proves nothing yet, or only towards the operator.
+    /// The primary is unreachable, but only briefly or only from the operator.
     PrimaryUnclear,
-    /// The recorded primary is being started again (re-1).
+    /// The recorded primary is restarting in place (re-1).
     Resuming,
-    /// The primary runs and is not open yet (sections 3 and 9).
+    /// The primary is running but does not accept writes yet (sections 3 and 9).
     Opening,
-    /// The primary's volume has no room: writes fail or wait, and nobody can take over.
+    /// The primary's volume is full, so writes fail or wait.
     DiskFull,
-    /// The primary serves; writes wait because fewer than k ackers are attached, or for
-    /// its volume.
+    /// Commits are waiting for semi-sync replicas or for a slow volume.
     WritesWaiting,
-    /// The primary serves with k = 0, as `whenShort: Continue` asks: an OK is worth one server.
+    /// Commits are confirmed without a replica copy, under `whenShort: Continue`.
     Unprotected,
-    /// The primary serves; an instance is not what it should be.
+    /// The primary is serving, but the cluster has a problem or a pending change.
     Degraded,
-    /// All as wanted.
+    /// The cluster matches its spec.
     Healthy,
 }
 
-/// What was judged, and the sentence for `status.why`.
+/// A situation with its explanation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Judgement {
     /// The situation.
     pub situation: Situation,
-    /// Facts in one sentence: names, values, which gate holds.
+    /// The message for `status.why`.
     pub why: String,
 }
 
-/// Judges, and says what a person keeps out of service, and which annotations are not
-/// carried out.
+/// Classifies the cluster. The message also covers manual fences, slow volumes, terminating PVCs
+/// and rejected annotations.
 pub fn judge(observed: &Observed) -> Judgement {
     let mut judgement = first(observed);
     let situation = judgement.situation;
     let is_stopped = matches!(situation, Situation::Deleting | Situation::Offline);
-    // Whatever else holds, a slow volume may be why it takes so long.
+    // A slow volume can explain a delay in any situation.
     let slow = flush::sentences(observed).filter(|_| !is_stopped);
     let ends = last_use::sentence(observed).filter(|_| situation != Situation::Deleting);
     let fenced = by_hand::sentences(observed, situation).into_iter();
@@ -138,7 +137,7 @@ fn mode_deleting(observed: &Observed) -> Option<Judgement> {
 fn mode_held(observed: &Observed) -> Option<Judgement> {
     match observed.spec.mode {
         Mode::Paused => {
-            // A pause hides nothing: what would be judged without it is said.
+            // Also report the situation that would apply without the pause.
             let mut running = observed.clone();
             running.spec.mode = Mode::Run;
             let would_be = first(&running);
@@ -185,8 +184,7 @@ fn bootstrapping(observed: &Observed) -> Option<Judgement> {
     ))
 }
 
-/// What keeps instances from becoming ackers that does not pass by itself:
-/// troubles of their Pods, and what a human has to decide. Empty when nothing.
+/// The problems that keep replicas from joining until an administrator acts.
 fn hindrances(observed: &Observed) -> String {
     let mut hindrances = troubles(observed);
     for ordinal in observed.instances.keys().copied() {
@@ -205,7 +203,7 @@ fn hindrances(observed: &Observed) -> String {
     hindrances
 }
 
-/// What Kubernetes says of Pods that do not run; empty when nothing.
+/// The problems that Kubernetes reports for Pods that are not running.
 pub(crate) fn troubles(observed: &Observed) -> String {
     let troubles: Vec<String> = observed
         .instances
@@ -227,7 +225,7 @@ fn transition(observed: &Observed) -> Option<Judgement> {
         Step::Fencing => Some(fencing(observed, transition)),
         Step::Demoting => Some(demoting(observed, transition)),
         Step::Promoting => promoting(observed),
-        // R5 goes on beside whatever else is true of the primary.
+        // A membership change (R5) does not determine the situation.
         Step::Removing => None,
     }
 }
@@ -350,7 +348,7 @@ fn promoting(observed: &Observed) -> Option<Judgement> {
                 hindrances(observed)
             ),
         )),
-        // The new primary is lost as well: judged like any other.
+        // The new primary has failed too, so normal failure detection applies.
         PrimaryView::Down { .. }
         | PrimaryView::Stuck { .. }
         | PrimaryView::Silent { .. }
@@ -424,8 +422,8 @@ fn lost_primary(observed: &Observed) -> Option<Judgement> {
     })
 }
 
-/// Where not one agent answers, all of them are starting or the operator is cut
-/// off: nothing is known of the primary, and nobody could be asked for a proof.
+/// Reports that no agent responds. They may all be starting, or the operator may be partitioned, so
+/// the primary's state is unknown.
 fn nobody_answers(observed: &Observed) -> Option<String> {
     let mut silent = Vec::new();
     for (ordinal, instance) in &observed.instances {
@@ -454,7 +452,7 @@ fn starting(observed: &Observed, primary: &Member) -> Option<Judgement> {
     })
 }
 
-/// How starts failed; empty when none did.
+/// Describes the member's failed starts, if any.
 pub(crate) fn start_trouble(observed: &Observed, member: &Member) -> String {
     let Some(agent) = observed.agent(member.ordinal) else {
         return String::new();

@@ -1,7 +1,6 @@
-//! Where an instance that is not the primary stands on its way to being an
-//! acker (sections 4 and 8). One classification for the plan and for what is
-//! said, so that they cannot disagree. Never proposes to discard anything that
-//! is not proved to be unacknowledged (re-3); what is not proved stays (re-4).
+//! Classifies each replica's progress toward the semi-sync set (sections 4 and 8), for both the
+//! plan and the status. Errant transactions are rolled back only if they are proven unacknowledged
+//! (re-3) or an administrator approves (re-4).
 
 mod errors;
 mod grounds;
@@ -32,109 +31,103 @@ use grounds::{refused_trim, unproven};
 use proof::proved_unacknowledged;
 use unfit::holds_less;
 
-/// An instance's facts must have been the same for this long, and the
-/// primary's be younger, before a difference counts as errant: R of X is read
-/// first, the primary's set second (re-5).
+/// Extra GTIDs count as errant only if the replica's state is this old and the primary's is newer.
+/// This ensures that the replica was read first (re-5).
 pub const SETTLED_MILLISECONDS: u64 = 1_000;
 
-/// Failed starts are tried again after this long, and at once with a new Pod.
+/// The delay before a failed start is retried. A new Pod retries immediately.
 pub const RESTART_AFTER_MILLISECONDS: u64 = 30_000;
 
-/// So many failed starts after a tail was cut off, and the data is given up: it
-/// would have been, had the tail not been cut.
+/// After this many failed starts following a binlog truncation, the instance is re-cloned.
 const STARTS_AFTER_TRIM_MAX: u32 = 3;
 
-/// Where an instance stands.
+/// The state of an instance other than the primary.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Standing {
-    /// Its Pod does not exist.
+    /// The Pod does not exist.
     NoPod,
-    /// Its Pod does not run, in Kubernetes' words.
+    /// The Pod is not running, with the message from Kubernetes.
     PodTrouble(String),
-    /// Its agent does not answer, or its mysqld does not answer its agent.
+    /// The agent is unreachable, or mysqld does not respond to it.
     Unreachable(String),
-    /// It receives and does not apply, in the server's words.
+    /// The receiver is running, but the applier stopped with this error.
     ApplierStopped(String),
-    /// What it received cannot be read, in the server's words: to be received anew.
+    /// The relay logs are unreadable and must be fetched again.
     RelayLogsDamaged(String),
-    /// Its replication was filtered, by this: to be cloned anew.
+    /// This replication filter skipped rows, so a re-clone is needed.
     LacksRows(String),
-    /// Something that passes by itself; the sentence says what.
+    /// A temporary state, such as a running job.
     Busy(String),
-    /// Its volume cannot be read.
+    /// The volume cannot be read.
     VolumeUnreadable(String),
-    /// An empty volume (or half a clone): to be cloned.
+    /// The volume is empty or incomplete and needs a clone.
     ToClone,
-    /// Behind the gate and may boot.
+    /// mysqld is stopped and safe to start.
     ToBoot,
-    /// Behind the gate; it fails to start.
+    /// mysqld fails to start.
     StartFails(String),
-    /// Fenced by hand, and its mysqld runs: to be stopped.
+    /// Manually fenced, and mysqld must be stopped.
     ToStop,
-    /// Fenced by hand: nothing is done there. In words, with what ends it.
+    /// Manually fenced and out of service.
     Fenced(String),
-    /// A former primary or a strange server that runs: to be killed.
+    /// A writable former primary, or a server due for a rollback: mysqld must be killed.
     ToKill,
-    /// Takes writes, and nothing records that it ever may have: to be killed, as that one.
-    /// In words, with what to do instead.
+    /// Writable without being a recorded former primary: mysqld must be killed.
     TakesWrites(String),
-    /// Runs, and receives more from another server than the primary: to be stopped, or it is
-    /// never compared.
+    /// Replicating extra transactions from another source, which must stop for the comparison.
     ToDetach,
-    /// Runs, has nothing that the primary has not: to be attached.
+    /// Running without errant transactions and ready to replicate.
     ToFollow,
-    /// Runs, and the primary's binlogs do not reach back to what it has: to be cloned anew.
+    /// The primary has purged the required binlogs, so a re-clone is needed.
     BeyondBinlogs(String),
-    /// A tail only in its relay logs that is proved to be unacknowledged: to be archived and
-    /// reset.
+    /// Unacknowledged errant transactions are only in the relay logs, which must be reset.
     ErrantInRelayLogs(GtidSet),
-    /// A tail that is proved to be unacknowledged: to be archived and cut off.
+    /// Errant transactions must be saved and truncated from the binlog.
     ToTrim {
-        /// Epoch of the deposed record that proves it.
+        /// The epoch of the `deposed` entry or approval.
         epoch: u64,
-        /// What the tail begins above.
+        /// The GTIDs to retain.
         kept: GtidSet,
-        /// The tail; empty when it is cut off already.
+        /// The GTIDs to roll back; empty if already truncated.
         errant: GtidSet,
-        /// Why it may go.
+        /// The justification for the rollback.
         ground: Ground,
     },
-    /// One that cannot be cut off: to be archived and cloned anew.
+    /// Errant transactions must be saved, and the instance re-cloned.
     ToDiscard {
-        /// Epoch of the deposed record that proves it.
+        /// The epoch of the `deposed` entry or approval.
         epoch: u64,
-        /// What the tail begins above.
+        /// The GTIDs that are not errant.
         kept: GtidSet,
-        /// The tail.
+        /// The GTIDs to roll back.
         errant: GtidSet,
-        /// Why it may go.
+        /// The justification for the rollback.
         ground: Ground,
-        /// Why it cannot be cut off.
+        /// The reason why truncation is not possible.
         why: String,
     },
-    /// Has what the primary has not, and nothing proves that it may go (re-4).
+    /// Has errant transactions that may have been acknowledged (re-4).
     ErrantUnproven {
         /// The GTIDs.
         errant: GtidSet,
-        /// What the proof lacks.
+        /// The reason why they are not proven unacknowledged.
         why: String,
     },
-    /// Attached; its volume has no room for what it receives. Not recorded as an
-    /// acker until it has. The claim's name.
+    /// Replicating, but the named PVC has too little free space for a member.
     Full(String),
-    /// Attached, on the way to the primary's position.
+    /// Replicating, but not yet ready for admission.
     CatchingUp,
-    /// Attached and complete, not in K: to be recorded.
+    /// Replicating and ready to be added to K.
     Admissible,
-    /// In K by record, in another life or with other data: one R5 step.
+    /// A member with a new incarnation or UUID, whose entry must be replaced (R5).
     Reincarnated,
-    /// In K; its ACKs are off: to be switched on.
+    /// A member whose acknowledgements must be enabled.
     ToAdmit,
-    /// In K and acknowledging; closed, as writers may still be led to it.
+    /// A member kept offline because the primary Service may still route to it.
     StillReached,
-    /// In K and acknowledging; closed to readers.
+    /// An acknowledging member whose reads must be enabled.
     ToServe,
-    /// In K, acknowledging, serving reads.
+    /// A healthy member that acknowledges and serves reads.
     Acker,
 }
 
@@ -212,8 +205,7 @@ fn with_agent(observed: &Observed, ordinal: Ordinal, agent: &Agent) -> Standing 
     }
 }
 
-/// A volume with the marker is gone on with as it was begun, whatever it looks
-/// like (section 1); the proof was there when the marker was written.
+/// Continues the rollback in the marker, which was justified when the marker was written.
 fn being_undone(
     observed: &Observed,
     ordinal: Ordinal,
@@ -250,7 +242,7 @@ fn being_undone(
     }
 }
 
-/// re-2 and re-3, before boot.
+/// Compares a stopped server with the primary before it starts (re-2, re-3).
 fn gated(observed: &Observed, ordinal: Ordinal, agent: &Agent, data: &OnDisk) -> Standing {
     let Some(primary) = observed.primary_server() else {
         return Standing::Busy(
@@ -267,7 +259,7 @@ fn gated(observed: &Observed, ordinal: Ordinal, agent: &Agent, data: &OnDisk) ->
         return Standing::Busy("comparing it with the primary".to_owned());
     }
     let (epoch, ground) = match proved_unacknowledged(observed, &errant, agent, Some(data)) {
-        // Only in relay logs: reset after a boot that applies nothing.
+        // They are only in the relay logs, which are reset after starting without the applier.
         Ok(_) if data.binlog.intersect(&errant).is_empty() => return Standing::ToBoot,
         Ok(epoch) => (epoch, Ground::Proved),
         Err(why) => match let_go(observed, ordinal, &errant) {
@@ -293,8 +285,8 @@ fn gated(observed: &Observed, ordinal: Ordinal, agent: &Agent, data: &OnDisk) ->
     }
 }
 
-/// What is nothing to speak of. A primary that is not open yet may still have to apply what
-/// was kept; an open one has it, unless a person accepted its loss since.
+/// The GTIDs that are not errant. A primary that is not yet writable may still have to apply
+/// `kept`. A writable one has it, unless its loss was approved.
 fn known(primary: &Server, deposed: Option<&Deposed>) -> GtidSet {
     let written = primary.written();
     match deposed.filter(|_| primary.access != Access::Writes) {
@@ -323,7 +315,7 @@ fn running(observed: &Observed, ordinal: Ordinal, agent: &Agent, server: &Server
     }
 }
 
-/// re-5: after every boot, before it is attached.
+/// Compares a running server with the primary before it replicates (re-5).
 fn detached(
     observed: &Observed,
     ordinal: Ordinal,
@@ -354,23 +346,21 @@ fn detached(
         Ok(_) if errant.intersect(&server.executed).is_empty() => {
             Standing::ErrantInRelayLogs(errant)
         }
-        // Proved or not is decided again before its next boot, with its files read.
+        // The proof is repeated from the files before the next start.
         Ok(_) => Standing::ToKill,
         Err(_) if let_go(observed, ordinal, &errant).is_some() => Standing::ToKill,
         Err(why) => unproven(observed, ordinal, errant, &why),
     }
 }
 
-/// The primary's mysqld does not answer: it may hold more than it told, and what a
-/// replica holds beyond that proves nothing.
+/// Whether the primary's report is too old for a comparison, because mysqld is not responding.
 fn last_word_is_old(observed: &Observed) -> bool {
     let is_old = |primary| observed.is_stuck_for(primary, SETTLED_MILLISECONDS);
     observed.record.primary_ordinal().is_some_and(is_old)
 }
 
-/// What the primary itself wrote, or was received from it under another name, may
-/// be newer than the primary's last word, however old that is; anything else that
-/// it has not is errant.
+/// The errant GTIDs of a running replica. Excludes those that the primary may have written or
+/// relayed since its last report.
 fn written_here(
     observed: &Observed,
     agent: &Agent,
@@ -415,12 +405,11 @@ fn following(
     source: &Server,
     replication: &Replication,
 ) -> Standing {
-    // A full volume is the reason then, and said below.
+    // A hang caused by a full volume is reported as such below.
     if observed.is_stuck(ordinal) && agent.room != Room::Full {
         return Standing::Unreachable("its mysqld does not answer its agent".to_owned());
     }
-    // A member first: it shall leave K, which the next change of its receiver or
-    // applier must not hide.
+    // Check this first, so that no thread state hides an errant member that must leave K.
     let errant = written_here(observed, agent, server, source, replication);
     let is_acker = observed.record.acker(ordinal).is_some();
     if is_acker && !errant.is_empty() {
@@ -437,8 +426,8 @@ fn following(
     let knocks = replication.receiver == Receiver::Connecting;
     let unheard = knocks && !has_heard(observed, ordinal, agent);
     if (replication.semi_sync_enabled || unheard) && !is_acker {
-        // A member of an older K: attached anew, with its ACKs off (R3), and under
-        // the present version, which lets no late order switch them on.
+        // A former member reattaches with ACKs off (R3) under the current version, so that no late
+        // command can enable them.
         return detached(observed, ordinal, agent, server, source);
     }
     if replication.receiver == Receiver::Connecting {

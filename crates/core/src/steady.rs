@@ -1,5 +1,4 @@
-//! What an open cluster still lacks. Only words; what is done about it is the
-//! plan's.
+//! The reasons why a serving cluster is degraded.
 
 use gtid::GtidSet;
 
@@ -12,11 +11,10 @@ use crate::semisync::{ackers_before_raising, acknowledging, hears_nothing, k_wan
 use crate::standing::{Ground, Standing, is_want_of_room, remedy, standing};
 use crate::waits::lags_for_long;
 
-/// Whoever is further behind shows its readers the past, and would keep clients
-/// waiting if it had to take over. Said, and nothing is done about it.
+/// Greater lag is reported, because it means stale reads and a slow failover.
 const LAG_SECONDS_MAX: u64 = 30;
 
-/// The first thing that is not as wanted, as a sentence; `None`: Healthy.
+/// The most important reason for `Degraded`; `None` if the cluster is healthy.
 pub(crate) fn first_shortcoming(observed: &Observed) -> Option<String> {
     let primary = observed.record.primary_ordinal()?;
     if let Some(why) = crate::primary::adopted_unproven(observed) {
@@ -25,7 +23,7 @@ pub(crate) fn first_shortcoming(observed: &Observed) -> Option<String> {
     if let Some(why) = crate::route::sentence(observed) {
         return Some(why);
     }
-    // No switchover begins for it.
+    // Unlogged GTIDs block a switchover, so they are reported first.
     if let Some(why) = crate::unsent::sentence(observed) {
         return Some(why);
     }
@@ -82,16 +80,16 @@ pub(crate) fn first_shortcoming(observed: &Observed) -> Option<String> {
     }
     unlabelled(observed)
         .or_else(|| outdated(observed))
-        // What nobody asked for goes before what a person did; a cause before what may come of it.
+        // Report causes before effects, and faults before manual fences.
         .or_else(|| flush::sentences(observed).next())
         .or_else(|| cut_off(observed))
         .or_else(|| lagging(observed))
         .or_else(|| by_hand::first(observed))
-        // Said in every situation, beside what is said first.
+        // `judge` also appends this when another reason comes first.
         .or_else(|| crate::last_use::sentence(observed))
 }
 
-/// Why an instance is away may be no trouble at all; empty where no spec is rolled out.
+/// The progress of a rollout, if any, which can explain an unavailable instance.
 fn roll_out(observed: &Observed) -> String {
     let pods = observed.instances.values();
     let pods: Vec<&Pod> = pods.filter_map(|it| it.pod.present()).collect();
@@ -105,7 +103,7 @@ fn roll_out(observed: &Observed) -> String {
     }
 }
 
-/// A Pod that was deleted by force is gone before its processes are.
+/// Reports a force-deleted Pod whose processes are still running.
 fn without_a_pod(observed: &Observed) -> Option<String> {
     let (ordinal, _) = observed
         .instances
@@ -118,7 +116,7 @@ fn without_a_pod(observed: &Observed) -> Option<String> {
     ))
 }
 
-/// Commits may get through all the same, and the next one may wait for ever.
+/// Reports fewer than k confirmed members. Commits may still succeed, or block at any time.
 fn too_few_are_heard(observed: &Observed) -> Option<String> {
     let k = observed.record.k as usize;
     let heard = acknowledging(observed).len();
@@ -131,7 +129,7 @@ fn too_few_are_heard(observed: &Observed) -> Option<String> {
     })
 }
 
-/// The ackers that do not acknowledge, each with why and with what becomes of them; empty when none.
+/// Describes each member that is not acknowledging, and its pending removal.
 pub(crate) fn missing_ackers(observed: &Observed) -> String {
     let mut words = String::new();
     let ordinals = observed.record.ackers.iter().map(|member| member.ordinal);
@@ -146,8 +144,7 @@ pub(crate) fn missing_ackers(observed: &Observed) -> String {
     words
 }
 
-/// What becomes of an acker that does not answer, or is unfit to be one; empty
-/// for all others.
+/// Describes when an unreachable or faulty member leaves K; empty for other instances.
 fn of_a_member_that_is_gone(observed: &Observed, ordinal: Ordinal) -> String {
     let Some(member) = observed.record.acker(ordinal) else {
         return String::new();
@@ -173,7 +170,7 @@ fn of_a_member_that_is_gone(observed: &Observed, ordinal: Ordinal) -> String {
     }
 }
 
-/// Clients reach what the labels say.
+/// Reports a missing application account, a primary on an old version or a wrong role label.
 fn unlabelled(observed: &Observed) -> Option<String> {
     if observed
         .primary_server()
@@ -217,8 +214,7 @@ fn outdated(observed: &Observed) -> Option<String> {
     ))
 }
 
-/// What is wrong with an instance that is not the primary, and how the last attempt
-/// to mend it failed; `None`: nothing.
+/// A replica's problem, including the error of its last clone attempt; `None` if healthy.
 pub(crate) fn lacks(observed: &Observed, ordinal: Ordinal) -> Option<String> {
     let standing = standing(observed, ordinal);
     let why = shortcoming(observed, ordinal, &standing)?;
@@ -233,8 +229,8 @@ pub(crate) fn lacks(observed: &Observed, ordinal: Ordinal) -> Option<String> {
     })
 }
 
-/// An acker that the primary's heartbeats do not reach. Its own receiver calls itself
-/// connected until `replica_net_timeout` is over, and the primary counts on it.
+/// Reports a member that misses the primary's heartbeats. Both sides consider it connected until
+/// `replica_net_timeout` expires.
 fn cut_off(observed: &Observed) -> Option<String> {
     let primary = observed.record.primary_ordinal()?;
     let mut ackers = acknowledging(observed).into_iter();
@@ -252,20 +248,20 @@ fn lagging(observed: &Observed) -> Option<String> {
     ackers.find_map(|of| Some(format!("{}: {}", observed.name(of), lags(observed, of)?)))
 }
 
-/// Whether it is slow to apply what it receives, maybe only now.
+/// Whether the current lag exceeds the threshold.
 pub(crate) fn is_far_behind(replication: &Replication) -> bool {
     let lag = replication.lag_seconds;
     lag.is_some_and(|seconds| seconds > LAG_SECONDS_MAX)
 }
 
-/// An acker that acknowledges what it receives, and has not applied it, maybe only now.
+/// Whether an otherwise healthy member is lagging, however briefly.
 pub(crate) fn is_behind(observed: &Observed, ordinal: Ordinal) -> bool {
     let server = observed.server(ordinal);
     let replication = server.and_then(|server| server.replication.as_ref());
     replication.is_some_and(is_far_behind) && standing(observed, ordinal) == Standing::Acker
 }
 
-/// One that stays so; `None`: it keeps up. Without the number: it ticks.
+/// Reports persistent lag. Omits the value, which would change the status on every pass.
 pub(crate) fn lags(observed: &Observed, ordinal: Ordinal) -> Option<String> {
     if !(is_behind(observed, ordinal) && lags_for_long(observed, ordinal)) {
         return None;
@@ -285,7 +281,7 @@ pub(crate) fn lags(observed: &Observed, ordinal: Ordinal) -> Option<String> {
 const STILL_REACHED: &str =
     "it was the primary, and is opened for reads when no writer is led to it any more";
 
-/// What is wrong with a standing; `None`: nothing.
+/// Describes a replica state; `None` for a healthy member.
 pub(crate) fn shortcoming(
     observed: &Observed,
     ordinal: Ordinal,
@@ -363,13 +359,13 @@ pub(crate) fn shortcoming(
     }
 }
 
-/// A tail that cannot be cut off goes with all that is there.
+/// Describes a rollback that needs a re-clone.
 fn discarded(errant: &GtidSet, why: &str, ground: Ground, anew: &str) -> String {
     if errant.is_empty() {
         return format!("{why}; {anew}");
     }
     let anew = match ground {
-        // It was asked for, whatever the policy is.
+        // An approval overrides the rebuild policy.
         Ground::Consented => "the instance is cloned anew",
         Ground::Proved | Ground::Begun => anew,
     };

@@ -1,13 +1,12 @@
-//! Whether a tail can be cut off the last binlog before recovery commits it
-//! (re-3), by what was read before boot. Never asks whether it may go: that is
-//! the proof's part. A wrong "yes" is found after the boot (fact 2); a wrong
-//! "no" costs a clone.
+//! Decides whether errant transactions can be truncated from the last binlog before crash recovery
+//! commits them. The caller justifies the rollback itself (re-3). A false positive is detected
+//! after startup (fact 2), and a false negative costs a clone.
 
 use gtid::{GtidSet, Uuid};
 
 use crate::observed::OnDisk;
 
-/// Else why not.
+/// Checks the preconditions for truncation.
 pub(crate) fn trimmable(data: &OnDisk, tail: &GtidSet) -> Result<(), String> {
     let Some(last) = data.tail.last() else {
         return Err("it has no binlog".to_owned());
@@ -44,7 +43,7 @@ pub(crate) fn trimmable(data: &OnDisk, tail: &GtidSet) -> Result<(), String> {
     }
 }
 
-/// Only what a server wrote itself waits for acknowledgements.
+/// The GTIDs from other servers. Only a server's own transactions wait for acknowledgements.
 fn foreign(own: Option<Uuid>, tail: &GtidSet) -> GtidSet {
     match own {
         Some(own) => tail.subtract(&tail.only(own)),
@@ -52,7 +51,7 @@ fn foreign(own: Option<Uuid>, tail: &GtidSet) -> GtidSet {
     }
 }
 
-/// Whether all of the tail is there, and nothing that stays follows any of it.
+/// Whether the file contains all errant transactions, with no retained one after any of them.
 fn is_its_end(order: &[GtidSet], tail: &GtidSet) -> bool {
     let mut begun = false;
     let mut found = GtidSet::new();

@@ -1,8 +1,8 @@
-//! What the primary has and its binlogs do not bring to a replica: data that was
-//! imported beside them. mysqldump writes `SET sql_log_bin=0` and `gtid_purged` into a
-//! dump unless it is told otherwise. Nobody acknowledged it, and it is lost with the
-//! primary. Only said, and no instance is cloned for it: that GTIDs are there says
-//! nothing of the rows, which may still be on their way.
+//! Detects GTIDs that the primary has executed but not written to its binlog.
+//!
+//! By default, a mysqldump file sets `sql_log_bin=0` and `gtid_purged`, so imported data is not
+//! replicated and would be lost with the primary. Replicas are not re-cloned automatically, because
+//! the import may still be running.
 
 use gtid::GtidSet;
 
@@ -10,9 +10,9 @@ use crate::observed::{Observed, Position};
 use crate::record::Ordinal;
 use crate::semisync::others;
 
-/// What a replica will never get from the primary; `None`: nothing that is known.
-/// It reads the last binlog, so that whatever was in an older one was sent to it; and it has
-/// something of it, for its position is read after what it has.
+/// The GTIDs that a replica will never receive, if any are known. A replica that reads the last
+/// binlog has been sent all older ones. It must also have a GTID from that file, because its
+/// position is read after its GTIDs.
 pub(crate) fn unsent(observed: &Observed, of: Ordinal) -> Option<GtidSet> {
     let (primary, server) = (observed.primary_server()?, observed.server(of)?);
     let replication = server.follows(primary.uuid)?;
@@ -25,7 +25,7 @@ pub(crate) fn unsent(observed: &Observed, of: Ordinal) -> Option<GtidSet> {
     Some(older.subtract(&received)).filter(|unsent| !unsent.is_empty())
 }
 
-/// Who lacks what, and how that is mended.
+/// Reports the affected replicas and how to rebuild them.
 pub(crate) fn sentence(observed: &Observed) -> Option<String> {
     let lacks = |of| Some((of, unsent(observed, of)?));
     let (first, unsent) = others(observed).find_map(lacks)?;

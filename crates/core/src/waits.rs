@@ -1,6 +1,5 @@
-//! What is waited for, and for how long at most. Core has no clock: it says what
-//! holds now, and whoever has one says what time it is. A count that begins anew
-//! (another operator leads) only makes a wait longer, or costs one more attempt.
+//! Timeouts and timers. This crate has no clock, so the caller supplies the time. A change of
+//! leader resets the timers, which only lengthens a wait or causes an extra retry.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,69 +14,65 @@ use crate::semisync::{acknowledging, holds, k_needed};
 use crate::standing::is_want_of_room;
 use crate::steady::is_behind;
 
-/// `whenShort: Continue` waits so long for ackers before commits go on without:
-/// longer than an acker's mysqld needs to start again, and whatever
-/// `failover.silenceSeconds` is, which is about primaries.
+/// The delay before `whenShort: Continue` sets k = 0. It outlasts a replica's mysqld restart, and
+/// is independent of `failover.silenceSeconds`.
 pub const CONTINUE_AFTER_MILLISECONDS: u64 = 10_000;
 
-/// `reads: Available` keeps readers waiting so long (section 9).
+/// The delay before `reads: Available` enables reads on a waiting primary (section 9).
 pub const READS_AFTER_MILLISECONDS: u64 = 30_000;
 
-/// A primary whose volume is full hands over at once. One that could not in so
-/// long (a commit that waits for space lets no freeze through) is given up.
+/// A primary with a full volume is failed over if it has not switched over by then. A commit that
+/// waits for disk space blocks the freeze.
 pub const GIVEN_UP_WHEN_FULL_AFTER_MILLISECONDS: u64 = 10_000;
 
-/// After a long transaction every replica is behind for a moment. Only who stays so
-/// is slow.
+/// Lag is reported after this long, because a large transaction makes every replica lag briefly.
 pub const LAGS_AFTER_MILLISECONDS: u64 = 30_000;
 
-/// A volume under a backup or a checkpoint is slow for a while.
+/// A slow volume is reported after this long, to ignore backups and checkpoints.
 pub const SLOW_AFTER_MILLISECONDS: u64 = 30_000;
 
-/// An applier that stopped for want of room is started again where there is some, once
-/// in so long: the same error is given for a table that may not grow.
+/// The retry interval for an applier stopped by a disk-full error. Retries are spaced out because a
+/// table size limit gives the same error.
 pub const APPLIES_AGAIN_AFTER_MILLISECONDS: u64 = 30_000;
 
-/// A freeze that fails has kept clients waiting for nothing. One for which nobody
-/// waits is tried again after so long.
+/// The retry interval for an automatic switchover, since each failed freeze interrupts writes.
 pub const FREEZE_AGAIN_AFTER_MILLISECONDS: u64 = 60_000;
 
-/// So long at most clients wait for the next primary to have everything, beside what the
-/// freeze itself takes. It may need an hour for what the former one wrote in a second.
+/// How long a frozen primary waits for the target to catch up. A transaction can take far longer to
+/// apply than it took to write.
 pub const FROZEN_FOR_MILLISECONDS: u64 = 5_000;
 
-/// kube-proxy leads to new addresses at once, and away from old ones up to a second
-/// later (`minSyncPeriod`). A client that logs in to a former primary meanwhile would
-/// stay there, and get an error for each write: nobody is let in for so long.
+/// How long a former primary rejects logins after leaving the primary Service. kube-proxy can lag
+/// by a second (`minSyncPeriod`), and a client that connected then would fail every write.
 pub const STILL_REACHED_MILLISECONDS: u64 = 2_000;
 
-/// What holds now.
+/// The timed conditions that currently hold.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Holding {
-    /// The primary answers, and too few ackers for a commit are attached (or,
-    /// while it is closed, hold everything that it has).
+    /// The primary responds, but too few members are attached or, before writes are enabled, caught
+    /// up.
     pub short: bool,
-    /// The primary answers, is no replica any more, and takes no writes.
+    /// The primary responds and has no source, but does not accept writes.
     pub closed: bool,
-    /// The primary runs, and its volume has no room left, whatever is being done about it.
+    /// The primary is running on a full volume.
     pub full: bool,
-    /// The primary, where writers are led to others, or to nobody.
+    /// The primary, if the Kubernetes-managed endpoints of its Service lack it.
     pub astray: Option<Ordinal>,
-    /// The ackers that are far behind in applying what they received.
+    /// The members that are lagging.
     pub lagging: BTreeSet<Ordinal>,
-    /// The instances whose volumes are slow to make writes durable.
+    /// The instances with high fsync latency.
     pub slow: BTreeSet<Ordinal>,
-    /// The instances whose appliers stopped for want of room.
+    /// The instances whose applier stopped with a disk-full error.
     pub halted: BTreeSet<Ordinal>,
-    /// The primary, where it takes no writes for a hand-over.
+    /// The primary, if it is frozen for a switchover.
     pub frozen: Option<Ordinal>,
-    /// The primary, where it was frozen in vain, or refuses to be.
+    /// The primary, if its freeze was rejected or has timed out.
     pub unfrozen: Option<Ordinal>,
-    /// Those to which writers are led though another one is the primary.
+    /// The former primaries that the primary Service still routes to.
     pub left: BTreeSet<Ordinal>,
 }
 
-/// Since when, on the clock of whoever counts.
+/// The start time of each condition, on the caller's clock.
 #[derive(Debug, Clone, Default)]
 pub struct Since {
     short: Option<u64>,
@@ -88,14 +83,14 @@ pub struct Since {
     slow: BTreeMap<Ordinal, u64>,
     halted: BTreeMap<Ordinal, u64>,
     frozen: Option<u64>,
-    /// When it last was: that itself is over at once.
+    /// The time of the last failure, because the condition itself clears immediately.
     unfrozen: BTreeMap<Ordinal, u64>,
-    /// When they last were.
+    /// The last time at which the Service routed to each former primary.
     left: BTreeMap<Ordinal, u64>,
 }
 
 impl Since {
-    /// Takes in a picture of now.
+    /// Starts and stops the timers according to a snapshot.
     pub fn count(&mut self, observed: &Observed, now_milliseconds: u64) {
         let now = now_milliseconds;
         let Holding {
@@ -123,7 +118,7 @@ impl Since {
         self.lagging = since(&self.lagging, lagging);
         self.slow = since(&self.slow, slow);
         self.halted = since(&self.halted, halted);
-        // A second is left for the attempt; then it rests again, whatever came of it.
+        // Allow one second for the retry, then restart the interval whatever the outcome.
         for since in self.halted.values_mut() {
             if now.saturating_sub(*since) > APPLIES_AGAIN_AFTER_MILLISECONDS + 1_000 {
                 *since = now;
@@ -142,7 +137,7 @@ impl Since {
         last(&mut self.left, left, STILL_REACHED_MILLISECONDS);
     }
 
-    /// For how long, up to now.
+    /// The elapsed time of each timer.
     pub fn so_far(&self, now_milliseconds: u64) -> Waits {
         let until_now = |since: u64| now_milliseconds.saturating_sub(since);
         let all = |since: &BTreeMap<Ordinal, u64>| {
@@ -164,7 +159,7 @@ impl Since {
     }
 }
 
-/// Looks.
+/// Evaluates the timed conditions in a snapshot.
 pub fn holding(observed: &Observed) -> Holding {
     let record = &observed.record;
     let mut holding = Holding {
@@ -208,14 +203,13 @@ pub fn holding(observed: &Observed) -> Holding {
     holding
 }
 
-/// Whether the primary has lacked ackers for so long, and does.
+/// Whether the primary has had too few semi-sync replicas for the given time, and still does.
 pub(crate) fn is_short_for(observed: &Observed, milliseconds: u64) -> bool {
     observed.waits.short_milliseconds >= milliseconds && holding(observed).short
 }
 
-/// Whether commits go on without ackers now, as the spec asks for. A cluster
-/// that never had its first k waits for it. An acker that is not heard may acknowledge
-/// all the same: whether commits wait, an open primary knows.
+/// Whether `whenShort: Continue` applies now. A new cluster first waits for its initial k.
+/// Unreachable members may still acknowledge, so a writable primary must report stalled commits.
 pub fn goes_on_alone(observed: &Observed) -> bool {
     let record = &observed.record;
     let in_vain = |server: &Server| server.access != Access::Writes || server.stalled;
@@ -225,7 +219,7 @@ pub fn goes_on_alone(observed: &Observed) -> bool {
         && is_short_for(observed, CONTINUE_AFTER_MILLISECONDS)
 }
 
-/// Whether readers are let through to a primary that may not be opened yet.
+/// Whether a primary that cannot accept writes yet may serve reads.
 pub fn reads_are_let_through(observed: &Observed) -> bool {
     let record = &observed.record;
     observed.spec.reads == Reads::Available
@@ -234,13 +228,13 @@ pub fn reads_are_let_through(observed: &Observed) -> bool {
         && holding(observed).closed
 }
 
-/// Whether an acker is behind for so long that it is no matter of a moment.
+/// Whether a member has lagged for long enough to be reported.
 pub(crate) fn lags_for_long(observed: &Observed, of: Ordinal) -> bool {
     let lagging = observed.waits.lagging_milliseconds.get(&of);
     lagging.is_some_and(|milliseconds| *milliseconds >= LAGS_AFTER_MILLISECONDS)
 }
 
-/// The same of a volume that is slow to make writes durable.
+/// Whether a volume has been slow for long enough to be reported.
 pub(crate) fn is_slow_for_long(observed: &Observed, of: Ordinal) -> bool {
     let slow = observed.waits.slow_milliseconds.get(&of);
     slow.is_some_and(|milliseconds| *milliseconds >= SLOW_AFTER_MILLISECONDS)
@@ -251,7 +245,7 @@ fn is_left(observed: &Observed, of: Ordinal) -> bool {
     leads_writers_to(observed, of) && primary.is_some_and(|primary| primary != of)
 }
 
-/// Whether writers may still be led to a former primary.
+/// Whether the primary Service may still route to this former primary.
 pub(crate) fn is_still_reached(observed: &Observed, of: Ordinal) -> bool {
     let since = observed.waits.left_milliseconds.get(&of);
     is_left(observed, of)
@@ -264,7 +258,7 @@ fn lacked_room(observed: &Observed, of: Ordinal) -> bool {
     error.is_some_and(|error| is_want_of_room(error))
 }
 
-/// Whether an applier that stopped for want of room is started again now.
+/// Whether to restart an applier that stopped with a disk-full error.
 pub(crate) fn applies_again(observed: &Observed, of: Ordinal) -> bool {
     let halted = observed.waits.halted_milliseconds.get(&of);
     let has_room = |agent: &Agent| agent.room == Room::Enough;
@@ -272,12 +266,12 @@ pub(crate) fn applies_again(observed: &Observed, of: Ordinal) -> bool {
         && observed.agent(of).is_some_and(has_room)
 }
 
-/// Whether clients have waited for a hand-over for as long as they shall.
+/// Whether the primary has been frozen for the maximum time.
 pub(crate) fn is_frozen_for_long(observed: &Observed) -> bool {
     observed.waits.frozen_milliseconds >= FROZEN_FOR_MILLISECONDS && is_frozen(observed)
 }
 
-/// Whether a hand-over of this primary was given up a moment ago.
+/// Whether a switchover of this primary failed within the retry interval.
 pub(crate) fn froze_in_vain(observed: &Observed) -> bool {
     let primary = observed.record.primary_ordinal();
     let since = primary.and_then(|of| observed.waits.unfrozen_milliseconds.get(&of));

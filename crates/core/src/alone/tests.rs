@@ -1,5 +1,4 @@
-//! A cluster of three whose primary, instance 0, has no operator: one change of
-//! the picture, one step.
+//! Autonomous decisions in a three-instance cluster whose primary is instance 0.
 
 use super::*;
 
@@ -32,7 +31,7 @@ fn told() -> Told {
     }
 }
 
-/// Its mysqld was killed; the last transaction was not acknowledged.
+/// A killed primary whose last transaction was not acknowledged.
 fn gated() -> Myself {
     Myself {
         ordinal: Ordinal(0),
@@ -46,7 +45,7 @@ fn gated() -> Myself {
     }
 }
 
-/// It has booted: recovery has committed the last transaction.
+/// The same primary after crash recovery committed that transaction.
 fn running() -> Myself {
     Myself {
         mysqld: Mine::Running(Mysqld {
@@ -77,7 +76,7 @@ fn runs(change: impl FnOnce(&mut Mysqld)) -> Myself {
     me
 }
 
-/// Its receiver knocks at the primary.
+/// A peer whose receiver is trying to reconnect.
 fn knocking(of: u32) -> (Ordinal, Peer) {
     let peer = Peer {
         incarnation: format!("life-{of}"),
@@ -94,7 +93,7 @@ fn knocking(of: u32) -> (Ordinal, Peer) {
     (Ordinal(of), peer)
 }
 
-/// Attached again, with everything.
+/// A peer that has reconnected and received everything.
 fn holding(of: u32) -> (Ordinal, Peer) {
     changed(knocking(of), |peer| {
         peer.received = Some(set(9));
@@ -112,7 +111,7 @@ fn changed(peer: (Ordinal, Peer), change: impl FnOnce(&mut Peer)) -> (Ordinal, P
     (ordinal, peer)
 }
 
-/// As fo-1 leaves it.
+/// A peer that a failover has fenced (fo-1).
 fn fenced(of: u32) -> (Ordinal, Peer) {
     changed(knocking(of), |peer| {
         peer.seen_version = 8;
@@ -207,7 +206,7 @@ fn a_version_that_it_has_not_seen_holds_it_back_wherever_it_hears_of_it() {
         [ahead, holding(2)],
         "instance 1 has seen version 8",
     );
-    // As old as its own is what it was told itself.
+    // A peer at the same version does not block the start.
     let same = changed(knocking(1), |peer| peer.seen_version = 7);
     assert_eq!(step(&gated(), [same]), Step::Boot);
 }
@@ -266,7 +265,7 @@ fn what_its_own_agent_has_seen_holds_it_back_before_anybody_is_asked() {
         assert_eq!(whom_to_ask(&me), [], "{because}");
         stays(&me, [knocking(1), knocking(2)], because);
     }
-    // An abort came after the fence.
+    // The failover was aborted after the fence.
     let aborted = Myself {
         fenced_version: Some(6),
         ..gated()
@@ -353,7 +352,7 @@ fn a_replica_boots_and_waits() {
         mysqld.uuid = uuid(1);
     }
     assert_eq!(step(&up, []), Step::Nothing);
-    // Neither a former primary's tail nor a stranger's is committed by a boot.
+    // A non-member stays stopped, so that recovery cannot commit errant transactions.
     let former = with(me, |told| told.ackers = vec![member(2)]);
     stays(&former, [], "neither the primary nor an acker");
 }

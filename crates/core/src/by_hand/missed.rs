@@ -1,7 +1,6 @@
-//! Whether the others can do without an instance that is to be fenced by hand and is
-//! neither the primary nor an acker: a fence that waits does not begin with a failover.
-//! Never speaks of one that was stopped for its fence: a person may be at work on its
-//! files, and only a person brings it back.
+//! Decides whether the cluster still needs a manually fenced non-member, so that a failover does
+//! not make a pending fence take effect. An instance already stopped for its fence stays stopped,
+//! because an administrator may be working on its files.
 
 use crate::observed::{Observed, Seen};
 use crate::plan::{GONE_MILLISECONDS, comes};
@@ -10,15 +9,15 @@ use crate::semisync::{k_needed, others};
 use crate::standing::standing;
 use crate::waits::is_short_for;
 
-/// Too few others are there, or they did not get commits going for long.
+/// Whether too few other replicas are available, or commits have lacked replicas for too long.
 pub(super) fn is_missed(observed: &Observed, ordinal: Ordinal) -> bool {
     let needed = k_needed(observed) as usize;
     if needed == 0 || observed.is_extra(ordinal) {
         return false;
     }
-    // A cluster that never had its first k does not take writes yet.
+    // A cluster that has never reached its initial k does not accept writes yet.
     let is_new = observed.record.k == 0 && observed.record.epoch <= 1;
-    // With nobody beside these two a fence never took effect, whatever stopped it.
+    // With this few instances, the fence cannot have taken effect.
     let is_needed_always = observed.instances.len() < needed + 2;
     if is_new || is_needed_always {
         return true;
@@ -41,9 +40,9 @@ fn stands_in(observed: &Observed, other: Ordinal, absent: Ordinal) -> bool {
         return false;
     }
     match observed.is_fenced_by_hand(other) {
-        // Of several that are to be fenced one is enough.
+        // Of several instances with a pending fence, the lowest ordinal rejoins first.
         true => other < absent && !observed.by_hand.out.contains(&other),
-        // One that is being cloned, or is kept out, acknowledges nothing for long.
+        // An instance that needs a clone or is excluded will not acknowledge soon.
         false => observed.agent(other).is_none() || comes(&standing(observed, other)),
     }
 }

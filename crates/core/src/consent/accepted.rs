@@ -1,6 +1,5 @@
-//! A primary by consent (section 6, override): exactly the instance, with
-//! exactly the set, in exactly the epoch that a human named. Never in a
-//! situation that has another way out.
+//! Approval of a forced promotion (section 6, override). The instance, GTID set and epoch must
+//! match exactly, and the situation must be one without automatic recovery.
 
 use gtid::GtidSet;
 
@@ -12,8 +11,8 @@ use crate::record::{Member, Ordinal, Record};
 use crate::semisync::{FencedMember, fenced_member, others};
 use crate::situation::Situation;
 
-/// Proof that a human named this server and its set in this epoch. There is no
-/// other way to get one.
+/// Proof that an administrator approved promoting this server with this GTID set in the current
+/// epoch.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Accepted {
     consent: Consent,
@@ -22,22 +21,22 @@ pub struct Accepted {
 }
 
 impl Accepted {
-    /// Who becomes primary.
+    /// The server to promote.
     pub fn member(&self) -> &Member {
         &self.member
     }
 
-    /// What it holds: all that is kept.
+    /// The server's GTID set, which becomes the new watermark.
     pub fn everything(&self) -> &GtidSet {
         &self.everything
     }
 
-    /// The record that remembers the consent, too.
+    /// Marks the approval as handled in `next`.
     pub(crate) fn remember(&self, next: Record) -> Record {
         handled(next, &self.consent)
     }
 
-    /// The server, once its receiver is stopped and it holds exactly what was named.
+    /// The server, once it is fenced and has exactly the approved GTID set.
     pub(crate) fn fenced(&self, observed: &Observed, since: u64) -> Option<FencedMember> {
         fenced_member(observed, &self.member, since)
             .ok()
@@ -45,7 +44,7 @@ impl Accepted {
     }
 }
 
-/// The consent that is to be carried out in this situation.
+/// The promotion approval that applies in this situation, if any.
 pub(crate) fn accepted(observed: &Observed, situation: Situation) -> Option<Accepted> {
     open(observed).find_map(|consent| matching(observed, situation, consent).ok())
 }
@@ -58,7 +57,7 @@ pub(super) fn hindrance(
     matching(observed, situation, consent).err()
 }
 
-/// Whether a kind is the answer to a situation.
+/// Whether this kind of approval applies to the situation.
 fn answers(kind: Kind, situation: Situation) -> bool {
     match situation {
         Situation::Blocked | Situation::AckedDataMissing | Situation::AckedDataUncertain => {
@@ -125,7 +124,7 @@ fn matching(
             observed.name(*instance)
         ));
     }
-    // Whoever consented may not have known of it: it came back since.
+    // An instance with more data may have returned since the approval was written.
     match keeps_more(observed, consent.kind, gtids) {
         None => Ok(Accepted {
             consent: consent.clone(),
@@ -136,7 +135,7 @@ fn matching(
     }
 }
 
-/// A server that could become primary by consent, as it is now.
+/// The instance's current identity, if it is eligible for a forced promotion.
 pub(super) fn holder(observed: &Observed, ordinal: Ordinal) -> Result<Member, String> {
     let name = observed.name(ordinal);
     if observed.record.primary_ordinal() == Some(ordinal) {

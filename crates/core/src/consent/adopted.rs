@@ -1,6 +1,5 @@
-//! A record that is rebuilt from what the agents know (R4): exactly the version,
-//! the primary and its server that a human named, and only where nothing of the
-//! picture is missing.
+//! Approval to reconstruct the HA record from the agents' state (R4). The version, primary and
+//! server UUID must match exactly.
 
 use super::{Consent, Subject, handled, open};
 use crate::adoption::{Rebuilt, newest, rebuilt, takes_over};
@@ -8,8 +7,8 @@ use crate::observed::{Mode, Observed};
 use crate::record::Record;
 use crate::situation::Situation;
 
-/// Proof that a human named what is rebuilt: by an annotation, or in the spec of a
-/// resource of which nothing is recorded yet. There is no other way to get one.
+/// Proof that an administrator approved the reconstruction, by annotation or by `spec.adopt` on a
+/// cluster with an empty HA record.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Adopted {
     consent: Option<Consent>,
@@ -17,7 +16,7 @@ pub struct Adopted {
 }
 
 impl Adopted {
-    /// The record, which remembers the consent, too.
+    /// The reconstructed record, with the approval marked as handled.
     pub(crate) fn record(&self, observed: &Observed) -> Record {
         let record = self.rebuilt.record(observed);
         match &self.consent {
@@ -27,13 +26,13 @@ impl Adopted {
     }
 }
 
-/// The consent that is to be carried out now.
+/// The adoption approval that applies now, if any.
 pub(crate) fn adopted(observed: &Observed) -> Option<Adopted> {
     let named = open(observed).find_map(|consent| matching(observed, consent).ok());
     named.or_else(|| by_spec(observed))
 }
 
-/// `spec.adopt` names whose volumes these are.
+/// Treats `spec.adopt`, which names the volumes' previous cluster, as the approval.
 fn by_spec(observed: &Observed) -> Option<Adopted> {
     let acts = match observed.spec.mode {
         Mode::Run | Mode::Offline => takes_over(observed),

@@ -1,6 +1,5 @@
-//! Transactions, and volumes, that a human lets go. Both are named by what they
-//! are (a server's uuid, a claim's uid), which never comes again: a consent that
-//! was carried out fits nothing any more.
+//! Approvals to discard errant transactions or replace a volume. They name a server UUID or PVC UID
+//! that is never reused, so an applied approval cannot match again.
 
 use gtid::GtidSet;
 
@@ -11,20 +10,20 @@ use crate::observed::{Agent, Mysqld, Observed, Volume};
 use crate::record::{Ordinal, Record};
 use crate::semisync::attached;
 
-/// Proof that a human lets these transactions of a server go (re-4).
+/// Proof that an administrator approved discarding a server's errant transactions (re-4).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LetGo {
     epoch: u64,
 }
 
 impl LetGo {
-    /// The epoch in which they go: names their archive.
+    /// The epoch of the rollback, which names the directory of the saved transactions.
     pub fn epoch(&self) -> u64 {
         self.epoch
     }
 }
 
-/// Proof that a human gives an instance's volume up.
+/// Proof that an administrator approved replacing an instance's volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GivenUp {
     consent: Consent,
@@ -32,14 +31,14 @@ pub struct GivenUp {
 }
 
 impl GivenUp {
-    /// Another volume, and that the consent was dealt with.
+    /// The next record, with a new volume generation and the approval marked as handled.
     pub(crate) fn record(&self, observed: &Observed) -> Option<Record> {
         let next = observed.on_new_volume(self.instance)?;
         Some(handled(next, &self.consent))
     }
 }
 
-/// Whether all of these may go from the server of this instance.
+/// The approval that covers all of `errant` on this instance's server, if any.
 pub(crate) fn let_go(observed: &Observed, ordinal: Ordinal, errant: &GtidSet) -> Option<LetGo> {
     let mine = observed.agent(ordinal).and_then(Agent::addressee)?;
     open(observed).find_map(|consent| match consent.subject.as_ref().ok()? {
@@ -57,7 +56,7 @@ pub(crate) fn let_go(observed: &Observed, ordinal: Ordinal, errant: &GtidSet) ->
     })
 }
 
-/// A volume to be replaced now.
+/// The rebuild approval that applies now, if any.
 pub(crate) fn given_up(observed: &Observed) -> Option<GivenUp> {
     open(observed).find_map(|consent| match consent.subject.as_ref().ok()? {
         Subject::Volume { instance, .. } => {
@@ -70,8 +69,7 @@ pub(crate) fn given_up(observed: &Observed) -> Option<GivenUp> {
     })
 }
 
-/// The server whose transactions were let go is seen not to be there any more:
-/// the consent has done its work.
+/// Marks a discard approval as handled once the instance no longer has the named server UUID.
 pub(crate) fn done(observed: &Observed) -> Option<Record> {
     let consent = open(observed).find(|consent| match &consent.subject {
         Ok(Subject::Tail { instance, uuid, .. }) => observed
@@ -141,8 +139,8 @@ pub(super) fn hindrance(observed: &Observed, consent: &Consent) -> Option<String
     (!known).then(|| format!("{name} is being made anew already"))
 }
 
-/// More is there than is named. Silent where nothing errant of the named server
-/// is seen: it may be undone already, or not be compared yet.
+/// Reports errant transactions that the approval does not cover. Having none is not an error: they
+/// may be rolled back already, or not yet compared.
 fn tail_hindrance(observed: &Observed, instance: Ordinal, consent: &Consent) -> Option<String> {
     let Ok(Subject::Tail { uuid, gtids, .. }) = &consent.subject else {
         return None;
@@ -153,7 +151,7 @@ fn tail_hindrance(observed: &Observed, instance: Ordinal, consent: &Consent) -> 
     }
     let primary = observed.primary_server()?;
     let more = agent.received()?.subtract(&primary.written());
-    // The primary's own may be newer than its last word.
+    // The primary's own transactions may be newer than its last report.
     let errant = more.subtract(&more.only(primary.uuid));
     let unnamed = errant.subtract(gtids);
     (!unnamed.is_empty()).then(|| {

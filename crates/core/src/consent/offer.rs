@@ -1,5 +1,5 @@
-//! The commands that a human may choose, as sentences for `status.why`. They
-//! name what is there now, so that whoever runs one consents to what was read.
+//! The approvals suggested in `status.why`. Each names the current state, so it approves only what
+//! the administrator has read.
 
 use gtid::GtidSet;
 
@@ -25,7 +25,8 @@ fn one_word(set: &GtidSet) -> String {
     set.to_string().split_whitespace().collect()
 }
 
-/// Why it could not serve with all that it holds, as it is: then it takes nobody's place.
+/// The reason why an instance could not serve all its data. Such an instance does not displace
+/// other candidates.
 fn unfit(observed: &Observed, ordinal: Ordinal) -> Option<String> {
     let agent = observed.agent(ordinal)?;
     let filtered = agent.server().and_then(|server| server.filtered.as_ref());
@@ -33,7 +34,7 @@ fn unfit(observed: &Observed, ordinal: Ordinal) -> Option<String> {
     filtered.or_else(|| agent.hindrance())
 }
 
-/// Who could become primary by consent: none that lacks what another has that is fit.
+/// The candidates for a forced promotion, omitting any that a usable instance is ahead of.
 fn candidates(observed: &Observed) -> Vec<(Ordinal, GtidSet)> {
     let mut all: Vec<(Ordinal, GtidSet)> = others(observed)
         .filter(|ordinal| holder(observed, *ordinal).is_ok())
@@ -61,7 +62,7 @@ fn primary_value(observed: &Observed, ordinal: Ordinal, set: &GtidSet) -> String
     format!("epoch={epoch} instance={name} gtids={}", one_word(set))
 }
 
-/// A command for each; before that of one that is not fit, why.
+/// One suggestion per candidate, with a warning if the candidate is unusable.
 fn primaries(observed: &Observed, kind: Kind) -> Vec<String> {
     let one = |(ordinal, set): &(Ordinal, GtidSet)| {
         let value = primary_value(observed, *ordinal, set);
@@ -77,8 +78,7 @@ fn primaries(observed: &Observed, kind: Kind) -> Vec<String> {
     candidates(observed).iter().map(one).collect()
 }
 
-/// Who else could become primary and would lose less than what is to be kept, with the
-/// command for that.
+/// Suggests a usable candidate that has the approved GTID set and more.
 pub(super) fn keeps_more(observed: &Observed, kind: Kind, kept: &GtidSet) -> Option<String> {
     let all = candidates(observed);
     let (ordinal, set) = all.iter().find(|(other, set)| {
@@ -99,7 +99,7 @@ fn sentence(intro: &str, commands: &[String]) -> String {
     }
 }
 
-/// For a situation in which only a loss goes on; empty where nobody holds data.
+/// Suggests `accept-loss`; empty if no instance has data.
 pub(crate) fn to_accept(observed: &Observed) -> String {
     sentence(
         "If what is missing will never come back, this goes on without it",
@@ -107,7 +107,7 @@ pub(crate) fn to_accept(observed: &Observed) -> String {
     )
 }
 
-/// For a choice.
+/// Suggests `choose` for diverged instances.
 pub(crate) fn to_choose(observed: &Observed) -> String {
     sentence(
         "One of them wins by this, and what only the others have stays out of the cluster with them",
@@ -115,7 +115,7 @@ pub(crate) fn to_choose(observed: &Observed) -> String {
     )
 }
 
-/// For a record that is lost (R4).
+/// Suggests `adopt` for a lost HA record (R4).
 pub(crate) fn to_adopt(observed: &Observed, rebuilt: &Rebuilt) -> String {
     format!(
         "Restore status.ha of the resource from a newer copy; where there is none, this rebuilds it from what the agents know: {}",
@@ -133,7 +133,7 @@ fn adopt_value(observed: &Observed, rebuilt: &Rebuilt) -> String {
     )
 }
 
-/// To let go what is not proved to be unneeded; it is archived first.
+/// The command that approves saving and rolling back errant transactions.
 pub(crate) fn discard_command(
     observed: &Observed,
     ordinal: Ordinal,
@@ -152,7 +152,7 @@ fn discard_value(observed: &Observed, ordinal: Ordinal, errant: &GtidSet) -> Opt
     ))
 }
 
-/// What a human may consent to now, as it would be read from the annotations.
+/// The approvals that would apply now, as they would be parsed from annotations.
 pub fn offers(observed: &Observed, situation: Situation) -> Vec<Consent> {
     let read = |kind: Kind, value: &str| parse(&observed.cluster, kind, value);
     let kind = match situation {

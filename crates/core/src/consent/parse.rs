@@ -1,12 +1,11 @@
-//! The value of an annotation: words `name=value` in any order. Nothing that it
-//! does not say is filled in.
+//! Parses approval values: `name=value` fields in any order, all of them required.
 
 use gtid::GtidSet;
 
 use super::{Consent, Kind, Subject};
 use crate::record::Ordinal;
 
-/// Reads one annotation of a cluster.
+/// Parses one approval annotation of the named cluster.
 pub fn parse(cluster: &str, kind: Kind, text: &str) -> Consent {
     Consent {
         kind,

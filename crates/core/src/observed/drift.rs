@@ -1,19 +1,18 @@
-//! A forced setting (section 15) that somebody changed on a running server, and
-//! the sentences about it. Never decides whether it may stay: it may not.
+//! Forced mysqld settings (section 15) that were changed on a running server.
 
 use super::{Access, Observed};
 use crate::record::Ordinal;
 
-/// A forced setting that is not as forced.
+/// A variable that differs from its forced value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Drift {
-    /// Variable.
+    /// The variable name.
     pub name: String,
     /// Value at run time.
     pub have: String,
     /// Forced value.
     pub want: String,
-    /// A running server takes another value.
+    /// The variable can be changed without a restart.
     pub dynamic: bool,
 }
 
@@ -24,12 +23,12 @@ impl std::fmt::Display for Drift {
 }
 
 impl Drift {
-    /// An open server refuses writes for it.
+    /// Whether this drift makes the primary reject writes.
     pub fn closes(&self) -> bool {
         matches!(self.name.as_str(), "read_only" | "super_read_only")
     }
 
-    /// What whoever changed it does instead.
+    /// The supported alternative to changing the variable.
     pub fn instead(&self) -> &'static str {
         match self.name.as_str() {
             "sync_relay_log" => "set spec.durability.acknowledge instead",
@@ -47,7 +46,7 @@ impl Observed {
         servers.flat_map(|(of, server)| server.drift.iter().map(move |drift| (of, drift)))
     }
 
-    /// What becomes of one, with the instance's name.
+    /// Describes a drifted variable and how it will be reverted.
     pub fn drift_sentence(&self, of: Ordinal, drift: &Drift) -> String {
         let name = self.name(of);
         let next = match drift.dynamic {
@@ -62,8 +61,8 @@ impl Observed {
         )
     }
 
-    /// The primary takes writes and waits for fewer ackers than are recorded: somebody
-    /// switched semi-synchronous replication off. R3 never makes it so.
+    /// Reports a writable primary that waits for fewer acknowledgements than recorded. Only a
+    /// manual change causes this, because the operator weakens the record first (R3).
     pub fn acknowledges_alone(&self) -> Option<String> {
         let (server, k) = (self.primary_server()?, self.record.k);
         let waits_for = server.semi_sync.unwrap_or(0);

@@ -5,55 +5,54 @@ use std::fmt::{Display, Formatter};
 use super::Observed;
 use crate::record::{Generation, Ordinal, Record};
 
-/// A claim of this cluster that no Pod uses and on which no instance is to be
-/// made, as the record stands. One that is being deleted is none.
+/// A PVC of this cluster that no Pod uses and the HA record assigns to no instance. Terminating
+/// PVCs are excluded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LeftVolume {
-    /// The instance that was on it.
+    /// The instance that used the PVC.
     pub ordinal: Ordinal,
-    /// Number in its name.
+    /// The volume generation.
     pub generation: u32,
-    /// Uid of the claim.
+    /// The PVC's UID.
     pub uid: String,
-    /// The mark of a volume that is kept, once it has it.
+    /// The retention annotations, if present.
     pub kept: Option<Keeping>,
 }
 
 impl LeftVolume {
-    /// Somebody wrote a reason of their own into the mark, at whatever moment.
+    /// Whether the PVC is retained for a reason other than replacement, such as one a user wrote.
     pub(crate) fn is_kept_by_hand(&self) -> bool {
         let kept = self.kept.as_ref();
         kept.is_some_and(|kept| matches!(kept.why, KeptBecause::Other(_)))
     }
 }
 
-/// What a volume that is kept is marked with.
+/// The annotations on a retained PVC.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Keeping {
-    /// Since when no instance uses it, in words.
+    /// The value of the `kept-since` annotation.
     pub since: String,
-    /// For how long; `None`: the words are no time, or one that is still to come.
+    /// The time since then; `None` if the timestamp is invalid or in the future.
     pub age_seconds: Option<u64>,
-    /// Why it is kept.
+    /// The reason for retaining the PVC.
     pub why: KeptBecause,
 }
 
-/// The reason in the mark. A deletion rests on the one that we write and read again:
-/// whoever marks a volume by hand, or writes another reason, keeps it.
+/// The `kept-because` annotation. Only replaced PVCs expire, so a user can keep a PVC by writing
+/// any other reason.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum KeptBecause {
-    /// Its instance was made anew on the volume of this generation.
+    /// The instance was rebuilt on this volume generation.
     Replaced(u32),
-    /// Anything else, or nothing.
+    /// Any other text, possibly empty.
     Other(String),
 }
 
-/// Never to be changed: claims that were marked before have these words.
 /// Stored in a PVC annotation and parsed again, so this text must not be reworded.
 const REPLACED_BY: &str = "it was replaced by generation ";
 
 impl KeptBecause {
-    /// Reads what stands in the mark.
+    /// Parses the annotation value.
     pub fn parse(text: &str) -> Self {
         let by = text.strip_prefix(REPLACED_BY);
         let by = by.and_then(|generation| generation.parse().ok());
@@ -71,9 +70,9 @@ impl Display for KeptBecause {
 }
 
 impl Observed {
-    /// The next record, with another volume for an instance: one that was never there, so
-    /// that nobody's data is taken for it, also where the record was restored from an older
-    /// copy. `None`: which there are is not known.
+    /// The next record, with a new volume generation for the instance. It exceeds that of every
+    /// existing PVC, so no old data is reused even after a status restore. `None` if the PVCs are
+    /// not known yet.
     pub(crate) fn on_new_volume(&self, ordinal: Ordinal) -> Option<Record> {
         let left = self.left.present()?.iter();
         let left = left.filter(|volume| volume.ordinal == ordinal);
@@ -92,12 +91,12 @@ impl Observed {
         Some(next)
     }
 
-    /// The claim of a volume that no instance uses.
+    /// The name of an unused PVC.
     pub(crate) fn claim_name(&self, volume: &LeftVolume) -> String {
         format!("data-{}-{}", self.name(volume.ordinal), volume.generation)
     }
 
-    /// The claim that an instance is on.
+    /// The name of an instance's current PVC.
     pub(crate) fn claim_of(&self, ordinal: Ordinal) -> String {
         let claim = self.instances.get(&ordinal);
         let claim = claim.and_then(|instance| instance.claim.present());

@@ -1,20 +1,20 @@
-//! What an agent remembers of the record, for when the record itself is lost (R4).
+//! An agent's stored copy of the HA record, used to reconstruct a lost record (R4).
 
 use crate::alone::Told;
 use crate::record::Acknowledge;
 
-/// What stood in the highest version that an agent has seen.
+/// The contents of the highest record version that an agent has seen.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Memory {
-    /// It tells nothing: an older agent, or an order of an older operator.
+    /// Not reported, because the agent or the operator that sent the command is too old.
     Nothing,
-    /// Its volume was kept from another resource, and what is on it is of that one.
+    /// The volume and its stored record belong to another cluster.
     OfAnotherResource,
-    /// As an order of that version told it.
+    /// The record as carried by a command of that version.
     Record {
-        /// The record, as far as an order tells of it.
+        /// The replication topology.
         told: Box<Told>,
-        /// What servers were told to enforce.
+        /// The durability level sent to the servers.
         enforce: Acknowledge,
     },
 }

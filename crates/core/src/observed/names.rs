@@ -1,4 +1,4 @@
-//! What instances are called in sentences and on the command line.
+//! Instance names for messages and suggested commands.
 
 use super::Observed;
 use crate::record::Ordinal;
@@ -9,7 +9,7 @@ impl Observed {
         format!("{}-{ordinal}", self.cluster)
     }
 
-    /// Names in one sentence: `shop-1, shop-2`.
+    /// A comma-separated list of names: `shop-1, shop-2`.
     pub fn names(&self, ordinals: impl IntoIterator<Item = Ordinal>) -> String {
         ordinals
             .into_iter()
@@ -18,7 +18,7 @@ impl Observed {
             .join(", ")
     }
 
-    /// By which a person has an instance made anew on another volume.
+    /// The command that rebuilds an instance on a new PVC.
     pub(crate) fn rebuild_command(&self, ordinal: Ordinal) -> String {
         format!(
             "kubectl katazuke rebuild {} {} --namespace {} --yes",

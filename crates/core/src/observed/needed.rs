@@ -1,25 +1,25 @@
-//! Which instances are needed, and which leave.
+//! Which instances are required, and which are being removed.
 
 use super::Observed;
 use crate::record::Ordinal;
 
 impl Observed {
-    /// More than spec.replicas asks for: it leaves.
+    /// Whether the ordinal is beyond `spec.replicas`.
     pub fn is_extra(&self, ordinal: Ordinal) -> bool {
         ordinal.0 >= self.spec.replicas
     }
 
-    /// A person wants it out of service; it may still be needed.
+    /// Whether the `fenced` annotation names the instance. The fence may still be pending.
     pub fn is_fenced_by_hand(&self, ordinal: Ordinal) -> bool {
         self.by_hand.fenced.contains(&ordinal)
     }
 
-    /// It is to leave the acker set, and not to hold the primary's place.
+    /// Whether the instance should stop being the primary or a semi-sync replica.
     pub(crate) fn is_to_leave(&self, ordinal: Ordinal) -> bool {
         self.is_extra(ordinal) || self.is_fenced_by_hand(ordinal)
     }
 
-    /// Wanted, or recorded: needed until it has left, whatever spec.replicas says.
+    /// Whether the instance is within `spec.replicas`, or is still the primary or a member.
     pub fn is_needed(&self, ordinal: Ordinal) -> bool {
         !self.is_extra(ordinal)
             || self.record.primary_ordinal() == Some(ordinal)

@@ -1,20 +1,20 @@
-//! Where Services lead: what the labels of a Pod say, which need not be what is true.
+//! Pod role labels, which can lag behind the instance's actual role.
 
-/// The role that the labels of a Pod say; Services follow them.
+/// The role in a Pod's labels, by which the Services select it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Role {
-    /// Takes writes.
+    /// Receives write traffic.
     Primary,
-    /// Takes writes, and readers are still led to it: a replica a moment ago, as
-    /// only one Service is to change at first (decision 0004). Also what labels say
-    /// that fit no role, since they are put right from here.
+    /// A newly promoted replica that receives both write and read traffic, because only one Service
+    /// changes at a time (decision 0004). Inconsistent labels also map to this value, so that they
+    /// are corrected.
     Promoted,
-    /// Takes reads.
+    /// Receives read traffic.
     Replica,
 }
 
 impl Role {
-    /// Whether writers are led to it.
+    /// Whether the primary Service selects this role.
     pub fn takes_writes(self) -> bool {
         match self {
             Self::Primary | Self::Promoted => true,

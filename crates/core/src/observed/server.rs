@@ -1,4 +1,4 @@
-//! What a running server said of itself. Never older facts than its agent says.
+//! The state of a running MySQL server, as reported by its agent.
 
 use std::collections::BTreeSet;
 
@@ -7,10 +7,10 @@ use gtid::{GtidSet, Uuid};
 use super::Drift;
 use crate::record::Ordinal;
 
-/// What a running server said.
+/// The state of a running server.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Server {
-    /// The agent's highest version when these facts were read.
+    /// The agent's highest record version when this state was read.
     pub as_of_version: u64,
     /// @@server_uuid.
     pub uuid: Uuid,
@@ -18,36 +18,36 @@ pub struct Server {
     pub version: (u16, u16, u16),
     /// gtid_executed.
     pub executed: GtidSet,
-    /// GTIDs of the last binlog file, waiters included.
+    /// The GTIDs of the last binlog file, including waiting commits.
     pub last_binlog: GtidSet,
     /// End of the binlog.
     pub binlog_end: Position,
-    /// Confirmed super_read_only (fact 9).
+    /// Client access. Read-only is reported only after the statement has returned (fact 9).
     pub access: Access,
-    /// Source side: `None` when off, else k.
+    /// The acknowledgements that commits wait for; `None` if source semi-sync is off.
     pub semi_sync: Option<u32>,
-    /// What its acknowledgements prove.
+    /// How durably received transactions are stored.
     pub relay_log: RelayLog,
     /// Sessions wait for an ACK.
     pub waiters: bool,
-    /// No commit has ended for seconds while they waited, whoever is attached.
+    /// Sessions are waiting and no commit has finished for several seconds.
     pub stalled: bool,
-    /// Replica side.
+    /// The replica status, if a source is configured.
     pub replication: Option<Replication>,
-    /// Forced settings that are not as forced.
+    /// Variables that differ from their forced values.
     pub drift: Vec<Drift>,
-    /// The filter through which its data was replicated: rows are missing.
+    /// A replication filter that was applied to this data, so rows may be missing.
     pub filtered: Option<String>,
-    /// Accounts that are locked here, for a server that is no instance acknowledged with them.
+    /// Accounts that were locked because an external replica acknowledged through them.
     pub outsiders: Vec<String>,
     /// The application's account exists.
     pub app_ready: bool,
-    /// Instances whose replication accounts are open here, confirmed before the
-    /// other facts were read: all others are locked, and cut off. `None`: not known.
+    /// The instances whose replication accounts are unlocked, if known. Confirmed before the other
+    /// fields were read: all other instances are locked out and disconnected.
     pub open_to: Option<BTreeSet<Ordinal>>,
 }
 
-/// Whom a server serves.
+/// The access that a server grants to clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Access {
     /// offline_mode, read-only.
@@ -56,63 +56,63 @@ pub enum Access {
     Reads,
     /// Online, writable.
     Writes,
-    /// Writable but offline: between the two statements of opening.
+    /// Writable but offline: between the two statements that enable writes.
     Opening,
 }
 
-/// What an acknowledgement of a server proves, as read back from it (section 3).
+/// The relay log durability that a server reports (section 3).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RelayLog {
-    /// What it received is written.
+    /// Received transactions are written but not fsynced.
     Written,
-    /// What it receives is fsynced; what it had received before is not all applied yet.
+    /// New transactions are fsynced, but earlier unsynced ones are still being applied.
     Settling,
-    /// Whatever it has is fsynced: in the relay log, or applied.
+    /// Every received transaction is fsynced or applied.
     Fsynced,
 }
 
-/// A place in a binlog.
+/// A binlog position.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Position {
-    /// Number of the file.
+    /// The file's sequence number.
     pub file: u64,
-    /// Offset.
+    /// The byte offset in the file.
     pub offset: u64,
 }
 
 /// The receiver thread.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Receiver {
-    /// Attached.
+    /// Connected to the source.
     Yes,
-    /// Trying: not stopped.
+    /// Trying to connect. This does not count as stopped.
     Connecting,
     /// Stopped, confirmed.
     No,
 }
 
-/// Replica side.
+/// The replica status of a server.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Replication {
-    /// Uuid of the source.
+    /// The source's server UUID.
     pub source: Option<Uuid>,
-    /// Receiver.
+    /// The state of the receiver thread.
     pub receiver: Receiver,
-    /// Applier runs.
+    /// The applier thread is running.
     pub applier: bool,
     /// Retrieved_Gtid_Set.
     pub retrieved: GtidSet,
-    /// Received up to here.
+    /// The source's binlog position up to which events were received.
     pub position: Position,
-    /// ACKs are switched on.
+    /// `rpl_semi_sync_replica_enabled`.
     pub semi_sync_enabled: bool,
     /// ACKs are being sent.
     pub semi_sync_active: bool,
-    /// Lag.
+    /// The replication lag.
     pub lag_seconds: Option<u64>,
-    /// The lock that its applier waits for while it is behind, in the server's words.
+    /// The thread state of a lagging applier that is waiting for a lock.
     pub applier_waits: Option<String>,
-    /// Last errors, receiver's or applier's.
+    /// The receiver's last error.
     pub receiver_error: Option<String>,
     /// Applier's last error.
     pub applier_error: Option<String>,
@@ -127,23 +127,24 @@ impl Server {
         }
     }
 
-    /// Everything a replica may legitimately have: executed and the waiters, which are only in the last file.
+    /// Everything a replica can have received from this server: `gtid_executed` plus waiting
+    /// commits, which are always in the last binlog.
     pub fn written(&self) -> GtidSet {
         self.executed.union(&self.last_binlog)
     }
 
-    /// Why its applier has stopped, in its words.
+    /// The error that stopped the applier.
     pub fn broken_applier(&self) -> Option<&str> {
         self.replication.as_ref()?.applier_error.as_deref()
     }
 
-    /// Why it does not apply what it has received, if there is anything left to apply.
+    /// The applier's error, if received transactions remain unapplied.
     pub(crate) fn hindrance(&self) -> Option<String> {
         let error = self.broken_applier()?;
         (!self.executed.contains(&self.received())).then(|| error.to_owned())
     }
 
-    /// Attached to this source by a running receiver.
+    /// The replica status, if the receiver is connected to this source.
     pub fn follows(&self, source: Uuid) -> Option<&Replication> {
         self.replication
             .as_ref()

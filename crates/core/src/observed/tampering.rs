@@ -1,12 +1,11 @@
-//! What somebody who may do everything did to replication, and no setting undoes: a
-//! server that is no instance acknowledged, an applier left rows out, or the primary
-//! follows another server. Only said here.
+//! Reports manual replication changes that reverting a variable cannot undo: acknowledgements from
+//! external replicas, replication filters and an external source on the primary.
 
 use super::{Access, Observed, Rebuild};
 use crate::record::Ordinal;
 
 impl Observed {
-    /// Somebody else's server acknowledged, which proves nothing; with what to do there.
+    /// Reports an external replica that acknowledged commits. Elections do not consult it.
     pub(crate) fn outsider(&self) -> Option<String> {
         let instances = self.instances.keys().copied();
         let account = |of| Some((self.name(of), self.server(of)?.outsiders.first()?));
@@ -16,7 +15,8 @@ impl Observed {
         ))
     }
 
-    /// The open primary replicates itself. What comes in is held by its ackers like any write.
+    /// Reports a writable primary with an external source. Those transactions wait for
+    /// acknowledgements like other writes.
     pub(crate) fn primary_that_follows(&self) -> Option<String> {
         let server = self.primary_server()?;
         server.replication.as_ref()?;
@@ -30,7 +30,7 @@ impl Observed {
         })
     }
 
-    /// The first that lacks rows, of those that `count`.
+    /// Reports the first selected instance whose replication was filtered.
     pub(crate) fn lacks_rows(&self, count: impl Fn(Ordinal) -> bool) -> Option<String> {
         let mut instances = self.instances.keys().copied().filter(|of| count(*of));
         let filter = |of| Some((of, self.server(of)?.filtered.as_ref()?));
@@ -42,7 +42,7 @@ impl Observed {
         ))
     }
 
-    /// What becomes of an instance whose data is of no use, by `spec.rebuild.policy`.
+    /// Explains how an instance is re-cloned under `spec.rebuild.policy`.
     pub(crate) fn made_anew(&self, of: Ordinal) -> String {
         match self.spec.rebuild {
             Rebuild::Auto => "the instance is cloned anew".to_owned(),

@@ -1,108 +1,107 @@
-//! What is asked for: by the spec, by annotation; and for how long it is waited
-//! for already.
+//! The desired state from the spec and annotations, and the durations of timed conditions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::record::{Acknowledge, Ordinal};
 
-/// Counted by the clock of the shell ([`crate::waits::Since`]); a new leader begins anew.
+/// How long each condition in [`crate::waits`] has held. A new leader starts from zero.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Waits {
-    /// Too few ackers ([`crate::waits::Holding::short`]).
+    /// The primary has too few semi-sync replicas.
     pub short_milliseconds: u64,
-    /// The primary takes no writes ([`crate::waits::Holding::closed`]).
+    /// The primary does not accept writes.
     pub closed_milliseconds: u64,
-    /// The primary's volume has no room.
+    /// The primary's volume is full.
     pub full_milliseconds: u64,
-    /// Clients do not reach the primary ([`crate::route`]).
+    /// The Kubernetes-managed endpoints of the primary Service lack the primary.
     pub astray_milliseconds: u64,
-    /// For how long each acker has been far behind that is so.
+    /// A semi-sync replica is lagging.
     pub lagging_milliseconds: BTreeMap<Ordinal, u64>,
-    /// For how long each volume has been slow that is so.
+    /// A volume has high fsync latency.
     pub slow_milliseconds: BTreeMap<Ordinal, u64>,
-    /// The instances whose appliers stopped for want of room, since then.
+    /// An applier is stopped by a disk-full error.
     pub halted_milliseconds: BTreeMap<Ordinal, u64>,
-    /// The primary takes no writes, for a hand-over.
+    /// The primary is read-only for a switchover.
     pub frozen_milliseconds: u64,
-    /// Since an instance was last frozen in vain as the primary, or refused to be.
+    /// The time since an instance's last rejected or timed-out switchover freeze.
     pub unfrozen_milliseconds: BTreeMap<Ordinal, u64>,
-    /// Since writers were last led to an instance that is not the primary any more.
+    /// The time since the primary Service last routed to a former primary.
     pub left_milliseconds: BTreeMap<Ordinal, u64>,
 }
 
 /// The part of the spec that clustering depends on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Spec {
-    /// Instances wanted.
+    /// The desired number of instances.
     pub replicas: u32,
-    /// Level of durability wanted.
+    /// The desired durability level.
     pub acknowledge: Acknowledge,
-    /// What commits do when too few ackers can be attached.
+    /// What commits do when too few semi-sync replicas are attached.
     pub when_short: WhenShort,
-    /// What readers do while not everything the primary has is held.
+    /// Whether the primary serves reads before k replicas hold all its data.
     pub reads: Reads,
-    /// Silence after which the primary is suspect.
+    /// The failure detection timeout.
     pub silence_milliseconds: u64,
-    /// Rebuild without asking.
+    /// Whether re-cloning needs approval.
     pub rebuild: Rebuild,
-    /// The volume of an instance that leaves.
+    /// What happens to a PVC after a scale-down.
     pub on_scale_down: OnScaleDown,
-    /// How long a volume is kept that was replaced, no shorter than an archive; 0: for ever.
+    /// Retention of replaced PVCs, at least that of rolled-back transactions; 0 means forever.
     pub keep_old_volume_seconds: u64,
-    /// How long an archived tail is kept; 0: for ever.
+    /// Retention of rolled-back transactions; 0 means forever.
     pub keep_archive_seconds: u64,
-    /// Whether the volumes of a former resource are to be gone on with.
+    /// Whether `spec.adopt` names a deleted cluster whose volumes are reused.
     pub adopts: bool,
-    /// Whether to act at all.
+    /// The operating mode.
     pub mode: Mode,
 }
 
-/// What the spec asks for and would end the last use of a claim that is being deleted.
+/// Spec changes that are deferred to protect the data on a terminating PVC.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PutOff {
     /// `spec.offline`.
     pub offline: bool,
-    /// `spec.replicas`, where it asks for fewer instances than there are.
+    /// `spec.replicas`, if it requests a scale-down.
     pub replicas: Option<u32>,
 }
 
 /// `spec.durability.whenShort`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WhenShort {
-    /// They wait.
+    /// Commits wait for replicas.
     Block,
-    /// They go on unprotected, with k = 0.
+    /// Commits continue without acknowledgements (k = 0).
     Continue,
 }
 
 /// `spec.reads`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reads {
-    /// They are let through after a while.
+    /// Reads are enabled after a timeout.
     Available,
-    /// They wait.
+    /// Reads stay disabled until writes are enabled.
     Strict,
 }
 
 /// `spec.rebuild.policy`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rebuild {
-    /// Proved-unneeded data may be archived and cloned anew.
+    /// Re-clone automatically if no acknowledged data is lost.
     Auto,
-    /// A human decides.
+    /// Re-clone only with approval.
     Manual,
 }
 
 /// `spec.deletion.onScaleDown`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OnScaleDown {
-    /// It is kept.
+    /// Retain the PVC.
     Retain,
-    /// It is deleted where the primary holds everything that is on it.
+    /// Delete the PVC if the primary has all its transactions.
     Delete,
 }
 
-/// Whether and how to act.
+/// The operating mode of a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
     /// Normal.
@@ -115,30 +114,28 @@ pub enum Mode {
     Deleting,
 }
 
-/// A request by annotation.
+/// A switchover requested by annotation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request {
-    /// Repeating the same id repeats nothing.
+    /// The idempotency key.
     pub id: String,
-    /// The wanted primary; `None`: the best replica.
+    /// The target instance; `None` selects the best replica.
     pub to: Option<Ordinal>,
 }
 
-/// The annotation `mysql.katazuke.dev/fenced`: what shall be, for as long as it is
-/// there, so applying it again repeats nothing.
+/// The `mysql.katazuke.dev/fenced` annotation. It is declarative and applies while present.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ByHand {
-    /// Instances that are to be out of service.
+    /// The instances that the annotation names.
     pub fenced: BTreeSet<Ordinal>,
-    /// Those of them that were out already, as the status last said: a person may be
-    /// at work there.
+    /// Those that the status already shows as fenced. An administrator may be working on them.
     pub out: BTreeSet<Ordinal>,
-    /// Words of it that are no name of an instance.
+    /// Entries that are not instance names.
     pub strange: Vec<String>,
 }
 
 impl ByHand {
-    /// Reads names, with commas or spaces between them.
+    /// Parses instance names separated by commas or whitespace.
     pub fn parse(cluster: &str, text: &str) -> Self {
         let mut read = Self::default();
         let words = text.split(|c: char| c == ',' || c.is_whitespace());

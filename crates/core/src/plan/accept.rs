@@ -1,7 +1,5 @@
-//! The override (section 6): a human named who becomes primary, and with what.
-//! Everybody who answers is fenced first, as in any failover; the write that
-//! records it is the only one that lowers the watermark. Needs the proof
-//! [`Accepted`]; never chooses by itself.
+//! Plans an approved forced promotion (section 6, override). Every reachable instance is fenced
+//! first. This is the only change that can lower the watermark.
 
 use super::{Steps, failover};
 use crate::action::Directive;
@@ -10,7 +8,7 @@ use crate::observed::{Agent, Mysqld, Observed};
 use crate::record::{Deposed, Kind, Member, Ordinal, Record, Step, Transition};
 use crate::semisync::{FencedMember, fenced_member, k_wanted, others};
 
-/// The next step towards it.
+/// Adds the next step of the promotion.
 pub(super) fn plan(
     observed: &Observed,
     transition: &Transition,
@@ -41,7 +39,7 @@ pub(super) fn plan(
     }
 }
 
-/// Everybody who answers and has data, as they are now: whoever could acknowledge.
+/// Every reachable replica with data, in its current incarnation. Any of them could acknowledge.
 fn everybody(observed: &Observed) -> Vec<Member> {
     others(observed)
         .filter_map(|ordinal| {
@@ -56,10 +54,9 @@ fn everybody(observed: &Observed) -> Vec<Member> {
         .collect()
 }
 
-/// fo-5 by consent. Nothing of what the old primary has beyond this is proved to
-/// be unneeded, so its record is not strict. A server that lacks what somebody
-/// knows of may be about to give GTIDs away that are given already (fact 21): its
-/// own uuid is deposed with it, and it takes a new one before it is opened.
+/// Records the new primary (fo-5). The old primary's entry is not strict, because its extra
+/// transactions may have been acknowledged. A new primary that lacks known transactions could reuse
+/// their GTIDs (fact 21), so its UUID is also deposed and renewed before writes start.
 fn record(
     observed: &Observed,
     transition: &Transition,
@@ -95,19 +92,18 @@ fn record(
             ..transition.clone()
         }),
         primary: Some(to),
-        // Whoever joins is compared first.
+        // Replicas must be compared before they rejoin.
         ackers: Vec::new(),
         watermark: kept.clone(),
         deposed: all,
-        // Whatever it did not prove is accepted with it, and nobody of it is an acker.
+        // The approval also covers an unverified adoption, none of whose members remain.
         adopted: None,
         ..next
     })
 }
 
-/// An epoch that began with k = 0 ends with it: the next one has written nothing,
-/// its primary is promoted with this k before it is opened (R3), and one that is
-/// more than spec.replicas asks for has to hand over.
+/// Restores k after an epoch with k = 0. This is safe because the new primary enforces k before its
+/// first write (R3). A surplus primary needs k ≥ 1 to switch over.
 fn k_of_the_next_epoch(observed: &Observed, to: Ordinal) -> u32 {
     let one = u32::from(observed.is_extra(to));
     match observed.record.k {
@@ -116,8 +112,7 @@ fn k_of_the_next_epoch(observed: &Observed, to: Ordinal) -> u32 {
     }
 }
 
-/// Whether anything is known that is not kept: acknowledged before, or held by
-/// somebody who answers.
+/// Whether the watermark or a reachable instance has transactions outside the approved set.
 fn lacks_something(observed: &Observed, kept: &gtid::GtidSet) -> bool {
     let holds_more = |agent: &Agent| {
         agent

@@ -1,14 +1,13 @@
-//! A record that was rebuilt from what the agents know (R4) proves nothing by
-//! itself: what was recorded after it, and lost, may have let others acknowledge,
-//! or fewer. It is proved as R5 proves a change of K: the primary has heard of it
-//! (no order of a lost version is obeyed there any more), lets in nobody who may
-//! still obey one, waits for k, and k members hold everything that it has.
+//! Verifies a reconstructed HA record (R4), since a lost version may have changed K or k.
+//!
+//! As in R5, the primary must have seen the record, admit no replica that could still obey a lost
+//! version, and wait for k acknowledgements. At least k members must hold all its data.
 
 use crate::observed::{Observed, Server};
 use crate::record::{Ordinal, Record};
 use crate::semisync::{attached, holds, is_harmless};
 
-/// The record as one that counts in proofs again.
+/// Clears `adopted` once the record is verified, which re-enables failover.
 pub(super) fn proven(observed: &Observed) -> Option<Record> {
     let since = observed.record.adopted?;
     let primary = observed.primary_server()?;
@@ -26,8 +25,7 @@ pub(super) fn proven(observed: &Observed) -> Option<Record> {
     })
 }
 
-/// Whether the primary has to be asked again: any order tells of the version and
-/// of the accounts that stay open.
+/// Whether the primary needs a command to learn the version and the unlocked accounts.
 pub(super) fn needs_order(observed: &Observed) -> bool {
     let primary = observed.primary_server();
     match (observed.record.adopted, primary) {
@@ -37,7 +35,7 @@ pub(super) fn needs_order(observed: &Observed) -> bool {
 }
 
 fn unheard(observed: &Observed, primary: &Server, since: u64) -> bool {
-    // An instance that has not heard of it may obey what was ordered before.
+    // An instance that has not seen the record may still obey an older command.
     let strange = |ordinal: &Ordinal| {
         observed.record.acker(*ordinal).is_none() && !is_harmless(observed, *ordinal)
     };

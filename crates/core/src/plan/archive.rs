@@ -1,16 +1,15 @@
-//! Tails that were archived go when they are as old as the spec says: one at a
-//! time, the oldest first, and only while all is well, for an archive may be
-//! what a human needs to put things right. Never one whose age is not known.
+//! Deletes expired rolled-back transactions, oldest first. This runs only while the cluster is
+//! healthy, because an administrator may need them for recovery.
 
 use super::Steps;
 use crate::action::Directive;
 use crate::observed::{Archive, Observed};
 use crate::record::Ordinal;
 
-/// The clocks of an operator and an agent may differ; the agent looks at its own.
+/// The margin for clock skew, because the agent rechecks the age by its own clock.
 const CLOCKS_DIFFER_SECONDS: u64 = 60;
 
-/// The next one, if one is due.
+/// Deletes the oldest expired directory, if any.
 pub(super) fn expired(observed: &Observed) -> Steps {
     let mut steps = Steps::default();
     if let Some((of, archive)) = oldest_due(observed) {

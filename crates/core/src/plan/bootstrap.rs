@@ -1,5 +1,5 @@
-//! From nothing to a recorded primary. Initialising is itself recorded first
-//! (R4), and only when every volume was *seen* to be empty.
+//! Initializes the first primary of a new cluster. The initialization is recorded first (R4), and
+//! only after every agent reports an empty volume.
 
 use super::Steps;
 use crate::action::Directive;
@@ -20,8 +20,7 @@ pub(super) fn plan(observed: &Observed) -> Steps {
     steps
 }
 
-/// All volumes are seen to be empty: record which one is initialised. Never in
-/// place of data that the spec says is there.
+/// Records which volume to initialize once all are empty, unless `spec.adopt` expects data.
 fn begin(observed: &Observed) -> Option<Record> {
     if observed.spec.adopts {
         return None;
@@ -62,7 +61,7 @@ fn go_on(observed: &Observed, bootstrap: &Bootstrap, steps: &mut Steps) {
     }
 }
 
-/// The new data directory is there: its server is the primary of epoch 1, with k = 0.
+/// Records the initialized server as the primary of epoch 1, with k = 0.
 fn found(observed: &Observed, bootstrap: &Bootstrap, agent: &Agent) -> Option<Record> {
     let uuid = agent
         .uuid()

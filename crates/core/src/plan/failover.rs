@@ -1,5 +1,5 @@
-//! fo-1 to fo-5: fence the ackers, elect, record. The old primary is not asked
-//! for anything; what it still holds is section 8's business.
+//! Fences the semi-sync replicas, elects a primary and records it (fo-1 to fo-5). The old primary
+//! need not respond; its data is checked when it rejoins (section 8).
 
 use super::Steps;
 use crate::action::Directive;
@@ -30,7 +30,7 @@ pub(super) fn plan(observed: &Observed) -> Steps {
     steps
 }
 
-/// fo-1. Also where a switchover or a promotion met the loss of its primary.
+/// Starts a failover (fo-1), also when the primary fails during a switchover or promotion.
 pub(super) fn begin(observed: &Observed) -> Option<Record> {
     let from = observed.record.primary_ordinal()?;
     let next = observed.record.next();
@@ -50,8 +50,8 @@ pub(super) fn begin(observed: &Observed) -> Option<Record> {
     })
 }
 
-/// More R is better than less: wait for every acker that can be fenced, not only
-/// for as many as the proof needs. An agent bounds its own fence.
+/// Waits for every member that can be fenced, not just the quorum, to keep as many transactions as
+/// possible. Each agent limits how long its fence takes.
 fn all_reachable_fenced(observed: &Observed, transition: &Transition) -> bool {
     observed
         .record
@@ -61,7 +61,7 @@ fn all_reachable_fenced(observed: &Observed, transition: &Transition) -> bool {
         .all(|member| fenced_member(observed, member, transition.since).is_ok())
 }
 
-/// Not one in another life, without readable data, or in a start that takes long.
+/// Excludes members with a changed incarnation, unreadable data or a slow startup.
 fn can_be_fenced(observed: &Observed, member: &Member) -> bool {
     let Ok(agent) = reachable_life(observed, member) else {
         return false;
@@ -77,13 +77,13 @@ fn fence(observed: &Observed, transition: &Transition, steps: &mut Steps) {
     fence_all(observed, transition, &all_asked(observed), steps);
 }
 
-/// Whoever may be elected.
+/// Every instance that could be elected.
 fn all_asked(observed: &Observed) -> Vec<Member> {
     let members = observed.record.ackers.iter().cloned();
     members.chain(as_good_as_members(observed)).collect()
 }
 
-/// These, and the primary that is left.
+/// Fences the given members and the old primary.
 pub(super) fn fence_all(
     observed: &Observed,
     transition: &Transition,
@@ -129,7 +129,7 @@ fn go_on(observed: &Observed, fenced: &Fenced, steps: &mut Steps) {
     }
 }
 
-/// fo-5: the point of no return, one write.
+/// Records the new primary in one write, the point of no return (fo-5).
 fn record(observed: &Observed, candidate: &Candidate) -> Option<Record> {
     let old = observed.record.primary.as_ref()?;
     let next = observed.record.next();
@@ -141,7 +141,7 @@ fn record(observed: &Observed, candidate: &Candidate) -> Option<Record> {
         unasked: false,
         why: match suspicion(observed, old) {
             Suspicion::Lost(why) | Suspicion::Unclear(why) => why,
-            // It came back after others were proved to hold everything.
+            // The old primary returned after the quorum was fenced.
             Suspicion::None => format!("failover of epoch {}", next.epoch),
         },
     };
@@ -172,8 +172,8 @@ fn record(observed: &Observed, candidate: &Candidate) -> Option<Record> {
     })
 }
 
-/// The old primary answers, or it would be started again where it is: only then,
-/// or the next pass would begin the same failover once more.
+/// Whether the old primary responds or would be restarted in place. Otherwise the next pass would
+/// start the same failover again.
 fn may_abort(observed: &Observed, primary: &Member) -> bool {
     let alive = suspicion(observed, primary) == Suspicion::None;
     let clean = view(observed, primary) == PrimaryView::Down { clean: true };
@@ -181,7 +181,7 @@ fn may_abort(observed: &Observed, primary: &Member) -> bool {
     alive || (resumes && resumable(observed, primary).is_ok())
 }
 
-/// What kept it from starting may be over: memory, a volume, a setting.
+/// Retries failed starts, since the cause (memory, volume or settings) may have been fixed.
 fn start_again(observed: &Observed, steps: &mut Steps) {
     for member in all_asked(observed) {
         let agent = observed.agent(member.ordinal).filter(|agent| {
@@ -195,9 +195,8 @@ fn start_again(observed: &Observed, steps: &mut Steps) {
     }
 }
 
-/// No proof, no failover, no time-out that turns it into one. Before fo-5 the
-/// old primary may go on, if its agent answers (abort); otherwise the ackers
-/// that answer stay fenced.
+/// Plans for a failover that cannot proceed; no timeout forces it. Aborts if the old primary can
+/// continue, applies an approved promotion, or keeps the reachable members fenced.
 pub(super) fn blocked(observed: &Observed, situation: Situation) -> Steps {
     let mut steps = Steps::default();
     let Some(primary) = &observed.record.primary else {
@@ -214,8 +213,8 @@ pub(super) fn blocked(observed: &Observed, situation: Situation) -> Steps {
     };
     if may_abort(observed, primary) {
         let next = observed.record.next();
-        // What was answered without acknowledgements stays this epoch's until k
-        // ackers hold it: a new label would hide it.
+        // Keep an epoch with unreplicated commits until k members hold them. A new epoch would hide
+        // its `notStrict` mark.
         let epoch = next.epoch + u64::from(answered_without(observed).is_none());
         steps.record(Some(Record {
             transition: None,

@@ -1,6 +1,6 @@
-//! The other instances on their way to being ackers (sections 4, 8, 10): one
-//! order each, by their standing. Never removes anything that is not proved
-//! unneeded, never below k holders.
+//! Advances each replica toward the semi-sync set according to its state (sections 4, 8 and 10).
+//! Data is overwritten only if it is proven unneeded or approved, and k other replicas are
+//! attached.
 
 use super::Steps;
 use super::primary::{a_clone_runs, donor};
@@ -12,7 +12,7 @@ use crate::record::{Member, Ordinal, Record, Step};
 use crate::semisync::attached;
 use crate::standing::{Ground, Standing, standing};
 
-/// Orders for every instance but the primary.
+/// Plans the commands for every instance except the primary.
 pub(super) fn others(observed: &Observed) -> Steps {
     let mut steps = Steps::default();
     let Some(primary) = observed.record.primary_ordinal() else {
@@ -25,7 +25,7 @@ pub(super) fn others(observed: &Observed) -> Steps {
         .copied()
         .filter(|ordinal| *ordinal != primary)
     {
-        // As long as it is an acker one that leaves is treated as any other.
+        // A surplus instance is managed normally while it is still a member.
         let out = observed.is_extra(ordinal) && observed.record.acker(ordinal).is_none();
         if out || is_leaving(observed, ordinal) {
             continue;
@@ -54,11 +54,11 @@ pub(super) fn others(observed: &Observed) -> Steps {
     steps
 }
 
-/// A server that gets no other order hears of the level by one of its own.
+/// Sends the durability level to a server that needs it and gets no other command.
 fn enforce(observed: &Observed, ordinal: Ordinal, steps: &mut Steps) {
     let ordered = |action: &Action| matches!(action, Action::Order { to, .. } if *to == ordinal);
     let to_hear = |server: &crate::observed::Server| {
-        // PutBack brings it, too.
+        // The command that reverts drift also carries the level.
         super::level::is_to_hear(&observed.record, server) && !super::settings::drifted(server)
     };
     if observed.server(ordinal).is_some_and(to_hear) && !steps.others.iter().any(ordered) {
@@ -84,17 +84,17 @@ fn clone(observed: &Observed, ordinal: Ordinal, steps: &mut Steps) {
     };
     steps.order(observed, ordinal, Directive::Clone { donor, donor_uuid });
     if Some(donor) == observed.record.primary_ordinal() {
-        // Any order carries the list of accounts that are open (section 14).
+        // Every command carries the list of unlocked replication accounts (section 14).
         let k = super::primary::k_enforced(observed);
         steps.order(observed, donor, Directive::SemiSync { k });
     } else {
-        // The list of a replica may be older than this instance, or than its volume.
+        // The donor's account list may predate the recipient or its volume generation.
         steps.order(observed, donor, Directive::Enforce);
     }
 }
 
-/// Section 3: commits wait, nobody is left who could acknowledge them, and a
-/// clone from a donor with waiters hangs (fact 16).
+/// Detects a deadlock: commits wait for a replica that must be cloned first, and cloning from a
+/// donor with waiting commits hangs (section 3, fact 16).
 fn waits_in_vain(observed: &Observed, joiner: Ordinal) -> bool {
     let long = observed.spec.silence_milliseconds;
     let settled = observed
@@ -117,8 +117,8 @@ fn waits_in_vain(observed: &Observed, joiner: Ordinal) -> bool {
             .all(|member| gone(member.ordinal))
 }
 
-/// The waiters of a primary that is killed are committed by its next boot, and
-/// held by k ackers before anybody sees them (section 9).
+/// Crash recovery commits the waiting transactions, and k members receive them before clients can
+/// read them (section 9).
 fn stop_primary(observed: &Observed, steps: &mut Steps) {
     if let Some(primary) = observed.record.primary_ordinal() {
         steps.order(observed, primary, Directive::Stop);
@@ -145,11 +145,11 @@ fn one(observed: &Observed, ordinal: Ordinal, standing: Standing, steps: &mut St
             };
             steps.order(observed, ordinal, follow);
         }
-        // What a member has received counts (fo-2): nothing of it is thrown away
-        // before it has left K, and others hold what it acknowledged (R5).
+        // A member's received transactions count in a failover (fo-2), so it must leave K before
+        // any are discarded (R5).
         Standing::RelayLogsDamaged(_) | Standing::LacksRows(_) | Standing::ErrantInRelayLogs(_)
             if observed.record.acker(ordinal).is_some() => {}
-        // Damage is its own disk's: a receiver takes no event with a wrong checksum.
+        // Relay log damage is local, because receivers verify event checksums.
         Standing::RelayLogsDamaged(_) | Standing::ErrantInRelayLogs(_) => {
             let kept = server.written();
             steps.order(observed, ordinal, Directive::DiscardRelayLogs { kept });
@@ -159,7 +159,7 @@ fn one(observed: &Observed, ordinal: Ordinal, standing: Standing, steps: &mut St
                 new_generation(observed, ordinal, steps);
             }
         }
-        // Under spec.rebuild.policy Manual too: the data stays, and the tail is archived.
+        // Truncation keeps the data and saves what it removes, so policy `Manual` allows it.
         Standing::ToTrim { epoch, kept, .. } => {
             steps.order(observed, ordinal, Directive::Trim { epoch, kept });
         }
@@ -180,7 +180,7 @@ fn one(observed: &Observed, ordinal: Ordinal, standing: Standing, steps: &mut St
                 source_uuid: primary.uuid,
             },
         ),
-        // It may hold the primary's label until the next one has it (decision 0004).
+        // The old primary may still have the primary label (decision 0004).
         Standing::ToServe if is_being_left(observed, ordinal) => {}
         Standing::ToServe => steps.order(observed, ordinal, Directive::ServeReads),
         Standing::ErrantUnproven { .. } => close(observed, ordinal, steps),
@@ -203,7 +203,7 @@ fn one(observed: &Observed, ordinal: Ordinal, standing: Standing, steps: &mut St
     }
 }
 
-/// The primary that a promotion leaves: nobody logs in there before it ended.
+/// Whether this is the old primary of a promotion in progress, which must reject logins.
 fn is_being_left(observed: &Observed, ordinal: Ordinal) -> bool {
     observed
         .record
@@ -214,7 +214,7 @@ fn is_being_left(observed: &Observed, ordinal: Ordinal) -> bool {
         })
 }
 
-/// re-4: offline and read-only, nothing else.
+/// Takes an instance with unproven errant transactions offline, leaving its data intact (re-4).
 fn close(observed: &Observed, ordinal: Ordinal, steps: &mut Steps) {
     if observed
         .server(ordinal)
@@ -224,8 +224,7 @@ fn close(observed: &Observed, ordinal: Ordinal, steps: &mut Steps) {
     }
 }
 
-/// Section 10: in place with ≥ k holders besides it, else beside the primary
-/// onto a new volume generation, the old one kept.
+/// Re-clones in place if k other members are attached, otherwise onto a new volume (section 10).
 fn rebuild(
     observed: &Observed,
     ordinal: Ordinal,
@@ -248,8 +247,7 @@ fn rebuild(
     }
 }
 
-/// Whether there will be k holders with those that are on their way: then a
-/// volume is not given up for want of one.
+/// Whether k other replicas are members or about to be, which makes a new volume unnecessary.
 fn others_come(observed: &Observed, except: Ordinal) -> bool {
     let primary = observed.record.primary_ordinal();
     let others = observed.instances.keys().copied();
@@ -261,7 +259,7 @@ fn others_come(observed: &Observed, except: Ordinal) -> bool {
         >= observed.record.k as usize
 }
 
-/// Beside the primary onto a new volume, the old one kept: needs no other holder.
+/// Rebuilds on a new volume. The old one is retained, so no other replica is required.
 fn new_generation(observed: &Observed, ordinal: Ordinal, steps: &mut Steps) {
     let claim = observed
         .instances
@@ -273,17 +271,17 @@ fn new_generation(observed: &Observed, ordinal: Ordinal, steps: &mut Steps) {
     steps.record(observed.on_new_volume(ordinal));
 }
 
-/// A human gives a volume up: the instance is made anew beside it.
+/// Records a new volume generation for an approved rebuild.
 pub(super) fn given_up(observed: &Observed) -> Option<Record> {
     consent::given_up(observed)?.record(observed)
 }
 
-/// A Pod that still uses an older volume generation than the record names.
+/// Deletes a Pod that uses an older volume generation than recorded.
 fn on_old_generation(observed: &Observed, ordinal: Ordinal) -> Option<Action> {
     let instance = observed.instances.get(&ordinal)?;
     let pod = instance.pod.present().filter(|pod| !pod.deleting)?;
     let wanted = observed.record.generation(ordinal);
-    // The claim of the wanted generation is made together with its Pod.
+    // The new generation's PVC is created together with its Pod.
     let old = match &instance.claim {
         Seen::Present(claim) => claim.generation < wanted,
         Seen::Absent => wanted > 0 && pod.outdated,
@@ -301,8 +299,8 @@ fn on_old_generation(observed: &Observed, ordinal: Ordinal) -> Option<Action> {
     })
 }
 
-/// Section 4: record K ∪ {r} first, then enable its ACKs. A deposed server that
-/// came through section 8 has its record closed in the same write.
+/// Adds a replica to K before its acknowledgements are enabled (section 4). The same write closes
+/// the `deposed` entry of a verified former primary.
 pub(super) fn admit(observed: &Observed) -> Option<Record> {
     let record = &observed.record;
     if record
@@ -336,10 +334,8 @@ pub(super) fn admit(observed: &Observed) -> Option<Record> {
     Some(next)
 }
 
-/// A deposed record whose server was verified, or whose instance serves again
-/// with other data, has done its work: when every instance is an acker or the
-/// primary, nobody can come back with what it describes. One that is to leave and is
-/// silent can: it may be wanted again before it is gone.
+/// Clears the `deposed` entries once every replica is a healthy member, since none can then return
+/// with errant transactions. This includes surplus instances, which a scale-up may bring back.
 pub(super) fn close_deposed(observed: &Observed) -> Option<Record> {
     let record = &observed.record;
     if record.deposed.is_empty() || record.transition.is_some() {
@@ -355,7 +351,7 @@ pub(super) fn close_deposed(observed: &Observed) -> Option<Record> {
     })
 }
 
-/// Whether an instance acknowledges, or is on its way to it without a copy of the data.
+/// Whether the instance is acknowledging, or will be without needing a clone.
 pub(crate) fn comes(standing: &Standing) -> bool {
     match standing {
         Standing::ToBoot

@@ -1,8 +1,8 @@
-//! Scaling down: the instances beyond spec.replicas leave. A primary among them
-//! hands over, k is lowered (R3), each leaves the acker set (R5), is stopped,
-//! and its Pod goes; what becomes of its volume was decided before. Never stops an instance that could
-//! still acknowledge. One that is fenced by hand leaves by the same way, and keeps
-//! its Pod and its volume.
+//! Removes the instances beyond `spec.replicas`.
+//!
+//! A surplus primary switches over and k is lowered (R3). Each instance then leaves K (R5) and is
+//! stopped. Its Pod is deleted after the decision about its PVC. A manually fenced instance takes
+//! the same steps but keeps its Pod and PVC.
 
 use super::{Steps, volumes};
 use crate::action::{Action, Directive};
@@ -15,15 +15,15 @@ use crate::semisync::k_wanted;
 use crate::situation::{Judgement, Situation};
 use crate::standing::{Standing, standing};
 
-/// The k that a cluster of this primary goes to. One that has to hand over first
-/// keeps one acker to hand over to, or gets one: with k = 0 nothing is provable.
+/// The k to converge to. A surplus primary needs at least 1, because no switchover is possible with
+/// k = 0.
 pub(super) fn k_to_reach(observed: &Observed) -> u32 {
     let primary = observed.record.primary_ordinal();
     let extra = primary.is_some_and(|primary| observed.is_extra(primary));
     k_wanted(observed.spec.replicas).max(u32::from(extra))
 }
 
-/// R3: weaker is recorded first; the server is told afterwards.
+/// Lowers k in the record. The server follows afterward (R3).
 pub(super) fn lower_k(observed: &Observed) -> Option<Record> {
     let record = &observed.record;
     record.primary.as_ref()?;
@@ -38,7 +38,7 @@ pub(super) fn lower_k(observed: &Observed) -> Option<Record> {
     })
 }
 
-/// Those that go with their Pods; one that is fenced by hand stays until it is unfenced.
+/// The surplus non-members whose Pods will be deleted. Manually fenced instances stay.
 pub(super) fn leaving(observed: &Observed) -> impl Iterator<Item = Ordinal> {
     let record = &observed.record;
     observed
@@ -51,9 +51,9 @@ pub(super) fn leaving(observed: &Observed) -> impl Iterator<Item = Ordinal> {
         })
 }
 
-/// What its agent noted of an epoch goes with it (re-3), so the proof that rests on it
-/// is given up first. One that is silent may have noted anything: then only the server
-/// of that epoch itself, which brings its notes along, can prove what was not acknowledged.
+/// Copies a removed instance's `notStrict` marks into the record before they are lost (re-3). If
+/// its agent is unreachable, the entries become `unasked`: only that epoch's own primary can then
+/// prove transactions unacknowledged.
 pub(super) fn take_over_marks(observed: &Observed) -> Option<Record> {
     let mut next = observed.record.next();
     for deposed in &mut next.deposed {
@@ -67,11 +67,11 @@ pub(super) fn take_over_marks(observed: &Observed) -> Option<Record> {
     (next.deposed != observed.record.deposed).then_some(next)
 }
 
-/// One that is in no acker set any more is stopped, then its Pod goes.
+/// Stops surplus non-members, then deletes their Pods.
 pub(super) fn plan(observed: &Observed) -> Steps {
     let mut steps = Steps::default();
     if take_over_marks(observed).is_some() {
-        return steps; // recorded first
+        return steps; // the marks must be recorded first
     }
     for ordinal in leaving(observed) {
         let Some(instance) = observed.instances.get(&ordinal) else {
@@ -96,8 +96,7 @@ pub(super) fn plan(observed: &Observed) -> Steps {
     steps
 }
 
-/// One that is fenced by hand, and in no acker set any more, is stopped as soon as
-/// its label is gone. Nothing else is done to it.
+/// Stops manually fenced non-members once their role label is removed.
 pub(super) fn hold(observed: &Observed) -> Steps {
     let mut steps = Steps::default();
     for (ordinal, instance) in &observed.instances {
@@ -106,7 +105,7 @@ pub(super) fn hold(observed: &Observed) -> Steps {
             .agent
             .present()
             .is_some_and(|agent| by_hand::is_to_be_stopped(agent, *ordinal));
-        // One that still takes writes is killed instead, with the others of its kind.
+        // A server that still accepts writes is killed by the join planner instead.
         let stops = runs && standing(observed, *ordinal) != Standing::ToKill;
         if by_hand::is_out(observed, *ordinal) && stops && !is_labelled {
             steps.order(observed, *ordinal, Directive::Stop);
@@ -115,7 +114,7 @@ pub(super) fn hold(observed: &Observed) -> Steps {
     steps
 }
 
-/// What its leaving waits for, in words.
+/// Describes what an instance's removal is waiting for.
 pub(crate) fn leaves_when(observed: &Observed, ordinal: Ordinal) -> String {
     let record = &observed.record;
     if by_hand::is_out(observed, ordinal) {
@@ -148,7 +147,7 @@ pub(crate) fn leaves_when(observed: &Observed, ordinal: Ordinal) -> String {
         )
 }
 
-/// The first that is more than asked for, and what its leaving waits for.
+/// Describes the removal of the first surplus instance.
 pub(crate) fn first_that_leaves(observed: &Observed) -> Option<String> {
     let mut extra = observed.instances.keys().copied();
     let extra = extra.find(|ordinal| observed.is_extra(*ordinal))?;
@@ -160,8 +159,7 @@ pub(crate) fn first_that_leaves(observed: &Observed) -> Option<String> {
     ))
 }
 
-/// Why instances that are more than asked for do not leave at once, where the
-/// situation itself does not say so.
+/// The reason why a scale-down is pending, unless the status message already gives it.
 pub fn waits_to_leave(observed: &Observed, judgement: &Judgement) -> Option<String> {
     let all: Vec<Ordinal> = observed
         .instances

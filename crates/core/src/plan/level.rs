@@ -1,14 +1,14 @@
-//! What an acknowledgement proves, changed while the cluster serves (section 3).
-//! R3: weaker is recorded first and then enforced; stronger is enforced first,
-//! and recorded when every acker is seen to do it for everything that it has.
-//! What the servers are told is in the record itself, so two opposite orders
-//! never carry the same version (R2).
+//! Changes the durability level without a restart (section 3).
+//!
+//! A weaker level is recorded first. A stronger one is enforced first and recorded when every
+//! member reports it (R3). The enforced level is part of the record, so opposite commands never
+//! share a version (R2).
 
 use crate::observed::{Observed, RelayLog, Server};
 use crate::record::Acknowledge::{self, Fsynced, Received};
 use crate::record::{Member, Record};
 
-/// The next step towards the level that the spec asks for.
+/// The next record change toward the level in the spec.
 pub(super) fn change(observed: &Observed) -> Option<Record> {
     let record = &observed.record;
     let (acknowledge, enforce) = match (
@@ -35,7 +35,7 @@ pub(super) fn change(observed: &Observed) -> Option<Record> {
     })
 }
 
-/// Everything that this member has ever acknowledged in this life is on its disk.
+/// Whether the member has fsynced everything it acknowledged in its recorded incarnation.
 fn fsyncs(observed: &Observed, member: &Member) -> bool {
     observed.agent(member.ordinal).is_some_and(|agent| {
         agent.incarnation == member.incarnation
@@ -45,7 +45,7 @@ fn fsyncs(observed: &Observed, member: &Member) -> bool {
     })
 }
 
-/// Whether a server's relay log is not yet as the record wants it.
+/// Whether the server's relay log setting differs from the enforced level.
 pub(super) fn is_to_hear(record: &Record, server: &Server) -> bool {
     match record.enforce {
         Acknowledge::Received => server.relay_log != RelayLog::Written,
@@ -53,7 +53,7 @@ pub(super) fn is_to_hear(record: &Record, server: &Server) -> bool {
     }
 }
 
-/// What the level still waits for, in words; `None`: it is as asked for.
+/// Describes a pending level change; `None` if the level matches the spec.
 pub(crate) fn lacks(observed: &Observed) -> Option<String> {
     let (spec, record) = (&observed.spec, &observed.record);
     if spec.acknowledge == record.acknowledge && spec.acknowledge == record.enforce {

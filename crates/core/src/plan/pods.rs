@@ -1,6 +1,5 @@
-//! Pods: made where they are missing, restarted one at a time where they are
-//! outdated. A Pod is never made before its predecessor is proved to be gone;
-//! nothing is deleted that was not seen.
+//! Creates missing Pods and restarts outdated ones, one at a time. A Pod is created only after its
+//! predecessor is confirmed gone.
 
 use super::Steps;
 use crate::action::{Action, Directive};
@@ -11,13 +10,12 @@ use crate::observed::{Mysqld, Observed, Pod, Seen};
 use crate::record::Ordinal;
 use crate::standing::{Standing, standing};
 
-/// Instances without a Pod get one, unless the agent of a Pod that was deleted
-/// by force still answers: its predecessor's containers have not ended. One that
-/// is recorded is needed until it has left, whatever spec.replicas says.
+/// Creates Pods for required instances, including recorded members beyond `spec.replicas`. Waits
+/// while the agent of a force-deleted Pod still responds.
 pub(super) fn missing(observed: &Observed) -> Vec<Action> {
     absent(observed)
         .filter_map(|ordinal| {
-            // On no new volume while those of a former resource are taken over.
+            // Adoption uses only existing volumes.
             let generation = match takes_over(observed) {
                 true => newest_volume(observed, ordinal)?,
                 false => observed.record.generation(ordinal),
@@ -30,7 +28,7 @@ pub(super) fn missing(observed: &Observed) -> Vec<Action> {
         .collect()
 }
 
-/// Those that are needed, and of which neither a Pod nor a process is left.
+/// The required instances that have neither a Pod nor a responding agent.
 fn absent(observed: &Observed) -> impl Iterator<Item = Ordinal> {
     let instances = observed.instances.iter();
     instances
@@ -42,9 +40,8 @@ fn absent(observed: &Observed) -> impl Iterator<Item = Ordinal> {
         .map(|(ordinal, _)| *ordinal)
 }
 
-/// R4, while `status.ha` is older than what was recorded once: what the agents
-/// know can only be told by agents. Each gets its Pod on the volume that was used
-/// last; none on a new one, which tells of nothing.
+/// Creates Pods on each instance's newest existing volume, so that the agents can report their
+/// stored records while `status.ha` is stale (R4).
 pub(super) fn to_be_heard(observed: &Observed) -> Vec<Action> {
     let mut actions = ended(observed).others;
     actions.extend(absent(observed).filter_map(|ordinal| {
@@ -56,7 +53,7 @@ pub(super) fn to_be_heard(observed: &Observed) -> Vec<Action> {
     actions
 }
 
-/// `spec.offline`: every mysqld is stopped, every Pod goes; volumes stay.
+/// For `spec.offline`, stops every mysqld and deletes the Pods. PVCs are kept.
 pub(super) fn offline(observed: &Observed) -> Steps {
     let mut steps = Steps::default();
     for (ordinal, instance) in &observed.instances {
@@ -83,7 +80,7 @@ fn delete(ordinal: Ordinal, pod: &Pod, why: &str) -> Action {
     }
 }
 
-/// One outdated Pod, replicas first; the primary only after it has handed over.
+/// Restarts one outdated Pod: replicas first, and the primary after a switchover.
 pub(super) fn restarts(observed: &Observed) -> Steps {
     let mut steps = repairs(observed);
     if outdated(observed).any(|(ordinal, pod)| is_ill(observed, ordinal, pod)) {
@@ -91,8 +88,7 @@ pub(super) fn restarts(observed: &Observed) -> Steps {
     }
     let primary = observed.record.primary_ordinal();
     let alone = observed.spec.replicas == 1;
-    // One that leaves is not made anew first: what is on its volume could not be
-    // compared any more.
+    // A surplus Pod would not be recreated, so its volume could no longer be compared.
     let mut staying = outdated(observed).filter(|(ordinal, _)| !observed.is_extra(*ordinal));
     let next = staying.find(|(ordinal, _)| {
         (Some(*ordinal) != primary || alone) && !last_use::is_held(observed, *ordinal)
@@ -105,8 +101,7 @@ pub(super) fn restarts(observed: &Observed) -> Steps {
     steps
 }
 
-/// What is not well anyway is restarted at once, whatever the situation: the
-/// change may be its repair.
+/// Restarts an outdated, unhealthy Pod immediately, because the new spec may fix it.
 pub(super) fn repairs(observed: &Observed) -> Steps {
     let mut steps = ended(observed);
     let ill = outdated(observed).find(|(ordinal, pod)| is_ill(observed, *ordinal, pod));
@@ -116,10 +111,9 @@ pub(super) fn repairs(observed: &Observed) -> Steps {
     steps
 }
 
-/// Whatever the situation, and where nobody is heard most of all: a Pod that does
-/// not come to life by itself is replaced. One whose containers may have run holds
-/// the life in which a member acknowledged, which may be a proof that is needed now
-/// (fo-2): it stays, and the kubelet starts it again.
+/// Replaces Pods that cannot recover by themselves, even if no agent is reachable. A member's Pod
+/// that may have run is left for the kubelet to restart, because a failover may need its
+/// incarnation (fo-2).
 pub(super) fn revivals(observed: &Observed) -> Steps {
     let mut steps = ended(observed);
     for (ordinal, pod) in outdated(observed) {
@@ -135,8 +129,8 @@ pub(super) fn revivals(observed: &Observed) -> Steps {
     steps
 }
 
-/// By the scheduler's or the kubelet's word: there is no container yet (kubelet,
-/// `images/types.go` and `kuberuntime/kuberuntime_container.go`).
+/// Whether the Pod's reason implies that no container was created. See the kubelet's
+/// `images/types.go` and `kuberuntime/kuberuntime_container.go`.
 fn never_ran(pod: &Pod) -> bool {
     let reason = pod.trouble_reason.as_deref();
     reason.is_some_and(|reason| {
@@ -167,7 +161,7 @@ fn ended(observed: &Observed) -> Steps {
     steps
 }
 
-/// Those that may be replaced for that: not one that a person keeps as it is.
+/// The outdated Pods, excluding terminating and manually fenced ones.
 fn outdated(observed: &Observed) -> impl Iterator<Item = (Ordinal, &Pod)> {
     let instances = observed.instances.iter();
     let free = instances.filter(move |(ordinal, _)| !by_hand::is_left_alone(observed, **ordinal));
@@ -201,8 +195,8 @@ pub(crate) fn others_are_well(observed: &Observed, except: Ordinal) -> bool {
         && observed.record.transition.is_none()
 }
 
-/// One whose Pod is being deleted, or is to be for another volume, acknowledges to its
-/// last moment, and counts no more.
+/// False if the Pod is terminating or due to move to a new volume, even while it still
+/// acknowledges.
 fn stays(observed: &Observed, ordinal: Ordinal) -> bool {
     let instance = observed.instances.get(&ordinal);
     let pod = instance.and_then(|instance| instance.pod.present());
@@ -215,7 +209,7 @@ fn stays(observed: &Observed, ordinal: Ordinal) -> bool {
             .is_some_and(|agent| !agent.terminating)
 }
 
-/// Every outdated Pod but the primary's was restarted and all are well: the primary hands over next.
+/// Whether only the primary is outdated and all replicas are healthy, so it can switch over.
 pub(super) fn primary_is_last_outdated(observed: &Observed) -> bool {
     let Some(primary) = observed.record.primary_ordinal() else {
         return false;

@@ -1,5 +1,5 @@
-//! What the recorded primary is told: start again, become a source, open. It
-//! is never opened before k ackers hold everything that it has (section 9).
+//! Restarts, promotes and configures the recorded primary. Writes are enabled only when k semi-sync
+//! replicas hold all its data (section 9).
 
 use super::{Steps, join};
 use crate::action::{Action, Directive};
@@ -15,7 +15,7 @@ use crate::standing::{RESTART_AFTER_MILLISECONDS, Standing, standing};
 use crate::unsent::unsent;
 use crate::waits::{goes_on_alone, reads_are_let_through};
 
-/// re-1.
+/// Restarts the recorded primary in place (re-1).
 pub(super) fn resume(observed: &Observed) -> Steps {
     let mut steps = Steps::default();
     let Some(primary) = &observed.record.primary else {
@@ -39,7 +39,7 @@ pub(super) fn resume(observed: &Observed) -> Steps {
     steps
 }
 
-/// Section 11: the others boot beside it, receivers stopped.
+/// Starts the members with their receivers stopped (section 11).
 fn boot_members(observed: &Observed) -> Steps {
     let mut steps = Steps::default();
     for member in &observed.record.ackers {
@@ -65,7 +65,7 @@ fn boot_members(observed: &Observed) -> Steps {
     steps
 }
 
-/// fo-6 and so-5.
+/// Promotes the newly recorded primary and enables writes (fo-6, so-5).
 pub(super) fn promote(observed: &Observed) -> Steps {
     let mut steps = Steps::default();
     let record = &observed.record;
@@ -88,7 +88,7 @@ pub(super) fn promote(observed: &Observed) -> Steps {
         .map_or(0, |transition| transition.since);
     let opened = server.access == Access::Writes;
     let promoted = server.replication.is_none() && server.semi_sync.is_some();
-    // R5 goes by its own transition: whoever lives again waits for the end of this one.
+    // A member with a new incarnation needs its own transition (R5), so this one must end.
     let lives_again = |member: &crate::record::Member| {
         standing(observed, member.ordinal) == Standing::Reincarnated
     };
@@ -110,9 +110,8 @@ pub(super) fn promote(observed: &Observed) -> Steps {
             k: record.k,
         };
         steps.order(observed, primary.ordinal, promote);
-        // Whoever has nothing more than it may attach meanwhile: its binlog is
-        // the same before and after. ACKs need a source that asks for them. A former
-        // primary that still takes writes is killed as soon as it is found.
+        // Replicas may attach meanwhile, because promotion does not change the binlog. Their ACKs
+        // must wait for source semi-sync. A writable former primary is killed immediately.
         let others = join::others(observed).others.into_iter();
         steps.others.extend(others.filter(goes_beside_a_promotion));
         return steps;
@@ -133,8 +132,7 @@ pub(super) fn promote(observed: &Observed) -> Steps {
     steps
 }
 
-/// Section 9: a primary that may not be opened yet takes no reads either, for
-/// as long as `spec.reads` says.
+/// Applies `spec.reads` to a primary that cannot accept writes yet (section 9).
 fn readers(observed: &Observed, server: &Server, steps: &mut Steps) {
     let Some(primary) = observed.record.primary_ordinal() else {
         return;
@@ -166,7 +164,7 @@ fn goes_beside_a_promotion(action: &Action) -> bool {
     }
 }
 
-/// A primary that stays: semi-sync as recorded, opened when it may be, the application's account.
+/// Maintains a running primary: semi-sync, write access and the application account.
 pub(super) fn serve(observed: &Observed) -> Steps {
     let mut steps = Steps::default();
     let record = &observed.record;
@@ -174,14 +172,15 @@ pub(super) fn serve(observed: &Observed) -> Steps {
         return steps;
     };
     if lets_nobody_in(observed) {
-        // Its next boot commits what waits, and k ackers hold it before anybody sees it (section 9).
+        // Recovery commits the waiting transactions, and k members receive them before clients can
+        // read them (section 9).
         steps.order(observed, primary.ordinal, Directive::Stop);
         return steps;
     }
     let wanted = k_enforced(observed);
     if server.replication.is_some() && matches!(server.access, Access::Closed | Access::Reads) {
-        // A primary that was recorded by fo-5 or so-4 and restarted before it was promoted, or
-        // one that follows by somebody's hand: an open one may.
+        // The primary restarted before its promotion, or was given a source manually. Only a
+        // writable primary may have one.
         let promote = Directive::Promote {
             until: record.watermark.clone(),
             k: wanted,
@@ -191,10 +190,9 @@ pub(super) fn serve(observed: &Observed) -> Steps {
     }
     let ask_again =
         super::reconfigure::needs_order(observed) || super::adopt::needs_order(observed);
-    // Any order carries the list of those who may replicate (section 14).
+    // Every command carries the list of unlocked replication accounts (section 14).
     let opens = server.access != Access::Writes && may_open(observed, server);
-    // An open primary that has not heard of the newest version would note what
-    // makes an epoch not strict under the wrong one.
+    // A writable primary with an old version would put a `notStrict` mark on the wrong epoch.
     let behind = observed
         .agent(primary.ordinal)
         .is_some_and(|agent| agent.seen_version < record.version);
@@ -216,8 +214,7 @@ pub(super) fn serve(observed: &Observed) -> Steps {
 
 fn may_open(observed: &Observed, server: &Server) -> bool {
     let record = &observed.record;
-    // A cluster that is being grown keeps the k that it has; one that was never
-    // open waits for its first k.
+    // A scale-up keeps the current k, but a new cluster waits for its initial k.
     (record.k > 0 || k_wanted(observed.spec.replicas) == 0 || goes_on_alone(observed))
         && attached(observed).len() >= record.k as usize
         && everything_held(observed, server)
@@ -227,8 +224,8 @@ fn may_open(observed: &Observed, server: &Server) -> bool {
             .is_none_or(|transition| transition.step == Step::Removing)
 }
 
-/// `whenShort: Continue`. R3: recorded first; afterwards the server is told, and
-/// whoever waits there gets an OK. What was begun with the ackers is given up.
+/// Records k = 0 for `whenShort: Continue` and cancels any membership change. The server follows
+/// afterward (R3), which releases the waiting commits.
 pub(super) fn lower_k(observed: &Observed) -> Option<Record> {
     let record = &observed.record;
     if record.k == 0 || !goes_on_alone(observed) {
@@ -242,9 +239,8 @@ pub(super) fn lower_k(observed: &Observed) -> Option<Record> {
     })
 }
 
-/// R3: k is raised at the server first, the record is never stronger. R2: the
-/// order that raises and one that does not never carry the same version, or a
-/// late one could undo it after it was recorded; so raising is recorded as begun.
+/// The k to configure on the server, which is raised before the record (R3). A transition gives the
+/// raising command its own version, so that a late command cannot undo it (R2).
 pub(super) fn k_enforced(observed: &Observed) -> u32 {
     match is_raising(&observed.record) {
         Some(_) => super::leave::k_to_reach(observed).max(observed.record.k),
@@ -252,21 +248,21 @@ pub(super) fn k_enforced(observed: &Observed) -> u32 {
     }
 }
 
-/// The version that began to raise k.
+/// The version at which the current increase of k started.
 fn is_raising(record: &Record) -> Option<u64> {
     let transition = record.transition.as_ref()?;
     let raising = transition.kind == Kind::Reconfigure && transition.out.is_empty();
     raising.then_some(transition.since)
 }
 
-/// R3 and R5 (3): begun when enough ackers acknowledge; recorded when the
-/// server waits for k and k ackers hold everything; given up when they are gone.
-/// Leaving k = 0 begins a new epoch, which is provable from its first write.
+/// Starts raising k when enough members acknowledge, and aborts if they stop. Records it once the
+/// server enforces it and k members hold everything (R3, R5). Leaving k = 0 starts a new, strict
+/// epoch.
 pub(super) fn raise_k(observed: &Observed) -> Option<Record> {
     let server = observed.primary_server()?;
     let wanted = super::leave::k_to_reach(observed);
     let record = &observed.record;
-    // As `Continue` counts them, or it would be raised and lowered for ever.
+    // Count as `Continue` does, or k would be raised and lowered repeatedly.
     let ackers = acknowledging(observed);
     let ready = wanted > record.k
         && record.ackers.len() >= ackers_before_raising(observed)
@@ -274,7 +270,7 @@ pub(super) fn raise_k(observed: &Observed) -> Option<Record> {
     let holding = |ordinal: &&crate::record::Ordinal| holds(observed, **ordinal, server);
     let holders = ackers.iter().filter(holding).count();
     match (is_raising(record), &record.transition, ready) {
-        // From now on commits wait: not for all that one has to catch up with.
+        // Commits wait from here on, so the replicas must have caught up.
         (None, None, true) if holders >= wanted as usize => Some(begin_to_raise(record)),
         (None, Some(_) | None, _) => None,
         (Some(_), _, false) => Some(Record {
@@ -293,9 +289,8 @@ pub(super) fn raise_k(observed: &Observed) -> Option<Record> {
     }
 }
 
-/// What the primary's agent noted of this epoch is recorded before anything rests on
-/// the epoch's acknowledgements: nobody else can say it when that agent is gone. With
-/// k = 0 nothing rests on them.
+/// Copies the primary's `notStrict` mark into the record, so that it survives the loss of the
+/// agent. This is unnecessary with k = 0.
 pub(super) fn note_not_strict(observed: &Observed) -> Option<Record> {
     answered_without(observed)?;
     let record = &observed.record;
@@ -306,9 +301,7 @@ pub(super) fn note_not_strict(observed: &Observed) -> Option<Record> {
     })
 }
 
-/// An epoch in which commits may have been answered without acknowledgements
-/// ends as soon as k ackers hold everything that the primary has: from the next
-/// one on failovers can be proved again.
+/// Ends a non-strict epoch once k members hold all the primary's data, which re-enables failover.
 pub(super) fn renew_epoch(observed: &Observed) -> Option<Record> {
     let server = observed.primary_server()?;
     let record = &observed.record;
@@ -343,7 +336,7 @@ fn begin_to_raise(record: &Record) -> Record {
     }
 }
 
-/// Whether somebody is being cloned from this instance now.
+/// Whether any instance is being cloned.
 pub(super) fn a_clone_runs(observed: &Observed) -> bool {
     observed.instances.values().any(|instance| {
         instance.agent.present().is_some_and(|agent| {
@@ -355,7 +348,7 @@ pub(super) fn a_clone_runs(observed: &Observed) -> bool {
     })
 }
 
-/// An instance that is whole and idle enough to be cloned from: a replica if possible (section 10).
+/// Selects a clone donor: a healthy member, or else a primary without waiting commits (section 10).
 pub(super) fn donor(observed: &Observed) -> Option<crate::record::Ordinal> {
     let primary = observed.record.primary_ordinal()?;
     let replica = observed
@@ -363,7 +356,7 @@ pub(super) fn donor(observed: &Observed) -> Option<crate::record::Ordinal> {
         .ackers
         .iter()
         .map(|member| member.ordinal)
-        // Its clone would lack it as well, and could not be attached.
+        // The clone would also lack the unlogged GTIDs and could not replicate.
         .filter(|ordinal| unsent(observed, *ordinal).is_none())
         .find(|ordinal| {
             matches!(

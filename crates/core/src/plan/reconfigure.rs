@@ -1,11 +1,10 @@
-//! R5: how a member leaves K. Begun by a write of its own (0), then the member
-//! is fenced (1), the end of the primary's binlog is read afterwards (2), k′
-//! members of K′ hold it (3), and only then K changes (4).
+//! Removes or replaces a member of K (R5): record a transition (step 0), fence the member (1), read
+//! the primary's binlog position (2), wait until k remaining members hold it (3), then change K
+//! (4).
 //!
-//! One that lives again (in another life or with other data) takes its own
-//! place: its fresh boot is its fence. One that is gone is fenced at the source:
-//! the living primary locks its account and cuts it off. Never removes a member
-//! without which fewer than k would be left, nor while the primary is not open.
+//! A member with a new incarnation or new data replaces itself, and its restart is the fence. Any
+//! other is fenced at the source, where the primary locks its account and disconnects it. Removal
+//! requires a writable primary and at least k remaining members.
 
 use crate::by_hand;
 use crate::observed::{Access, Agent, Observed, Seen, Volume};
@@ -15,10 +14,10 @@ use crate::semisync::{LockedOut, attached, holds};
 use crate::standing::{Standing, standing};
 use crate::steady::is_far_behind;
 
-/// A member that was not heard for so long leaves K, where that helps.
+/// A member that is unreachable for this long is removed from K, if enough others remain.
 pub(crate) const GONE_MILLISECONDS: u64 = 30_000;
 
-/// (0).
+/// Records the transition for the next member to remove or replace (step 0).
 pub(super) fn begin(observed: &Observed) -> Option<Record> {
     if observed.record.transition.is_some() {
         return None;
@@ -70,28 +69,26 @@ fn is_gone(observed: &Observed, member: &Member) -> bool {
     match agent {
         Some(Seen::Unknown(silence)) => silence.milliseconds >= GONE_MILLISECONDS,
         Some(Seen::Absent) | None => true,
-        // It neither writes nor acknowledges what it receives.
+        // With a full volume, it can neither store nor acknowledge transactions.
         Some(Seen::Present(agent)) if agent.room == Room::Full => true,
         Some(Seen::Present(_)) if observed.is_stuck_for(member.ordinal, GONE_MILLISECONDS) => true,
         Some(Seen::Present(agent)) => is_worth_nothing(observed, member, agent),
     }
 }
 
-/// Its agent answers, and no failover could count on it: there is no need to wait for
-/// what a silence may still turn out to be.
+/// Whether a reachable member is useless for a failover, so that it is removed without a timeout.
 pub(crate) fn is_worth_nothing(observed: &Observed, member: &Member, agent: &Agent) -> bool {
-    // One that restarts has not looked at its volume yet.
+    // A restarting agent has not read its volume yet.
     let is_unread = matches!(agent.volume, Volume::Locked | Volume::Unreadable(_));
     let lacks_data = agent.lacks_data_of(member.uuid)
         && (!is_unread || agent.settled_milliseconds >= GONE_MILLISECONDS);
-    // With one in K that cannot acknowledge, a failover would need one more that can be
-    // asked, which there may not be.
+    // Keeping such a member would raise the failover quorum, possibly out of reach.
     lacks_data
         || agent.start_failure().is_some()
         || standing(observed, member.ordinal).unfit().is_some()
 }
 
-/// Why a member that is not there stays in K all the same; `None`: it may leave.
+/// The reason why a member cannot leave K yet; `None` if it can.
 pub(crate) fn kept_because(observed: &Observed, member: &Member) -> Option<String> {
     let record = &observed.record;
     let k = k_without(observed, member.ordinal);
@@ -130,8 +127,8 @@ pub(crate) fn kept_because(observed: &Observed, member: &Member) -> Option<Strin
     })
 }
 
-/// What is to be left when it leaves. A person's wish can wait until commits need
-/// again what the spec asks for; what is gone is gone.
+/// The number of members that must remain. A manual fence can wait until the k for the spec is met;
+/// the removal of a failed member cannot.
 fn k_without(observed: &Observed, out: Ordinal) -> usize {
     let k = match observed.is_fenced_by_hand(out) {
         true => by_hand::k_to_keep(observed),
@@ -140,7 +137,7 @@ fn k_without(observed: &Observed, out: Ordinal) -> usize {
     k as usize
 }
 
-/// Of the ackers it alone applies what it receives, and in time.
+/// Whether this is the only member whose applier keeps up with the primary.
 fn is_the_one_to_take_over(observed: &Observed, member: &Member) -> bool {
     let keeps_up = |ordinal: Ordinal| {
         let server = observed.server(ordinal);
@@ -153,7 +150,7 @@ fn is_the_one_to_take_over(observed: &Observed, member: &Member) -> bool {
         && !others.any(|acker| acker != member.ordinal && keeps_up(acker))
 }
 
-/// (1) to (4), or giving it up when the reason is there no more.
+/// Completes the transition (steps 1 to 4), or aborts it if it is no longer needed.
 pub(super) fn finish(observed: &Observed) -> Option<Record> {
     let transition = removing(observed)?;
     let out = *transition.out.first()?;
@@ -175,7 +172,7 @@ fn given_up(observed: &Observed) -> Record {
     }
 }
 
-/// The member that leaves is as it should be again, or has been missed too soon.
+/// Completes a removal. Aborts if the member has recovered or too few others are attached.
 fn remove(observed: &Observed, transition: &Transition, out: Ordinal) -> Option<Record> {
     let Some(member) = observed.record.acker(out) else {
         return Some(given_up(observed));
@@ -200,12 +197,12 @@ fn remove(observed: &Observed, transition: &Transition, out: Ordinal) -> Option<
     }
     let primary = observed.primary_server()?;
     let locked_out = LockedOut::proven_by(observed, member, transition.since).ok()?;
-    // (3): an attached acker is one in the life that is recorded.
+    // Step 3. Attached members are in their recorded incarnation.
     let holders = others.filter(|acker| holds(observed, *acker, primary));
     (holders.count() >= k).then(|| without(observed, &locked_out))
 }
 
-/// (4): K∖{x}.
+/// Records K without the member (step 4).
 fn without(observed: &Observed, locked_out: &LockedOut) -> Record {
     let mut next = observed.record.next();
     next.transition = None;
@@ -219,24 +216,24 @@ fn replace(observed: &Observed, transition: &Transition, out: Ordinal) -> Option
         return Some(given_up(observed));
     }
     let primary = observed.primary_server()?;
-    // (2): the position counts only when it was read after the fence's version.
+    // Step 2: the position must have been read at or after the transition's version.
     if primary.as_of_version < transition.since || !holds(observed, out, primary) {
         return None;
     }
-    // (3): one that lives again holds P, too; its old life takes part in no proof
-    // any more, and its own step comes next. ACKs need not be on to hold.
+    // Step 3. Other restarted members count as holders even with ACKs off: their old incarnation is
+    // in no quorum, and they are replaced next.
     let others = record.ackers.iter().map(|member| member.ordinal);
     let holders = 1 + others
         .filter(|acker| *acker != out && holds(observed, *acker, primary))
         .count();
-    // With |K| < k nothing was acknowledged in this epoch; what was before is in the watermark.
+    // With |K| < k, this epoch has no acknowledged commits. The watermark covers earlier ones.
     let k = record.k as usize;
     (holders >= k || record.ackers.len() < k)
         .then(|| replaced(observed, out))
         .flatten()
 }
 
-/// (4): K∖{old}∪{new}.
+/// Records K with the member's new identity (step 4).
 fn replaced(observed: &Observed, out: Ordinal) -> Option<Record> {
     let agent = observed.agent(out)?;
     let uuid = agent.server()?.uuid;
@@ -254,8 +251,8 @@ fn replaced(observed: &Observed, out: Ordinal) -> Option<Record> {
     Some(next)
 }
 
-/// Whether the primary has to be asked again: its position must be read after the
-/// fence, and any order carries the list of accounts that stay open (section 14).
+/// Whether the primary needs a command, to lock the member's account (section 14) and report its
+/// position after the fence.
 pub(super) fn needs_order(observed: &Observed) -> bool {
     let (Some(transition), Some(primary)) = (removing(observed), observed.primary_server()) else {
         return false;
@@ -270,7 +267,7 @@ pub(super) fn needs_order(observed: &Observed) -> bool {
     primary.as_of_version < transition.since || transition.out.iter().any(locks)
 }
 
-/// What a removal that was begun waits for.
+/// Describes what a removal in progress is waiting for.
 pub(crate) fn waits_for(observed: &Observed, ordinal: Ordinal) -> Option<String> {
     let transition = removing(observed)?;
     let member = observed.record.acker(ordinal)?;

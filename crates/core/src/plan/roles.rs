@@ -1,14 +1,12 @@
-//! The role label, which Services follow. A Pod whose role is not verified in
-//! this pass has none; the label says what is, it never makes it so.
+//! Sets the role labels that Services select. A Pod has one only while its role is verified.
 //!
-//! One exception, measured: kube-proxy applies a change at once, but the next
-//! one only a second later (minSyncPeriod). Were the label taken off first and
-//! put on last, every hand-over would cost that second. So a primary whose agent
-//! answers keeps the label while nobody can log in to it (offline, or without a
-//! mysqld), until it serves again or the next primary has its own. And readers are
-//! led away from a new primary one pass after writers are led to it: of two Services
-//! that change at once it may be the wrong one that is applied at once. The next
-//! primary has the label before it is opened, for the time that a Service takes.
+//! The exceptions exist because kube-proxy applies one change immediately and delays the next by a
+//! second (`minSyncPeriod`). To keep that second out of the write downtime:
+//!
+//! - A primary with a reachable agent keeps its label while it rejects logins, until it serves
+//!   again or its successor is labeled.
+//! - The successor is labeled before it accepts writes.
+//! - It stops receiving read traffic one pass later, so that the primary Service changes first.
 
 use crate::action::Action;
 use crate::by_hand;
@@ -16,8 +14,7 @@ use crate::observed::{Access, Instance, Observed, Role, Seen, Server};
 use crate::record::{Ordinal, Step, Transition};
 use crate::waits::reads_are_let_through;
 
-/// Labels that differ from what was verified. An empty record contradicts none:
-/// it may be lost (R4), and a leader that has heard nobody yet cannot tell.
+/// The label changes to make. An empty record changes none, because it may have been lost (R4).
 pub(super) fn changes(observed: &Observed) -> Vec<Action> {
     if observed.record.version == 0 {
         return Vec::new();
@@ -36,7 +33,7 @@ pub(super) fn changes(observed: &Observed) -> Vec<Action> {
         .collect()
 }
 
-/// The first instance whose label is another one than it should be.
+/// The first instance with an incorrect role label.
 pub(crate) fn first_wrong(observed: &Observed) -> Option<Ordinal> {
     changes(observed)
         .into_iter()
@@ -53,9 +50,8 @@ pub(crate) fn first_wrong(observed: &Observed) -> Option<Ordinal> {
         })
 }
 
-/// Not heard is not refuted: while only the operator is cut off from an
-/// instance its label stays, so that its clients stay. A label that the record
-/// contradicts goes all the same.
+/// The desired label. An unreachable instance may still serve clients, so it keeps its label unless
+/// the record contradicts it. A replica keeps it for `silenceSeconds`.
 fn wanted(
     observed: &Observed,
     ordinal: Ordinal,
@@ -88,8 +84,8 @@ fn wanted(
     }
 }
 
-/// Whether an instance that has the primary's label keeps it although it does
-/// not serve now: the recorded primary, and the former one until the next has it.
+/// Whether an instance keeps the primary label while not serving: the recorded primary does, and so
+/// does its predecessor until the successor is labeled.
 fn holds_the_place(observed: &Observed, ordinal: Ordinal) -> bool {
     let record = &observed.record;
     let Some(primary) = record.primary_ordinal() else {
@@ -109,8 +105,8 @@ fn holds_the_place(observed: &Observed, ordinal: Ordinal) -> bool {
     record.transition.as_ref().is_some_and(promoting) && !next_has_it && closed
 }
 
-/// Writers are led to the next primary while its ackers are attached: they are refused
-/// there as at the former one, and need not wait for a Service once it is open.
+/// Whether the new primary is only waiting for replicas. Labeling it now lets the Service update
+/// while logins are rejected anyway.
 fn is_about_to_open(observed: &Observed, ordinal: Ordinal) -> bool {
     let is_closed_source =
         |server: &Server| server.access == Access::Closed && server.replication.is_none();
@@ -119,22 +115,22 @@ fn is_about_to_open(observed: &Observed, ordinal: Ordinal) -> bool {
         && observed.primary_server().is_some_and(is_closed_source)
 }
 
-/// One change from replica to primary instead of two: readers that meet it
-/// meanwhile are refused, since it is offline, and take another replica.
+/// A replica keeps its label during promotion, which saves one label change. It is offline, so
+/// readers reconnect to another replica.
 fn is_being_promoted(observed: &Observed, ordinal: Ordinal) -> bool {
     observed.record.primary_ordinal() == Some(ordinal)
         && observed.record.opens_primary()
         && verified(observed, ordinal).is_none()
 }
 
-/// The role that an instance has been seen to play.
+/// The role that the instance's observed state confirms.
 pub(crate) fn verified(observed: &Observed, ordinal: Ordinal) -> Option<Role> {
     let server = observed.server(ordinal)?;
     let primary = observed.record.primary.as_ref()?;
     if primary.ordinal == ordinal {
         let open = match server.access {
             Access::Writes => true,
-            // Writers that come are refused with a clear error.
+            // Writes fail with a read-only error.
             Access::Reads => reads_are_let_through(observed),
             Access::Closed | Access::Opening => false,
         };
@@ -144,8 +140,8 @@ pub(crate) fn verified(observed: &Observed, ordinal: Ordinal) -> Option<Role> {
     serves_reads(observed, ordinal, server).then_some(Role::Replica)
 }
 
-/// While a primary is left and the next one is opened nobody follows anybody:
-/// the readers of an acker stay where they are.
+/// Whether a replica can serve reads. Members keep serving while replication is interrupted by a
+/// change of primary.
 fn serves_reads(observed: &Observed, ordinal: Ordinal, server: &Server) -> bool {
     let Some(primary) = &observed.record.primary else {
         return false;

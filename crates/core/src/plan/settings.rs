@@ -1,12 +1,11 @@
-//! Forced settings that somebody changed are put back (section 15). Never says
-//! which value is right: that is the agent's own list, the one it boots with.
+//! Reverts drift in forced mysqld settings (section 15). The agent supplies the values.
 
 use super::Steps;
 use crate::action::Directive;
 use crate::observed::{Observed, Server};
 
-/// An order for each server on which a setting drifted that it can take back.
-/// Beside whatever else it is told: what it waits for may never come.
+/// Reverts drifted dynamic variables on every server, in addition to any other command, which may
+/// be blocked indefinitely.
 pub(super) fn put_back(observed: &Observed) -> Steps {
     let mut steps = Steps::default();
     for ordinal in observed.instances.keys().copied() {
@@ -22,7 +21,7 @@ pub(super) fn put_back(observed: &Observed) -> Steps {
     steps
 }
 
-/// Whether there is something on it to put back.
+/// Whether a dynamic variable has drifted.
 pub(super) fn drifted(server: &Server) -> bool {
     server.drift.iter().any(|drift| drift.dynamic)
 }

@@ -1,5 +1,5 @@
-//! so-1 to so-4: a planned hand-over. The primary is frozen after the record
-//! says so, and made writable again only after a record that ended it.
+//! Plans a switchover (so-1 to so-4). The primary is frozen (made read-only) only after the
+//! transition is recorded, and becomes writable again only after the record ends it.
 
 mod frozen;
 
@@ -19,23 +19,22 @@ use crate::waits::{FREEZE_AGAIN_AFTER_MILLISECONDS, froze_in_vain};
 use frozen::{approaches, frozen, is_ending, is_late, refused};
 pub(crate) use frozen::{freezes_in_vain, is_frozen, waits_for};
 
-/// A user's request may wait this long for running transactions.
+/// How long the freeze waits for running transactions.
 const FREEZE_MILLISECONDS: u64 = 5_000;
-/// A primary whose Pod is being deleted has little time.
+/// The shorter freeze timeout for a terminating primary.
 const FREEZE_HURRIED_MILLISECONDS: u64 = 1_000;
-/// so-1: a candidate further behind would make clients wait that long. A request
-/// can wait for it to catch up,
+/// The target's maximum lag, which adds to the write downtime (so-1).
 const LAG_SECONDS_MAX: u64 = 1;
-/// a primary whose Pod is being deleted cannot.
+/// The maximum lag when the primary is terminating and cannot wait.
 const LAG_HURRIED_SECONDS_MAX: u64 = 10;
 
-/// Why a switchover is wanted.
+/// A pending switchover, requested or automatic.
 struct Wish {
     id: String,
     to: Option<Ordinal>,
 }
 
-/// What Katazuke hands over for by itself, and how that is said.
+/// The ID prefixes of automatic switchovers, and their causes.
 const OWN: [(&str, &str); 5] = [
     (LEAVING, "the Pod of the primary is being deleted"),
     (SCALE_DOWN, "spec.replicas leaves the primary out"),
@@ -49,7 +48,7 @@ const FENCE: &str = "fence";
 const FULL: &str = "full";
 const ROLLOUT: &str = "rollout";
 
-/// Why a change of the primary was wanted, in words, by its id.
+/// Describes the cause of a switchover from its transition ID.
 pub fn wanted_because(id: &str) -> String {
     let own = id.rsplit_once('-').and_then(|(what, version)| {
         version.parse::<u64>().ok()?;
@@ -91,8 +90,7 @@ fn wish(observed: &Observed) -> Option<Wish> {
     super::pods::primary_is_last_outdated(observed).then(|| Wish::own(observed, ROLLOUT))
 }
 
-/// A primary without room, where somebody has some: without that it only waits for
-/// a larger volume, which is said by its situation.
+/// Whether the primary's volume is full and a member has enough free space to take over.
 pub(crate) fn hands_over_when_full(observed: &Observed) -> bool {
     let primary = observed.record.primary_ordinal();
     let has_room = |member: &Member| {
@@ -103,7 +101,8 @@ pub(crate) fn hands_over_when_full(observed: &Observed) -> bool {
         && observed.record.ackers.iter().any(has_room)
 }
 
-/// so-1 and so-2. A request for the present primary is done already.
+/// Checks the target and records the transition (so-1, so-2). A request for the current primary is
+/// only marked as handled.
 pub(super) fn begin(observed: &Observed) -> Option<Record> {
     let wish = wish(observed)?;
     let from = observed.record.primary_ordinal()?;
@@ -112,8 +111,7 @@ pub(super) fn begin(observed: &Observed) -> Option<Record> {
         return None;
     }
     let alone = observed.spec.replicas == 1 && !observed.is_extra(from);
-    // Only what a user asked for is remembered: other wishes come again in every
-    // pass, and would be recorded in every pass.
+    // Only user requests are marked. Automatic triggers would cause a write on every pass.
     if is_asked(observed, &wish.id) && (wish.to == Some(from) || alone) {
         return Some(Record {
             handled_requests: request::handled_with(observed, &wish.id, wish.to),
@@ -141,7 +139,7 @@ pub(super) fn begin(observed: &Observed) -> Option<Record> {
     })
 }
 
-/// Why a wished switchover does not begin; `None`: none is wished, or nothing hinders it.
+/// The reason why a pending switchover cannot start, if any.
 pub(crate) fn hindrance(observed: &Observed) -> Option<String> {
     let wish = wish(observed)?;
     if wish.to.is_some() && wish.to == observed.record.primary_ordinal() {
@@ -153,14 +151,14 @@ pub(crate) fn hindrance(observed: &Observed) -> Option<String> {
         .map(|why| format!("switchover {} waits: {why}", wish.id))
 }
 
-/// Whether a user asked for it, and not the state of the cluster.
+/// Whether the ID belongs to the user's current request.
 fn is_asked(observed: &Observed, id: &str) -> bool {
     let request = observed.request.as_ref();
     request.is_some_and(|request| request.id == id)
 }
 
-/// A wish that comes again in every pass would freeze the primary again and again,
-/// for as long as what hinders it lasts: it rests after each attempt.
+/// Delays an automatic switchover after a failed attempt, so that it does not freeze the primary on
+/// every pass.
 fn put_off(observed: &Observed, wish: &Wish) -> Result<(), String> {
     if is_ending(observed) || is_asked(observed, &wish.id) || !froze_in_vain(observed) {
         return Ok(());
@@ -175,7 +173,7 @@ fn put_off(observed: &Observed, wish: &Wish) -> Result<(), String> {
     ))
 }
 
-/// so-1.
+/// Selects the switchover target (so-1).
 fn candidate(observed: &Observed, wish: &Wish) -> Result<Ordinal, String> {
     provable(observed)?;
     let mut refusals = Vec::new();
@@ -190,9 +188,8 @@ fn candidate(observed: &Observed, wish: &Wish) -> Result<Ordinal, String> {
             Err(why) => refusals.push(format!("{} {why}", observed.name(member.ordinal))),
         }
     }
-    // The lowest version (a newer one does not replicate to an older one), then one
-    // that need not hand over again, then the one that has applied most: clients wait
-    // until it has everything.
+    // Prefer the lowest MySQL version (a source must not be newer than its replicas), then no
+    // pending fence, then the most applied transactions (the shortest write downtime).
     fit.sort_by_key(|ordinal| {
         let server = observed.server(*ordinal);
         let applied = server.map(|server| std::cmp::Reverse(server.executed.count()));
@@ -245,7 +242,7 @@ fn fitness(observed: &Observed, ordinal: Ordinal) -> Result<(), String> {
     match replication {
         None => Err("does not replicate".to_owned()),
         Some(r) if !r.applier => Err("does not apply".to_owned()),
-        // Without the number: it ticks.
+        // Omit the actual lag, which would change the status on every pass.
         Some(r) if r.lag_seconds.is_some_and(|lag| lag > lag_max(observed)) => {
             Err(format!("is more than {} s behind", lag_max(observed)))
         }
@@ -267,12 +264,12 @@ fn is_leaving(observed: &Observed) -> bool {
     };
     let instance = observed.instances.get(&primary);
     let pod = instance.map(|instance| &instance.pod);
-    // Deleted by force, and its kubelet has not heard of it yet: Services have.
+    // After a forced deletion, Services drop the Pod before the kubelet stops it.
     let is_gone = pod.is_some_and(Seen::is_absent) && observed.agent(primary).is_some();
     is_ending(observed) || is_gone || pod.and_then(Seen::present).is_some_and(|pod| pod.deleting)
 }
 
-/// so-3 and so-4.
+/// Freezes the primary, fences the members and records the new primary (so-3, so-4).
 pub(super) fn plan(observed: &Observed) -> Steps {
     let mut steps = Steps::default();
     let record = &observed.record;
@@ -312,7 +309,7 @@ pub(super) fn plan(observed: &Observed) -> Steps {
     steps
 }
 
-/// Without a confirmed freeze the loss of the primary is a failover like any other.
+/// Starts a normal failover if the primary fails before the members are fenced.
 fn lost_meanwhile(observed: &Observed) -> Option<Record> {
     let primary = observed.record.primary.as_ref()?;
     match crate::primary::suspicion(observed, primary) {
@@ -332,7 +329,7 @@ fn freeze(observed: &Observed, transition: &Transition) -> Directive {
     }
 }
 
-/// Once this hand-over is through, or given up. Of our own wishes none is remembered.
+/// The handled requests after this switchover completes or aborts. Automatic ones are omitted.
 fn handled(observed: &Observed, transition: &Transition) -> Vec<String> {
     match is_asked(observed, &transition.id) {
         true => {
@@ -344,11 +341,11 @@ fn handled(observed: &Observed, transition: &Transition) -> Vec<String> {
     }
 }
 
-/// The primary stays: recorded first, opened again by `primary::serve` afterwards.
+/// Records the abort. A later pass re-enables writes on the primary.
 fn undo(observed: &Observed, transition: &Transition) -> Record {
     let next = observed.record.next();
     let handled_requests = handled(observed, transition);
-    // As in an aborted failover.
+    // The epoch is raised as in an aborted failover.
     let epoch = next.epoch + u64::from(answered_without(observed).is_none());
     Record {
         transition: None,
@@ -358,7 +355,7 @@ fn undo(observed: &Observed, transition: &Transition) -> Record {
     }
 }
 
-/// The candidate reaches G, then the receivers are stopped.
+/// Waits until the target has applied all the primary's transactions, then fences the members.
 fn collect(observed: &Observed, transition: &Transition, server: &Server, steps: &mut Steps) {
     let Some(to) = transition.to else { return };
     let complete = frozen_set_is_fenced(observed, transition)
@@ -371,7 +368,7 @@ fn collect(observed: &Observed, transition: &Transition, server: &Server, steps:
     let reached = candidate.is_some_and(|it| it.executed.contains(&server.executed));
     let gets_there = candidate.is_some_and(|it| approaches(it, server));
     if provable(observed).is_err() || !(reached || gets_there) || is_late(observed) {
-        // Clients wait for as long as the primary is frozen: rather not now.
+        // Abort, because writes are down while the primary is frozen.
         steps.record(Some(undo(observed, transition)));
         return;
     }
@@ -385,7 +382,7 @@ fn fence(observed: &Observed, transition: &Transition, server: &Server, steps: &
         let other = observed.server(member.ordinal);
         let complete = other.is_some_and(|it| it.received().contains(&server.executed));
         let fenced = crate::semisync::fenced_member(observed, member, transition.since).is_ok();
-        // One that receives nothing more is fenced as it is.
+        // A disconnected member cannot catch up, so it is fenced immediately.
         let comes = other.is_some_and(|it| it.follows(server.uuid).is_some());
         if (complete || !comes) && !fenced && observed.agent(member.ordinal).is_some() {
             steps.order(observed, member.ordinal, Directive::Fence);
@@ -393,7 +390,8 @@ fn fence(observed: &Observed, transition: &Transition, server: &Server, steps: &
     }
 }
 
-/// |K|−k+1 receivers are stopped, the candidate's among them and with R = executed.
+/// The target and its future members, once |K|−k+1 members including the target are fenced and it
+/// has applied everything they received.
 fn frozen_set_is_fenced(
     observed: &Observed,
     transition: &Transition,
@@ -425,7 +423,8 @@ fn frozen_set_is_fenced(
     Some((chosen, ackers))
 }
 
-/// so-4. `strict`: the old primary confirmed that it froze with exactly G.
+/// Records the new primary (so-4). `strict` means that the old primary confirmed freezing with
+/// exactly the target's GTID set.
 fn hand_over(
     observed: &Observed,
     transition: &Transition,

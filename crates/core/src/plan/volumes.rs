@@ -1,7 +1,5 @@
-//! Volumes that instances left: given up in the record and then deleted, or
-//! marked and kept, as [`crate::disposal`] says, some of them for a set time; the
-//! mark goes when an instance is on the volume again. Never deletes what is not
-//! recorded as given up.
+//! Retains, reuses and deletes PVCs. A PVC is deleted only after the HA record lists it as pending
+//! deletion.
 
 use super::{Steps, leave};
 use crate::action::Action;
@@ -9,8 +7,8 @@ use crate::disposal::{Deletable, Disposal, disposal, kept_for_seconds};
 use crate::observed::{Claim, KeptBecause, LeftVolume, Mysqld, Observed, Seen};
 use crate::record::{GivenUp, Ordinal, Record};
 
-/// R1: what is given up is recorded before its Pod goes, together with the next
-/// generation: whoever makes this instance again makes it on another volume.
+/// Records a scaled-down PVC as pending deletion before its Pod is deleted (R1). The same write
+/// raises the generation, so that a scale-up uses a new volume.
 pub(super) fn give_up(observed: &Observed) -> Option<Record> {
     let (ordinal, claim) = undecided(observed)
         .find(|(ordinal, _)| disposal(observed, *ordinal) == Disposal::Delete)?;
@@ -23,9 +21,8 @@ pub(super) fn give_up(observed: &Observed) -> Option<Record> {
     Some(next)
 }
 
-/// R1 again, for one that was replaced and kept for as long as the spec says. Its
-/// generation is past already. One at a time, the oldest first, and only while all is well:
-/// until it is gone the cluster is not Healthy.
+/// Records the oldest expired replaced PVC as pending deletion. PVCs expire one at a time, because
+/// this runs only while `Healthy` and a pending deletion ends that.
 pub(super) fn expired(observed: &Observed) -> Option<Record> {
     let left = observed.left.present()?.iter();
     let due = left.filter_map(|volume| {
@@ -42,7 +39,7 @@ pub(super) fn expired(observed: &Observed) -> Option<Record> {
     Some(next)
 }
 
-/// What is deleted, or on its way, is forgotten, and so is what somebody wants to keep.
+/// Drops pending deletions whose PVC is gone, terminating or now retained by a user.
 pub(super) fn forget(observed: &Observed) -> Option<Record> {
     let Seen::Present(left) = &observed.left else {
         return None;
@@ -65,7 +62,7 @@ pub(super) fn forget(observed: &Observed) -> Option<Record> {
     (next.given_up != observed.record.given_up).then_some(next)
 }
 
-/// Those that leave, have stopped, and of whose volume nothing is decided yet.
+/// The stopped surplus instances whose PVC still needs a retention decision.
 fn undecided(observed: &Observed) -> impl Iterator<Item = (Ordinal, &Claim)> {
     leave::leaving(observed).filter_map(|ordinal| {
         let instance = observed.instances.get(&ordinal)?;
@@ -79,8 +76,8 @@ fn undecided(observed: &Observed) -> impl Iterator<Item = (Ordinal, &Claim)> {
     })
 }
 
-/// Its volume is decided about, by us or by whoever deleted the claim: the Pod may go,
-/// where [`crate::last_use`] lets it.
+/// Whether the PVC is retained, pending deletion, terminating or gone, so that the scale-down can
+/// proceed to the Pod.
 pub(super) fn is_decided(observed: &Observed, claim: &Seen<Claim>) -> bool {
     match claim {
         Seen::Present(claim) => {
@@ -91,7 +88,7 @@ pub(super) fn is_decided(observed: &Observed, claim: &Seen<Claim>) -> bool {
     }
 }
 
-/// Marks and deletions.
+/// Plans retention annotations and PVC deletions.
 pub(super) fn plan(observed: &Observed) -> Steps {
     let mut steps = Steps::default();
     for (ordinal, claim) in undecided(observed) {
@@ -150,7 +147,7 @@ fn left(observed: &Observed, volume: &LeftVolume) -> Option<Action> {
     })
 }
 
-/// A volume that is recorded as given up and still there, in words.
+/// Describes the first PVC that is pending deletion.
 pub(crate) fn is_being_deleted(observed: &Observed) -> Option<String> {
     let GivenUp {
         instance,

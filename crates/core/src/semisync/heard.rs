@@ -1,12 +1,12 @@
-//! Who is heard, and by whom: an acker that hears nothing from the primary acknowledges
-//! nothing, and one that we do not hear may all the same. Never takes silence for absence.
+//! Estimates which members can acknowledge. One that receives nothing from the primary cannot,
+//! while one that only the operator cannot reach still may.
 
 use super::acknowledging;
 use crate::observed::{Observed, Seen};
 use crate::record::{Member, Ordinal};
 
-/// The attached ackers whose acknowledgements come. One whose link is cut calls itself
-/// attached until TCP gives up; while commits wait, its silence says more.
+/// The members whose acknowledgements arrive. A partitioned replica reports being attached until
+/// its connection times out, so while commits wait, heartbeats decide.
 pub fn heard(observed: &Observed) -> Vec<Ordinal> {
     let waits = observed
         .primary_server()
@@ -16,9 +16,8 @@ pub fn heard(observed: &Observed) -> Vec<Ordinal> {
     ackers
 }
 
-/// Whether commits may get through with so many ackers. Whose agent does not answer us may
-/// acknowledge all the same, unless its Pod is known to have ended: whether commits wait,
-/// the primary knows.
+/// Whether commits may succeed with this many confirmed members. Unreachable members whose Pod may
+/// be running count too, unless the primary reports stalled commits.
 pub(crate) fn may_be_enough(observed: &Observed, ackers: usize) -> bool {
     let k = observed.record.k as usize;
     let is_stalled = observed
@@ -39,8 +38,7 @@ pub(crate) fn may_be_enough(observed: &Observed, ackers: usize) -> bool {
     ackers >= k || (!is_stalled && ackers + unseen >= k)
 }
 
-/// Whether the primary's heartbeats (every 0.5 s) have not reached it for
-/// `silenceSeconds`.
+/// Whether the replica has missed the primary's heartbeats (every 0.5 s) for `silenceSeconds`.
 pub(crate) fn hears_nothing(observed: &Observed, ordinal: Ordinal) -> bool {
     let agent = observed.agent(ordinal);
     let silent = agent.and_then(|agent| agent.source_silent_milliseconds);

@@ -1,5 +1,4 @@
-//! R4: agents that know more than `status.ha` says. Nothing is done on a record
-//! that is older than what they know; what is missing for going on is said.
+//! Detects a stale or lost HA record (R4) and explains how to recover.
 
 use super::{Judgement, Situation, judged};
 use crate::adoption::{
@@ -9,7 +8,7 @@ use crate::consent::to_adopt;
 use crate::observed::{Memory, Mode, Observed, Volume};
 use crate::record::Ordinal;
 
-/// R4: never act on a record that is older than what the agents know.
+/// Returns `StatusBehind` if an agent or a volume is newer than the record.
 pub(super) fn status_behind(observed: &Observed) -> Option<Judgement> {
     let version = observed.record.version;
     if version == 0
@@ -50,7 +49,7 @@ pub(super) fn status_behind(observed: &Observed) -> Option<Judgement> {
     Some(judged(Situation::StatusBehind, why))
 }
 
-/// Before an agent is heard that knows more, a volume may show that there was more.
+/// Detects a stale record from a PVC's generation, before its agent has reported.
 fn made_later(observed: &Observed) -> Option<Judgement> {
     let volume = volume_of_later(observed).filter(|_| !takes_over(observed))?;
     let next = match observed.is_needed(volume.ordinal) {
@@ -74,7 +73,7 @@ fn made_later(observed: &Observed) -> Option<Judgement> {
     Some(judged(Situation::StatusBehind, why))
 }
 
-/// `spec.adopt`, when agents tell what is on their volumes.
+/// The progress of `spec.adopt` after agents have reported their stored records.
 fn goes_on(observed: &Observed) -> String {
     if let Some(lacking) = lacking(observed) {
         return lacking;
@@ -94,7 +93,7 @@ fn goes_on(observed: &Observed) -> String {
     )
 }
 
-/// Before any agent has told what is on its volume.
+/// The progress of `spec.adopt` before any agent has reported.
 pub(super) fn taking_over(observed: &Observed) -> String {
     if observed.left.present().is_none() {
         return "spec.adopt: which volumes there are is not known yet".to_owned();
@@ -104,7 +103,7 @@ pub(super) fn taking_over(observed: &Observed) -> String {
     })
 }
 
-/// Instances that are wanted and left no volume.
+/// Reports desired instances that have no volume to adopt.
 fn lacking(observed: &Observed) -> Option<String> {
     let wanted = (0..observed.spec.replicas).map(Ordinal);
     let lacks = |ordinal: &Ordinal| newest_volume(observed, *ordinal).is_none();
@@ -119,7 +118,7 @@ fn lacking(observed: &Observed) -> Option<String> {
     })
 }
 
-/// Data of which no agent of this resource tells a record: it may be anybody's.
+/// An instance that has data but no stored record of this cluster.
 fn volume_of_nobody(observed: &Observed) -> Option<Ordinal> {
     let mut all = observed.instances.keys().copied();
     all.find(|ordinal| {

@@ -1,5 +1,5 @@
-//! What situations are called, and the last of them: the recorded primary runs and
-//! answers. Never asks whether it should be given up: that was judged before.
+//! Situation names, and the situations in which the recorded primary is running and has passed
+//! failure detection.
 
 use std::fmt;
 
@@ -13,8 +13,7 @@ use crate::semisync::{
 use crate::steady;
 
 impl Situation {
-    /// Whether the recorded primary runs and is the one to stay: only then do
-    /// instances leave.
+    /// Whether the primary is running and not being replaced. Instances are removed only then.
     pub(crate) fn serves(self) -> bool {
         match self {
             Self::Opening
@@ -41,8 +40,7 @@ impl Situation {
         }
     }
 
-    /// Its name, as status, conditions, metrics and docs have it. The reasons of conditions
-    /// are a closed list: this one.
+    /// The stable name used in the status, condition reasons, metrics and docs.
     pub fn word(self) -> &'static str {
         match self {
             Self::Deleting => "Deleting",
@@ -76,7 +74,7 @@ impl fmt::Display for Situation {
     }
 }
 
-/// What a primary that takes no writes does with readers (section 9).
+/// Describes read access on a primary that does not accept writes yet (section 9).
 fn readers(observed: &Observed, access: Access) -> &'static str {
     match (observed.spec.reads, access) {
         (Reads::Strict, _) => "; reads wait as well (spec.reads is Strict)",
@@ -87,7 +85,7 @@ fn readers(observed: &Observed, access: Access) -> &'static str {
     }
 }
 
-/// Whether it hands over is the plan's business; why it does not is said here.
+/// Describes a full primary volume and whether a switchover is possible.
 fn no_room(observed: &Observed, primary: Ordinal) -> String {
     let name = observed.name(primary);
     let hindrance = crate::plan::switchover_hindrance(observed);
@@ -103,7 +101,7 @@ fn no_room(observed: &Observed, primary: Ordinal) -> String {
     )
 }
 
-/// It runs and takes no writes yet.
+/// Explains why a running primary does not accept writes yet.
 fn opening(observed: &Observed, name: &str, server: &Server) -> Judgement {
     let attached = attached(observed).len();
     let (k, wanted) = (observed.record.k, k_wanted(observed.spec.replicas));
@@ -130,7 +128,7 @@ fn opening(observed: &Observed, name: &str, server: &Server) -> Judgement {
     )
 }
 
-/// Commits wait, and ackers that call themselves attached hear nothing.
+/// Describes waiting commits while attached members receive no heartbeats.
 fn cut_off(observed: &Observed, name: &str) -> String {
     let heard = heard(observed);
     let ackers = acknowledging(observed).into_iter();
@@ -142,9 +140,9 @@ fn cut_off(observed: &Observed, name: &str) -> String {
     )
 }
 
-/// k = 0 outlives a `Continue` that the spec asks for no more. Commits are not made to wait
-/// before ackers are there: a cluster that was scaled up looks the same, and waits for its
-/// first k without that. Empty where commits are acknowledged, or need not be.
+/// Warns that k is still 0 in a multi-instance cluster. After a change from `Continue` to `Block`,
+/// commits wait only once replicas are attached, because the record looks like a scale-up from one
+/// instance.
 fn still_alone(observed: &Observed, name: &str) -> String {
     if observed.record.k > 0 || k_wanted(observed.spec.replicas) == 0 {
         return String::new();
@@ -156,7 +154,7 @@ fn still_alone(observed: &Observed, name: &str) -> String {
     )
 }
 
-/// Whatever the reason is, nobody who writes gets an answer.
+/// Describes stalled commits with no known cause.
 fn stalled(observed: &Observed, name: &str) -> String {
     format!(
         "{name} serves, but commits wait, and none has ended for seconds, though {} call themselves attached. \
@@ -165,7 +163,7 @@ fn stalled(observed: &Observed, name: &str) -> String {
     )
 }
 
-/// The recorded primary runs.
+/// Classifies a cluster whose recorded primary is running.
 pub(super) fn serving(observed: &Observed) -> Judgement {
     let (Some(primary), Some(server)) = (&observed.record.primary, observed.primary_server())
     else {

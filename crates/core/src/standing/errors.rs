@@ -1,43 +1,40 @@
-//! The server's errors that attaching or starting again would not mend, by their
-//! numbers. Never reads more of a message than it must.
+//! Recognizes MySQL and kubelet errors that a simple retry would not fix.
 
 use crate::observed::{Pod, Server};
 
-/// ER_SERVER_SOURCE_FATAL_ERROR_READING_BINLOG: attaching again changes nothing.
+/// ER_SERVER_SOURCE_FATAL_ERROR_READING_BINLOG: the source has purged the required binlogs.
 pub(super) fn purged_at_source(server: &Server) -> Option<String> {
     let error = server.replication.as_ref()?.receiver_error.as_ref()?;
     (error.starts_with("13114") && error.contains("purged")).then(|| error.clone())
 }
 
-/// ER_REPLICA_RELAY_LOG_READ_FAILURE: what was received cannot be read.
+/// ER_REPLICA_RELAY_LOG_READ_FAILURE: the relay log is unreadable.
 pub fn is_relay_log_damage(applier_error: &str) -> bool {
     applier_error.starts_with("13121 ")
 }
 
-/// ER_DISK_FULL, ER_RECORD_FILE_FULL (also of a table that may not grow) and
-/// ER_ERROR_ON_WRITE: the applier stops, and mysqld does not start it again when there
-/// is room.
+/// ER_DISK_FULL, ER_RECORD_FILE_FULL (also for a table size limit) or ER_ERROR_ON_WRITE. mysqld
+/// does not restart the applier when space is freed.
 pub fn is_want_of_room(applier_error: &str) -> bool {
     let mut numbers = ["1021 ", "1114 ", "1026 "].into_iter();
     numbers.any(|number| applier_error.starts_with(number))
 }
 
-/// CR_SERVER_LOST, while nothing came after the source had taken the connection. One that
-/// is not reached (2003), refuses, or ends the connection gives another error.
+/// CR_SERVER_LOST before the handshake of an accepted connection. An unreachable source (2003), or
+/// one that refuses or closes the connection, gives a different error.
 pub fn is_login_that_hangs(receiver_error: &str) -> bool {
     receiver_error.starts_with("2013 ")
         && receiver_error.contains("waiting for initial communication packet")
 }
 
-/// The applier has stopped, and would stop there again: it is not started anew,
-/// nor does an order of ours clear the error.
+/// The applier's relay log read error. A restart would fail at the same place, so no command
+/// restarts the applier or clears the error.
 pub(super) fn damaged_relay_logs(server: &Server) -> Option<String> {
     let error = server.replication.as_ref()?.applier_error.as_ref()?;
     is_relay_log_damage(error).then(|| error.clone())
 }
 
-/// mysqld's errors about what stands in its option file (`mysys_err.h`): a suffix,
-/// a name or a value that it does not take.
+/// mysqld's error codes for an invalid option name, value or suffix (`mysys_err.h`).
 const OF_SETTINGS: [&str; 14] = [
     "MY-000058",
     "MY-000067",
@@ -55,8 +52,7 @@ const OF_SETTINGS: [&str; 14] = [
     "MY-000079",
 ];
 
-/// What to do about a start that failed, where the error alone does not say where;
-/// empty where it is another one.
+/// A hint to check `spec.config` if a startup error concerns an option; otherwise empty.
 pub(crate) fn remedy(error: &str) -> &'static str {
     match OF_SETTINGS.iter().any(|code| error.contains(code)) {
         true => " (correct it in spec.config, from which my.cnf is made)",
@@ -64,7 +60,7 @@ pub(crate) fn remedy(error: &str) -> &'static str {
     }
 }
 
-/// The kubelet's words for an image that cannot be had.
+/// The kubelet's reasons for an image that cannot be pulled.
 const OF_IMAGES: [&str; 4] = [
     "ErrImagePull",
     "ImagePullBackOff",
@@ -72,7 +68,7 @@ const OF_IMAGES: [&str; 4] = [
     "InvalidImageName",
 ];
 
-/// Why a Pod does not run, in Kubernetes' words, with what to do where they do not say it.
+/// The Kubernetes message for a Pod that is not running, with a hint for image errors.
 pub(crate) fn trouble_of(pod: &Pod) -> Option<String> {
     let trouble = pod.trouble.as_ref()?;
     let reason = pod.trouble_reason.as_deref().unwrap_or_default();

@@ -1,5 +1,4 @@
-//! On what grounds a tail goes or stays. Never finds one itself: proofs are
-//! re-3's, consents a human's.
+//! The justifications for rolling back errant transactions.
 
 use gtid::GtidSet;
 
@@ -8,19 +7,19 @@ use crate::consent::discard_command;
 use crate::observed::Observed;
 use crate::record::Ordinal;
 
-/// Why a tail may go.
+/// Why errant transactions may be rolled back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ground {
-    /// It is proved to be unacknowledged (re-3).
+    /// They are proven unacknowledged (re-3).
     Proved,
-    /// A human lets it go (re-4).
+    /// An administrator approved it (re-4).
     Consented,
-    /// One of the two held when the undo was begun.
+    /// The rollback is in progress and was justified when it started.
     Begun,
 }
 
 impl Ground {
-    /// In a sentence: "its tail …".
+    /// The phrase used in status messages.
     pub(crate) fn words(self) -> &'static str {
         match self {
             Ground::Proved => "is proved to be unacknowledged",
@@ -30,7 +29,7 @@ impl Ground {
     }
 }
 
-/// re-4, with the command that lets it go.
+/// The state for errant transactions that need a discard approval (re-4).
 pub(super) fn unproven(
     observed: &Observed,
     ordinal: Ordinal,
@@ -47,7 +46,7 @@ pub(super) fn unproven(
     }
 }
 
-/// What the agent found when it was to cut a tail off, if that was not as told.
+/// The agent's message, if it rejected the binlog truncation.
 pub(super) fn refused_trim(observed: &Observed, ordinal: Ordinal) -> Option<String> {
     let refusal = observed.instances.get(&ordinal)?.refusal.as_ref()?;
     (refusal.act == "Trim").then(|| refusal.message.clone())

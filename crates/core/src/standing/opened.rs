@@ -1,13 +1,12 @@
-//! A server that takes writes and is not the primary. Either way it is killed and
-//! compared; only what is said of it differs. Never says who it was: a former primary
-//! that the record has forgotten looks the same.
+//! Classifies a writable server that is not the primary. It is always killed and compared; only the
+//! status differs.
 
 use super::Standing;
 use crate::observed::{Observed, Server};
 use crate::record::Ordinal;
 
-/// The record says of a former primary that it was one. Of any other somebody switched
-/// `super_read_only` off, and learns what to do instead.
+/// A server with a `deposed` entry is a former primary. On any other, `super_read_only` was
+/// disabled manually, or the entry was lost.
 pub(super) fn standing(observed: &Observed, ordinal: Ordinal, server: &Server) -> Standing {
     if observed.record.deposed(server.uuid).is_some() {
         return Standing::ToKill;

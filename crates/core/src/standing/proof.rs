@@ -1,13 +1,13 @@
-//! What proves that a tail was not acknowledged (re-3). Never takes what nobody
-//! said for what nobody did.
+//! Proves that errant transactions were never acknowledged (re-3). A missing report fails the
+//! proof.
 
 use gtid::{GtidSet, Uuid};
 
 use crate::observed::{Agent, Observed, OnDisk};
 use crate::record::{Deposed, Ordinal};
 
-/// re-3: is every GTID of the tail proved to be unacknowledged? Also on a
-/// replica that received the tail of a server that was deposed.
+/// Proves every errant GTID unacknowledged and returns the latest epoch involved. This also covers
+/// a replica that received them from a former primary.
 pub(super) fn proved_unacknowledged(
     observed: &Observed,
     errant: &GtidSet,
@@ -48,7 +48,7 @@ fn strict_record(observed: &Observed, uuid: Uuid) -> Result<&Deposed, String> {
             .filter_map(|of| observed.agent(*of));
         let migrated = match agents.any(|agent| agent.uuid() == Some(uuid)) {
             true => "",
-            // A primary that followed it was lost, and the next one does not by itself.
+            // They may come from an external source, which a new primary does not inherit.
             false => {
                 ". If data is migrated from that server into this cluster, discard nothing: \
                  have the primary replicate from it again, and this instance returns by itself"
@@ -67,7 +67,7 @@ fn strict_record(observed: &Observed, uuid: Uuid) -> Result<&Deposed, String> {
     Ok(deposed)
 }
 
-/// The mark of a deposed server is with its own agent: all have to be asked.
+/// Checks every agent for a `notStrict` mark, since only the former primary's agent has it.
 fn nobody_noted(observed: &Observed, deposed: &Deposed) -> Result<(), String> {
     let epoch = deposed.epoch;
     if deposed.unasked {
@@ -95,7 +95,7 @@ fn nobody_noted(observed: &Observed, deposed: &Deposed) -> Result<(), String> {
     Ok(())
 }
 
-/// A clean shutdown answers OK to whoever waits (fact 5).
+/// Fails if a clean shutdown followed the transactions, which may have confirmed them (fact 5).
 fn never_stopped_after(data: &OnDisk, errant: &GtidSet) -> Result<(), String> {
     let in_tail = data
         .tail

@@ -1,11 +1,10 @@
-//! Whose acknowledgements shall not count, whatever they are worth now. Never says
-//! that they count no more: that is R5's to do.
+//! Detects faulty members. They still count until they are removed from K (R5).
 
 use super::Standing;
 use super::errors::damaged_relay_logs;
 use crate::observed::Server;
 
-/// It holds less than its GTIDs say.
+/// Detects a server that has less data than its GTIDs indicate.
 pub(super) fn holds_less(server: &Server) -> Option<Standing> {
     let filtered = server.filtered.clone().map(Standing::LacksRows);
     let damage = || damaged_relay_logs(server).map(Standing::RelayLogsDamaged);
@@ -13,10 +12,9 @@ pub(super) fn holds_less(server: &Server) -> Option<Standing> {
 }
 
 impl Standing {
-    /// Why it acknowledges and shall not: it cannot read what it received, or it holds
-    /// what the primary never had. Only a comparison with the living primary shows
-    /// the latter, so that it must have left before that one dies: an election
-    /// cannot tell it from what an application wrote under a name of its own.
+    /// The data fault that disqualifies a member, if any. An errant member must leave K while the
+    /// primary is alive, because an election cannot distinguish errant transactions from
+    /// application writes with explicit GTIDs.
     pub(crate) fn unfit(&self) -> Option<&'static str> {
         match self {
             Self::RelayLogsDamaged(_) => Some("cannot read what it received"),

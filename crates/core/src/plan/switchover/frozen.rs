@@ -1,5 +1,4 @@
-//! A primary that takes no writes for its hand-over, and for how long at most: clients
-//! wait for it. Never decides to whom it hands over.
+//! Tracks and limits the time that a primary is frozen (read-only) for a switchover.
 
 use crate::observed::{Access, Observed, Server};
 use crate::primary::provable;
@@ -7,14 +6,14 @@ use crate::record::{Ordinal, Step, Transition};
 use crate::semisync::Fenced;
 use crate::waits::{FROZEN_FOR_MILLISECONDS, is_frozen_for_long};
 
-/// Read-only as confirmed after the record said so, and nobody waits.
+/// Whether the server is confirmed read-only under this transition, with no waiting commits.
 pub(super) fn frozen(server: &Server, transition: &Transition) -> bool {
     server.as_of_version >= transition.since
         && matches!(server.access, Access::Closed | Access::Reads)
         && !server.waiters
 }
 
-/// Its agent says who does not let it.
+/// Whether the agent rejected the freeze, for example because of a long transaction.
 pub(super) fn refused(observed: &Observed, transition: &Transition, primary: Ordinal) -> bool {
     let refusal = observed
         .instances
@@ -23,21 +22,20 @@ pub(super) fn refused(observed: &Observed, transition: &Transition, primary: Ord
     refusal.is_some_and(|refusal| refusal.act == "Freeze" && refusal.version >= transition.since)
 }
 
-/// The primary's agent got SIGTERM: it opens for nobody any more, and ends by itself.
+/// Whether the primary's agent has received SIGTERM, after which it never re-enables writes.
 pub(super) fn is_ending(observed: &Observed) -> bool {
     let primary = observed.record.primary_ordinal();
     let agent = primary.and_then(|primary| observed.agent(primary));
     agent.is_some_and(|agent| agent.terminating)
 }
 
-/// The transition, while a primary is to be frozen for it or is.
+/// The transition, if it is at step `Demoting`.
 fn demoting(observed: &Observed) -> Option<&Transition> {
     let transition = observed.record.transition.as_ref()?;
     (transition.step == Step::Demoting).then_some(transition)
 }
 
-/// The primary, while its hand-over ends with that it cannot be frozen, or has been for
-/// too long.
+/// The primary, if its freeze was rejected or has timed out.
 pub(crate) fn freezes_in_vain(observed: &Observed) -> Option<Ordinal> {
     let transition = demoting(observed)?;
     let primary = observed.record.primary_ordinal()?;
@@ -45,7 +43,7 @@ pub(crate) fn freezes_in_vain(observed: &Observed) -> Option<Ordinal> {
     is_over.then_some(primary)
 }
 
-/// Whether clients wait for a hand-over: the primary takes no writes for it.
+/// Whether the primary is currently frozen for a switchover.
 pub(crate) fn is_frozen(observed: &Observed) -> bool {
     let transition = demoting(observed);
     let server = observed.primary_server();
@@ -54,20 +52,20 @@ pub(crate) fn is_frozen(observed: &Observed) -> bool {
         .is_some_and(|(transition, server)| frozen(server, transition))
 }
 
-/// So long that the primary goes on. Not one that ends anyway.
+/// Whether the freeze has lasted too long. A terminating primary has no limit.
 pub(super) fn is_late(observed: &Observed) -> bool {
     is_frozen_for_long(observed) && !is_ending(observed)
 }
 
-/// The candidate is attached and applies: it will reach what the primary has.
+/// Whether the target is receiving and applying, so that it will catch up.
 pub(super) fn approaches(candidate: &Server, primary: &Server) -> bool {
     candidate
         .follows(primary.uuid)
         .is_some_and(|r| r.applier && r.applier_error.is_none())
 }
 
-/// What a frozen primary waits for, or why it waits no more; `None`: it is not frozen, or
-/// hands over now.
+/// Describes what a frozen primary is waiting for, or why the switchover aborts. `None` if it is
+/// not frozen or the switchover can complete.
 pub(crate) fn waits_for(observed: &Observed) -> Option<String> {
     let transition = demoting(observed).filter(|_| is_frozen(observed))?;
     let (to, server) = (transition.to?, observed.primary_server()?);
