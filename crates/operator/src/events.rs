@@ -1,12 +1,10 @@
-//! The catalogue of Kubernetes events: reason, type and sentence of everything
-//! that is worth telling. Published aside from the passes, so that a slow API
-//! server never delays a failover; the same words about the same object are
-//! told once a minute at most. Never decides anything.
+//! Kubernetes event reasons and a rate-limited publisher.
 //!
-//! Which pass an event is of stands in the log, not in the event: a line "told" with
-//! its reason, note and object is written when it is published, in the span of that
-//! pass. kube's Recorder takes no annotations, and its `note` and `action` make the
-//! series: with a pass in either, nothing would be told as the same thing again.
+//! Events are published by a background task so that a slow API server cannot delay a failover.
+//!
+//! Events carry no pass id: kube's `Recorder` does not support annotations, and an id in `note` or
+//! `action` would prevent aggregation into a series. Instead, each event is logged as "event
+//! published" in the span of its pass.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,159 +19,157 @@ use tracing::{Instrument, Span};
 
 use crate::resources::namespace_ends;
 
-/// The same words about the same object are told so often within a minute at
-/// most: what happened twice is told twice, as one series, and a loop is not.
+/// The limit on identical events per object and window. Recurrences show, but loops cannot flood.
 const REPEATS_MAX: usize = 4;
 const REPEAT: Duration = Duration::from_mins(1);
-/// And not sooner after each other than this.
+/// The minimum time between identical events.
 const PAUSE: Duration = Duration::from_secs(5);
-/// Events that wait for the API server; more are dropped, and that is logged.
+/// When the queue is full, new events are dropped with a warning.
 const WAITING_MAX: usize = 1024;
-/// A publication that takes longer is given up.
 const PUBLISH: Duration = Duration::from_secs(5);
 
-/// What can be told. The variant's name is the event's reason.
+/// The `reason` of a Kubernetes event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::VariantArray)]
 pub enum Reason {
     /// The first primary was recorded.
     ClusterBootstrapped,
-    /// All is as wanted again.
+    /// The cluster became healthy.
     ClusterHealthy,
-    /// The primary serves; something else is not as wanted.
+    /// The primary is available, but the cluster is not fully healthy.
     ClusterDegraded,
-    /// The primary is silent or gone.
+    /// The primary is unreachable or missing.
     PrimarySuspected,
-    /// fo-1.
+    /// A failover was recorded (fo-1).
     FailoverStarted,
-    /// fo-2: so few can still acknowledge that no commit can be.
+    /// Enough semi-sync replicas are fenced that the old primary cannot confirm commits (fo-2).
     AckersFenced,
-    /// fo-5, so-4.
+    /// A new primary was recorded (fo-5, so-4).
     PrimaryElected,
-    /// fo-6: it is a source now.
+    /// The new primary was configured as the replication source (fo-6).
     PrimaryPromoted,
-    /// It takes writes.
+    /// The primary accepts writes.
     PrimaryOpened,
-    /// Kubernetes did not lead clients there in time.
+    /// The operator created a fallback EndpointSlice because Kubernetes was slow to update its own.
     WritersLed,
-    /// The old primary's mysqld is killed and stays so.
+    /// The old primary's mysqld was killed and stays stopped.
     PrimaryFenced,
-    /// The change of primary is over.
+    /// A failover completed.
     FailoverCompleted,
-    /// re-1: the recorded primary is started again where it is.
+    /// The recorded primary is being restarted in place (re-1).
     ResumeStarted,
-    /// so-2.
+    /// A switchover was recorded (so-2).
     SwitchoverStarted,
-    /// so-5.
+    /// A switchover completed (so-5).
     SwitchoverCompleted,
-    /// It was not done, and why.
+    /// A switchover request was rejected.
     SwitchoverRefused,
-    /// A failover or switchover was undone.
+    /// A failover or switchover was aborted.
     TransitionAborted,
-    /// An instance may acknowledge from now on.
+    /// An instance became a semi-sync replica.
     InstanceRejoined,
-    /// It may no longer.
+    /// An instance was removed from the semi-sync replicas.
     AckerRemoved,
-    /// A Pod was made.
+    /// A Pod was created.
     InstanceCreated,
     /// A Pod was deleted.
     InstanceDeleted,
-    /// An instance is more than `spec.replicas` asks for.
+    /// An instance will be removed by a scale-down.
     InstanceLeaves,
-    /// A person keeps an instance out of service, and it is.
+    /// A manual fence took effect.
     InstanceFenced,
-    /// No more.
+    /// A manual fence was removed.
     InstanceUnfenced,
-    /// What a person wants out of service cannot be, or is not there.
+    /// The requested instance cannot be fenced or does not exist.
     FenceRefused,
-    /// An annotation of ours that there is not.
+    /// An annotation with the operator's prefix is not recognized.
     AnnotationUnknown,
-    /// A volume that no instance uses is kept.
+    /// An unused PVC was retained.
     VolumeKept,
-    /// A volume was to go with its cluster, and its label keeps it.
+    /// The protection label prevents a PVC from being deleted with its cluster.
     VolumeStillProtected,
-    /// An instance is on a volume again that was kept.
+    /// A retained PVC is in use again.
     VolumeUsedAgain,
-    /// A volume is given up: the record says that it is to be deleted.
+    /// A PVC was marked for deletion in the HA record.
     VolumeGivenUp,
-    /// A volume that was given up was deleted.
+    /// A PVC marked for deletion was deleted.
     VolumeDeleted,
-    /// Somebody deleted the claim that an instance is on: its data goes with its Pod.
+    /// An instance's PVC is terminating. Its data will be lost when the Pod is deleted.
     VolumeBeingDeleted,
-    /// A clone began.
+    /// Cloning started.
     InstanceCloning,
-    /// A clone ended.
+    /// Cloning completed.
     InstanceCloned,
-    /// A long work of an agent failed.
+    /// An agent's background job failed.
     JobFailed,
-    /// Transactions that nobody acknowledged were archived and undone.
+    /// Unacknowledged transactions were saved and rolled back by a re-clone or relay log reset.
     TailArchived,
-    /// The same, and all other data stayed.
+    /// Unacknowledged transactions were saved and rolled back by binlog truncation.
     TailTrimmed,
-    /// An archive of such transactions is there.
+    /// An instance has a new archive of rolled-back transactions.
     TailKept,
-    /// It is not any more.
+    /// An archive of rolled-back transactions was removed.
     TailDropped,
-    /// Transactions of which that is not proved.
+    /// An instance has errant transactions that may have been acknowledged.
     ErrantUnproven,
-    /// fo-2 cannot be met.
+    /// Too few semi-sync replicas can be fenced for a safe failover (fo-2).
     Blocked,
-    /// fo-3.
+    /// No failover candidate has all the transactions of the others (fo-3).
     Diverged,
-    /// fo-3.
+    /// The failover candidates lack acknowledged transactions (fo-3).
     AckedDataMissing,
-    /// Section 11.
+    /// Acknowledged transactions may have been lost (docs/clustering.md, section 11).
     AckedDataUncertain,
-    /// What a human consented to was carried out.
+    /// An approval annotation was applied.
     ConsentHandled,
-    /// A consent does not name what is there.
+    /// An approval annotation does not match the cluster's state.
     ConsentRefused,
-    /// fo-4.
+    /// The failover candidate cannot apply its relay log (fo-4).
     ApplierBroken,
-    /// R4.
+    /// The HA record is older than one that an agent has seen (R4).
     StatusBehind,
-    /// `status.ha` holds something that is no record.
+    /// `status.ha` cannot be parsed.
     RecordUnreadable,
-    /// Commits wait: for ackers, or for the volume of the primary.
+    /// Commits are waiting for semi-sync replicas or the primary's disk.
     WritesWaiting,
     /// The primary's volume is full.
     DiskFull,
-    /// Fewer than k ackers, and commits go on as the spec asks.
+    /// Commits continue without enough semi-sync replicas, as the spec allows.
     Unprotected,
-    /// What an acknowledgement proves is another thing now.
+    /// The durability level changed.
     DurabilityChanged,
-    /// A primary that is not opened takes reads.
+    /// The primary serves reads while writes are still disabled.
     ReadsLetThrough,
-    /// An agent refused.
+    /// An agent rejected a command.
     OrderRefused,
-    /// An order or a write failed.
+    /// An agent command or API request failed.
     ActionFailed,
-    /// Another manager owns a field that we want.
+    /// Another field manager owns a field that the operator needs to set.
     FieldConflict,
-    /// A safety field was taken back from another manager.
+    /// The operator forced ownership of a safety-critical field.
     FieldTaken,
-    /// A field that somebody changed without holding it is as before.
+    /// The operator reverted a change to a field that no other manager owns.
     FieldPutBack,
-    /// One object is written again and again.
+    /// An object is being updated in a loop.
     ReconcileUnstable,
-    /// A forced setting that somebody changed is as forced again.
+    /// The operator reverted a change to an enforced MySQL variable.
     SettingPutBack,
-    /// The spec is refused.
+    /// The spec is invalid.
     SpecRefused,
-    /// No mysqld looked at changed settings before they are taken.
+    /// A configuration change is being applied without validation by mysqld.
     SettingsNotTried,
-    /// The spec refers to something that does not exist.
+    /// The spec refers to an object that does not exist.
     ReferenceMissing,
-    /// Owned objects cannot be brought about.
+    /// Reconciling the owned objects failed.
     ReconcileFailed,
     /// A certificate was renewed.
     CertificateRenewed,
-    /// Something that Katazuke owns was missing and was made again.
+    /// A missing owned object was recreated.
     ObjectCreated,
-    /// Something that Katazuke made and does not want any more was deleted.
+    /// An owned object that is no longer needed was deleted.
     ObjectDeleted,
     /// A Pod cannot start.
     InstanceTrouble,
-    /// A primary served again while no operator answered (section 12).
+    /// An agent resumed the primary without an operator (docs/clustering.md, section 12).
     PrimaryResumedAlone,
 }
 
@@ -255,7 +251,7 @@ impl Reason {
         }
     }
 
-    /// The word in `kubectl describe`.
+    /// The `reason` field of the Event.
     #[expect(clippy::too_many_lines, reason = "one line for each reason")]
     pub fn name(self) -> &'static str {
         match self {
@@ -333,17 +329,17 @@ impl Reason {
     }
 }
 
-/// One thing to tell.
+/// An event to publish.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Happening {
-    /// What.
+    /// The machine-readable reason.
     pub reason: Reason,
-    /// Names and values in a sentence.
+    /// The human-readable message.
     pub note: String,
 }
 
 impl Happening {
-    /// With a sentence.
+    /// Creates an event.
     pub fn new(reason: Reason, note: impl Into<String>) -> Self {
         Self {
             reason,
@@ -355,16 +351,16 @@ impl Happening {
 struct Told {
     about: ObjectReference,
     happening: Happening,
-    /// Of the pass.
+    /// The span of the pass that emitted the event.
     span: Span,
 }
 
-/// Tells events; cheap to clone.
+/// Queues events for publication. Cheap to clone.
 #[derive(Clone)]
 pub struct Voice(mpsc::Sender<Told>);
 
 impl Voice {
-    /// The voice, and the task that publishes.
+    /// Returns the publisher and its background task, which the caller must run.
     pub fn new(client: Client, instance: String) -> (Self, impl Future<Output = ()>) {
         let (sender, receiver) = mpsc::channel(WAITING_MAX);
         let reporter = Reporter {
@@ -377,7 +373,7 @@ impl Voice {
         )
     }
 
-    /// Tells something about an object.
+    /// Queues an event about an object without blocking.
     pub fn tell(&self, about: &ObjectReference, happening: Happening) {
         let told = Told {
             about: about.clone(),
@@ -385,7 +381,7 @@ impl Voice {
             span: Span::current(),
         };
         if let Err(error) = self.0.try_send(told) {
-            tracing::warn!(%error, "an event was dropped");
+            tracing::warn!(%error, "failed to queue event; dropping it");
         }
     }
 }
@@ -418,12 +414,12 @@ async fn publish_one(recorder: &Recorder, told: Told) {
     let (reason, note) = (&event.reason, event.note.as_deref());
     let (kind, name) = (about.kind.as_deref(), about.name.as_deref());
     match tokio::time::timeout(PUBLISH, recorder.publish(&event, &about)).await {
-        Ok(Ok(())) => tracing::info!(reason, note, kind, name, "told"),
+        Ok(Ok(())) => tracing::info!(reason, note, kind, name, "event published"),
         Ok(Err(error)) if namespace_ends(&error) => {}
         Ok(Err(error)) => {
-            tracing::warn!(%error, reason, note, kind, name, "cannot tell an event");
+            tracing::warn!(%error, reason, note, kind, name, "failed to publish event");
         }
-        Err(_) => tracing::warn!(reason, note, kind, name, "cannot tell an event in time"),
+        Err(_) => tracing::warn!(reason, note, kind, name, "timed out publishing event"),
     }
 }
 
@@ -467,9 +463,9 @@ mod tests {
         assert!(after(0, "b", &blocked));
         assert!(!after(4, "a", &blocked), "too soon");
         for seconds in [5, 10, 15] {
-            assert!(after(seconds, "a", &blocked), "it happened again");
+            assert!(after(seconds, "a", &blocked), "repeats are allowed");
         }
-        assert!(!after(20, "a", &blocked), "four a minute are enough");
+        assert!(!after(20, "a", &blocked), "at most four per minute");
         assert!(after(61, "a", &blocked));
     }
 }

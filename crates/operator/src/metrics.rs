@@ -1,6 +1,6 @@
-//! The catalogue of metrics; docs/metrics.md lists them. Nothing that a user typed
-//! becomes a label, apart from the names of clusters, of namespaces and of those
-//! who write our objects. Never decides anything.
+//! The operator's Prometheus metrics, documented in docs/metrics.md.
+//!
+//! The only user-controlled label values are names of clusters, namespaces and field managers.
 
 mod conditions;
 mod labels;
@@ -29,48 +29,48 @@ pub use situations::Situations;
 
 type Seconds = Gauge<f64, AtomicU64>;
 
-/// Everything that is measured.
+/// All operator metrics and their registry.
 pub struct Metrics {
     registry: Registry,
-    /// The situation that holds, and those that were there.
+    /// The current situation and the totals for past ones.
     pub situations: Situations,
-    /// 1 for the status that a condition has, 0 for the two others.
+    /// 1 for a condition's current status, 0 for the other two.
     pub condition: OfClusters<ConditionLabels, Gauge>,
-    /// 1 for the role that an instance serves in.
+    /// 1 for an instance's verified role.
     pub role: OfClusters<RoleLabels, Gauge>,
-    /// How many transactions an instance has and the primary has not.
+    /// Transactions that an instance has and the primary lacks.
     pub errant_transactions: OfClusters<InstanceLabels, Gauge>,
-    /// Rises with every change of the primary.
+    /// Increases with every change of primary.
     pub epoch: Family<ClusterLabels, Gauge>,
-    /// Instances that are verified and serve.
+    /// Verified instances that serve traffic.
     pub instances_ready: Family<ClusterLabels, Gauge>,
-    /// Size of K, the recorded acker set.
+    /// Semi-sync replicas in the HA record.
     pub ackers: Family<ClusterLabels, Gauge>,
-    /// k, for how many acknowledgements a commit waits.
+    /// Required acknowledgements per commit.
     pub acknowledgements: Family<ClusterLabels, Gauge>,
-    /// Forced settings that somebody changed on a running server.
+    /// Enforced MySQL variables that were changed at run time.
     pub settings_drifted: Family<ClusterLabels, Gauge>,
-    /// Instances beyond `spec.replicas` that have not left yet.
+    /// Instances awaiting removal by a scale-down.
     pub instances_leaving: Family<ClusterLabels, Gauge>,
-    /// Volumes that no instance uses.
+    /// PVCs that no instance uses.
     pub volumes_left: Family<ClusterLabels, Gauge>,
-    /// Ackers that were taken out of K (R5).
+    /// Removals of semi-sync replicas from the HA record (R5).
     pub ackers_removed: Family<ClusterLabels, Counter>,
-    /// Failovers that were completed.
+    /// Completed failovers.
     pub failovers: Family<ClusterLabels, Counter>,
-    /// Switchovers that were completed.
+    /// Completed switchovers.
     pub switchovers: Family<ClusterLabels, Counter>,
-    /// How long no instance took writes at a change of the primary.
+    /// Write downtime per failover or switchover.
     pub write_gap: Family<ClusterLabels, Histogram>,
-    /// The last one of these.
+    /// The most recent write downtime.
     pub write_gap_last: Family<ClusterLabels, Seconds>,
     /// How long each step of a transition took.
     pub step: OfClusters<StepLabels, Histogram>,
-    /// When the certificate authority expires, since 1970.
+    /// The CA's expiry as Unix time.
     pub authority_expiry: Family<ClusterLabels, Gauge>,
-    /// When the certificate of an instance expires, since 1970.
+    /// Each instance certificate's expiry as Unix time.
     pub certificate_expiry: OfClusters<InstanceLabels, Gauge>,
-    /// Fields that another manager held, by what was done about it.
+    /// Field ownership conflicts by resolution.
     pub field_conflicts: Family<ConflictLabels, Counter>,
     /// How often each object was written.
     pub writes: Writes,
@@ -80,19 +80,19 @@ pub struct Metrics {
     pub pass: Histogram,
     /// How long a reconciliation of owned objects took.
     pub reconcile: Histogram,
-    /// From order to answer.
+    /// Agent command latency.
     pub order: Family<ActLabels, Histogram>,
-    /// Orders by what became of them.
+    /// Agent commands by outcome.
     pub orders: Family<OrderLabels, Counter>,
-    /// Orders that an agent refused.
+    /// Rejected commands and annotations.
     pub refusals: OfClusters<RefusalLabels, Counter>,
-    /// Passes that failed, by step.
+    /// Errors by step and reason.
     pub errors: Family<ErrorLabels, Counter>,
-    /// Tasks of clusters that panicked and were started again.
+    /// Cluster tasks restarted after a panic.
     pub panics: Counter,
-    /// 1 while this replica leads.
+    /// 1 while this operator Pod is the leader.
     pub leading: Gauge,
-    /// 1 while a game day breaks this process.
+    /// 1 while a game day injects a fault into this process.
     pub broken_on_purpose: Gauge,
     /// Agents whose stream is connected.
     pub agents_connected: Gauge,
@@ -107,7 +107,7 @@ const STEPS: [f64; 12] = [
 ];
 
 impl Metrics {
-    /// One more conflict with a manager that holds a field of ours.
+    /// Counts a field ownership conflict.
     pub(crate) fn conflict(
         &self,
         kind: &'static str,
@@ -127,14 +127,14 @@ impl Metrics {
         self.field_conflicts.get_or_create(&labels).inc();
     }
 
-    /// A step that failed, with the variant of its error.
+    /// Counts an error.
     pub(crate) fn failed(&self, step: ErrorStep, reason: &'static str) {
         let step = step.name();
         let labels = ErrorLabels { step, reason };
         self.errors.get_or_create(&labels).inc();
     }
 
-    /// Registers the catalogue.
+    /// Creates and registers all metrics.
     pub fn new() -> Arc<Self> {
         let mut metrics = Self::unregistered();
         metrics.register_clusters();
@@ -150,17 +150,17 @@ impl Metrics {
             situations: Situations::default(),
             condition: OfClusters::new(
                 "cluster_condition",
-                "1 for the status that a condition of the resource has, 0 for the two others",
+                "1 for the current status of a MySQLCluster condition, 0 for the other two",
                 Gauge::default,
             ),
             role: OfClusters::new(
                 "cluster_role",
-                "1 for the role that an instance is verified to serve in",
+                "1 for the verified role of an instance",
                 Gauge::default,
             ),
             errant_transactions: OfClusters::new(
                 "cluster_errant_transactions",
-                "Transactions of an instance that the primary has not",
+                "Number of transactions that an instance has and the primary lacks",
                 Gauge::default,
             ),
             epoch: Family::default(),
@@ -177,13 +177,13 @@ impl Metrics {
             write_gap_last: Family::default(),
             step: OfClusters::new(
                 "cluster_step_duration_seconds",
-                "Time in each recorded step of a change of the primary or of the ackers",
+                "Duration of each step of a failover, switchover or semi-sync reconfiguration",
                 || Histogram::new(STEPS),
             ),
             authority_expiry: Family::default(),
             certificate_expiry: OfClusters::new(
                 "cluster_certificate_expiry_time_seconds",
-                "When the certificate in an instance's Secret expires, since 1970",
+                "Expiry of the certificate in an instance's Secret, as Unix time",
                 Gauge::default,
             ),
             field_conflicts: Family::default(),
@@ -195,7 +195,7 @@ impl Metrics {
             orders: Family::default(),
             refusals: OfClusters::new(
                 "cluster_refusals",
-                "Orders that an agent refused, consents that name what is not there, instances that cannot be fenced, and annotations that there are not, by act and gate",
+                "Rejected agent commands and annotations, by name (act) and failed check (gate)",
                 Counter::default,
             ),
             errors: Family::default(),
@@ -210,42 +210,42 @@ impl Metrics {
         let r = &mut self.registry;
         r.register(
             "cluster_epoch",
-            "Rises with every change of the primary",
+            "Current epoch, which increases with every change of primary",
             self.epoch.clone(),
         );
         r.register(
             "cluster_instances_ready",
-            "Instances that are verified and serve",
+            "Number of verified instances that serve traffic",
             self.instances_ready.clone(),
         );
         r.register(
             "cluster_instances_leaving",
-            "Instances that are more than spec.replicas asks for and have not left yet",
+            "Number of instances awaiting removal by a scale-down",
             self.instances_leaving.clone(),
         );
         r.register(
             "cluster_ackers",
-            "Instances that are recorded as ackers",
+            "Number of semi-sync replicas in the HA record",
             self.ackers.clone(),
         );
         r.register(
             "cluster_acknowledgements",
-            "Acknowledgements that a commit waits for",
+            "Required replica acknowledgements per commit",
             self.acknowledgements.clone(),
         );
         r.register(
             "cluster_settings_drifted",
-            "Forced settings of running servers that somebody changed",
+            "Number of enforced MySQL variables that were changed at run time",
             self.settings_drifted.clone(),
         );
         r.register(
             "cluster_volumes_left",
-            "Volumes that no instance uses, as listed in status.retainedVolumes",
+            "Number of unused PVCs, as listed in status.retainedVolumes",
             self.volumes_left.clone(),
         );
         r.register(
             "cluster_authority_expiry_time_seconds",
-            "When the certificate authority of a cluster expires, since 1970",
+            "Expiry of the cluster CA, as Unix time",
             self.authority_expiry.clone(),
         );
     }
@@ -254,34 +254,34 @@ impl Metrics {
         let r = &mut self.registry;
         r.register(
             "cluster_ackers_removed",
-            "Ackers that were locked out by the primary and taken out of the record",
+            "Removals of semi-sync replicas from the HA record",
             self.ackers_removed.clone(),
         );
         r.register(
             "cluster_failovers",
-            "Unplanned changes of the primary that were completed",
+            "Completed failovers",
             self.failovers.clone(),
         );
         r.register(
             "cluster_switchovers",
-            "Planned changes of the primary that were completed",
+            "Completed switchovers",
             self.switchovers.clone(),
         );
         r.register_with_unit(
             "cluster_write_gap",
-            "Time without a writable primary at a change of the primary",
+            "Write downtime during a failover or switchover",
             Unit::Seconds,
             self.write_gap.clone(),
         );
         r.register_with_unit(
             "cluster_write_gap_last",
-            "The last time without a writable primary",
+            "Write downtime during the most recent failover or switchover",
             Unit::Seconds,
             self.write_gap_last.clone(),
         );
     }
 
-    /// Those that know their names themselves.
+    /// Registers the collectors, which encode their own names and help texts.
     fn register_collectors(&mut self) {
         let r = &mut self.registry;
         r.register_collector(Box::new(self.situations.clone()));
@@ -303,12 +303,12 @@ impl Metrics {
         );
         r.register(
             "field_conflicts",
-            "Fields that another manager held, by what was done about it",
+            "Ownership conflicts with other field managers, by resolution",
             self.field_conflicts.clone(),
         );
         r.register_with_unit(
             "pass_duration",
-            "Duration of a pass over one cluster",
+            "Duration of an HA reconciliation pass for one cluster",
             Unit::Seconds,
             self.pass.clone(),
         );
@@ -320,44 +320,48 @@ impl Metrics {
         );
         r.register_with_unit(
             "order_duration",
-            "From an order to an agent to its answer",
+            "Time from sending an agent command to its reply",
             Unit::Seconds,
             self.order.clone(),
         );
-        r.register("orders", "Orders to agents by outcome", self.orders.clone());
-        r.register("errors", "Steps that failed", self.errors.clone());
+        r.register("orders", "Agent commands by outcome", self.orders.clone());
+        r.register(
+            "errors",
+            "Operator errors by step and reason",
+            self.errors.clone(),
+        );
         r.register(
             "panics",
-            "Tasks of clusters that panicked and were started again",
+            "Cluster tasks restarted after a panic",
             self.panics.clone(),
         );
         r.register(
             "leading",
-            "1 while this replica leads",
+            "1 while this operator Pod is the leader",
             self.leading.clone(),
         );
         r.register(
             "broken_on_purpose",
-            "1 while a game day breaks this replica",
+            "1 while a game day injects a fault into this operator Pod",
             self.broken_on_purpose.clone(),
         );
         r.register(
             "agents_connected",
-            "Agents whose stream is connected",
+            "Number of agents with a connected watch stream",
             self.agents_connected.clone(),
         );
     }
 
-    /// The text that Prometheus reads.
+    /// Encodes the metrics in the OpenMetrics text format.
     pub fn text(&self) -> String {
         let mut text = String::new();
         match prometheus_client::encoding::text::encode(&mut text, &self.registry) {
             Ok(()) => text,
-            Err(error) => format!("# cannot encode: {error}\n"),
+            Err(error) => format!("# failed to encode metrics: {error}\n"),
         }
     }
 
-    /// Forgets a cluster that is gone, or another one's to watch.
+    /// Removes all series of a cluster that was deleted or is now managed by another leader.
     pub fn forget(&self, cluster: &ClusterLabels) {
         let Self {
             registry: _,
@@ -381,7 +385,7 @@ impl Metrics {
             authority_expiry,
             certificate_expiry,
             refusals,
-            // Of no cluster.
+            // These are not per cluster.
             field_conflicts: _,
             writes: _,
             api_writes: _,

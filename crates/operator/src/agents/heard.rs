@@ -1,6 +1,6 @@
-//! What was heard from one agent, and since when: turns frames into facts with
-//! durations. Silence is counted on our own monotonic clock. Never judges what
-//! the facts mean; the one thing it knows is which changes are noise at rest.
+//! Caches the latest state of one agent and classifies changes to it.
+//!
+//! Durations are measured on the operator's monotonic clock.
 
 use std::time::Duration;
 
@@ -8,74 +8,71 @@ use katazuke_core::room::Room;
 use tokio::time::Instant;
 use wire::{AgentState, BinlogPosition, Disk, Frame, Mysqld, Replication, Server, Volume};
 
-/// A stream without a frame for this long counts as silent (four heartbeats).
+/// An agent is unreachable after this long without a frame (four heartbeats).
 pub(crate) const SILENT: Duration = Duration::from_millis(4 * wire::HEARTBEAT_MILLISECONDS);
-/// A frame that tells of a silence this long wakes the cluster even at rest.
+/// If mysqld or its source is unresponsive for this long, even an idle cluster is reconciled.
 pub(crate) const SUSPICIOUS_MILLISECONDS: u64 = 1000;
 
-/// A new link may take this long to bring the first word: to dial, and to hear.
+/// Time allowed for a new link to connect and receive its first frame.
 const FIRST_WORD: Duration = Duration::from_secs(3);
 
-/// What the last frames said.
+/// The latest state received from an agent.
 #[derive(Debug, Clone)]
 pub(super) struct Heard {
     state: Option<AgentState>,
-    /// The newest state of this stream; a lower one is older.
+    /// The highest sequence number on the current stream. Lower ones are stale.
     sequence: u64,
     unanswered_milliseconds: u64,
     source_silent_milliseconds: Option<u64>,
-    /// When the last frame came.
     last: Option<Instant>,
-    /// Since when the facts are the same.
+    /// When the state last changed, ignoring load statistics.
     changed: Instant,
-    /// Since when we try.
     began: Instant,
-    /// When it last said that it takes writes.
+    /// When the server was last known to accept writes.
     serving: Option<Instant>,
-    /// Why there is no stream; `None` while there is one.
+    /// Why the stream is disconnected, or `None` while it is connected.
     broken: Option<String>,
 }
 
-/// How much a frame matters.
+/// The kind of a state change, which determines whether it triggers a pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Change {
-    /// Nothing, or only what grows while a cluster works.
+    /// No change, or only load statistics changed.
     Noise,
-    /// GTID sets and positions: matters while anything is under way.
+    /// GTID sets or log positions advanced. Ignored while the cluster is idle.
     Growth,
-    /// Anything else.
+    /// Any other change.
     Significant,
 }
 
-/// A snapshot for one pass.
+/// An agent's state as seen by one pass.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Said {
-    /// The agent answers.
+    /// The agent sent a frame recently.
     Fresh(Box<Fresh>),
-    /// It does not.
+    /// The stream is disconnected or timed out.
     Silent {
-        /// For how long.
+        /// Time since the last frame.
         milliseconds: u64,
-        /// What was tried and how it failed.
+        /// The connection error.
         why: String,
     },
 }
 
-/// What an agent that answers says.
+/// The state of a reachable agent.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Fresh {
-    /// Its state.
+    /// The reported state.
     pub state: AgentState,
-    /// For how long that has been the same.
+    /// Time since the state last changed.
     pub settled_milliseconds: u64,
-    /// Since its kept connection to mysqld answered.
+    /// Time since mysqld last responded on the agent's persistent connection.
     pub unanswered_milliseconds: u64,
-    /// Since its receiver heard from the source.
+    /// Time since the replication receiver last had data or a heartbeat from its source.
     pub source_silent_milliseconds: Option<u64>,
 }
 
 impl Heard {
-    /// Nothing yet.
     pub(super) fn nothing(now: Instant) -> Self {
         Self {
             state: None,
@@ -90,7 +87,7 @@ impl Heard {
         }
     }
 
-    /// A frame came.
+    /// Applies a frame from the watch stream.
     pub(super) fn frame(&mut self, frame: Frame, now: Instant) -> Change {
         let returned = self.broken.take().is_some();
         self.last = Some(now);
@@ -103,7 +100,7 @@ impl Heard {
         self.source_silent_milliseconds = frame.source_silent_milliseconds;
         let change = frame
             .state
-            .map_or(Change::Noise, |state| self.state(*state, now));
+            .map_or(Change::Noise, |state| self.apply_state(*state, now));
         self.note_serving(now);
         if returned || suspicious {
             Change::Significant
@@ -112,9 +109,8 @@ impl Heard {
         }
     }
 
-    /// A state came, by frame or as answer to an order of the same stream; the
-    /// two overtake each other.
-    pub(super) fn state(&mut self, state: AgentState, now: Instant) -> Change {
+    /// Applies a state from a frame or a command reply. The two can arrive out of order.
+    pub(super) fn apply_state(&mut self, state: AgentState, now: Instant) -> Change {
         if state.sequence < self.sequence {
             return Change::Noise;
         }
@@ -130,12 +126,12 @@ impl Heard {
         change
     }
 
-    /// It has not had the time to say anything yet.
+    /// Whether the link is new and still within the grace period for its first frame.
     pub(super) fn is_unheard(&self, now: Instant) -> bool {
         self.last.is_none() && now.saturating_duration_since(self.began) < FIRST_WORD
     }
 
-    /// When it was last heard to take writes: the begin of a write gap.
+    /// When the server was last known to accept writes. A write gap is measured from here.
     pub(super) fn serving(&self) -> Option<Instant> {
         self.serving
     }
@@ -151,9 +147,9 @@ impl Heard {
         }
     }
 
-    /// The stream ended or could not be made.
+    /// Records that the stream ended or could not be opened.
     pub(super) fn broke(&mut self, why: String) -> Change {
-        // The next stream may be that of another life, which counts from zero.
+        // The next stream may come from a restarted agent, which counts from zero.
         self.sequence = 0;
         let first = self.broken.is_none();
         self.broken = Some(why);
@@ -164,7 +160,7 @@ impl Heard {
         }
     }
 
-    /// What a pass may rest on.
+    /// Returns the state for use in one pass.
     pub(super) fn snapshot(&self, now: Instant) -> Said {
         let silence = now.saturating_duration_since(self.last.unwrap_or(self.began));
         let silent = |why: &str| Said::Silent {
@@ -173,8 +169,8 @@ impl Heard {
         };
         match (&self.state, &self.broken) {
             (_, Some(why)) => silent(why),
-            (None, None) => silent("its stream has not said anything yet"),
-            (Some(_), None) if silence > SILENT => silent("its stream went silent"),
+            (None, None) => silent("no state received from the agent yet"),
+            (Some(_), None) if silence > SILENT => silent("watch stream timed out"),
             (Some(state), None) => Said::Fresh(Box::new(Fresh {
                 state: state.clone(),
                 settled_milliseconds: millis(now.saturating_duration_since(self.changed)),
@@ -204,11 +200,11 @@ fn compare(former: &AgentState, state: &AgentState) -> Change {
     }
 }
 
-/// Without what moves with load alone and is never judged.
+/// Clears load statistics, which should not trigger a pass.
 fn without_load(state: &AgentState) -> AgentState {
     let room = Room::of(state.disk.total_bytes, state.disk.free_bytes);
     let mut state = AgentState {
-        // Judged by its class alone; of equal ones this is the same for all.
+        // Only the disk space category affects decisions.
         disk: Disk {
             total_bytes: 0,
             free_bytes: room as u64,
@@ -227,12 +223,13 @@ fn without_load(state: &AgentState) -> AgentState {
     state
 }
 
-/// Without what grows with every transaction.
+/// Clears the GTID sets and positions that advance with every transaction.
 fn without_growth(state: &AgentState) -> AgentState {
     let mut state = state.clone();
     if let Mysqld::Running { server } = &mut state.mysqld {
-        // What nobody sent to a replica was written on it. Only that stays the same while
-        // it follows: it tells `executed` before `retrieved`.
+        // Keep the GTIDs that a replica executed without receiving them: they were written locally.
+        // This set is stable during replication, because the agent reads `executed` before
+        // `retrieved`.
         let written = match &server.replication {
             Some(replication) if server.is_replica() => {
                 server.executed.subtract(&replication.retrieved)
@@ -283,7 +280,7 @@ mod tests {
         }
     }
 
-    /// A replica that has executed and been sent these.
+    /// Builds a frame for a replica with the given GTID sets.
     fn replica(sequence: u64, executed: &str, retrieved: &str) -> Frame {
         let mut state = state(sequence, 7);
         let server = serde_json::json!({"kind": "Running", "server": {
@@ -325,13 +322,13 @@ mod tests {
         let now = Instant::now();
         let mut heard = Heard::nothing(now);
         heard.frame(frame(state(7, 7)), now);
-        assert_eq!(heard.state(state(6, 6), now), Change::Noise);
+        assert_eq!(heard.apply_state(state(6, 6), now), Change::Noise);
         assert_eq!(version(&heard), Some(7));
-        assert_eq!(heard.state(state(8, 8), now), Change::Significant);
+        assert_eq!(heard.apply_state(state(8, 8), now), Change::Significant);
         assert_eq!(heard.frame(frame(state(7, 7)), now), Change::Noise);
         assert_eq!(version(&heard), Some(8));
-        // The number alone is no change.
-        assert_eq!(heard.state(state(9, 8), now), Change::Noise);
+        // A new sequence number alone is not a change.
+        assert_eq!(heard.apply_state(state(9, 8), now), Change::Noise);
     }
 
     #[test]
@@ -339,10 +336,10 @@ mod tests {
         let now = Instant::now();
         let mut heard = Heard::nothing(now);
         heard.frame(frame(state(7, 7)), now);
-        heard.broke("gone".to_owned());
+        heard.broke("connection closed".to_owned());
         heard.frame(frame(state(2, 5)), now);
         assert_eq!(version(&heard), Some(5));
-        assert_eq!(heard.state(state(1, 4), now), Change::Noise);
+        assert_eq!(heard.apply_state(state(1, 4), now), Change::Noise);
         assert_eq!(version(&heard), Some(5));
     }
 }

@@ -1,6 +1,6 @@
-//! The standing link to one agent: dials, follows its stream, dials again.
-//! Every frame and every reply lands in one place, [`Heard`]. Never gives an
-//! order by itself.
+//! A persistent connection to one agent that watches its state and reconnects on failure.
+//!
+//! Frames and command replies both update the same `AgentStateCache`.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -20,36 +20,36 @@ use wire::{Frame, Order, Reply};
 use super::Wake;
 use super::heard::{Change, Heard, SILENT, Said};
 
-/// Pauses between attempts to connect: first and longest.
+/// The initial reconnect delay, which doubles after each failure.
 const RETRY_FIRST: Duration = Duration::from_millis(100);
 const RETRY_LONGEST: Duration = Duration::from_millis(500);
 
-/// Where an agent is reached.
+/// The address and identity of an agent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Address {
-    /// Its Pod; another uid is another agent.
+    /// The Pod's UID. A different UID means a different agent.
     pub pod_uid: String,
-    /// The Pod's address.
+    /// The Pod IP and agent port.
     pub socket: SocketAddr,
-    /// Name in its certificate.
+    /// The DNS name in the agent's certificate.
     pub server_name: String,
 }
 
-/// How it is reached.
+/// The dialer and TLS configuration used to connect.
 #[derive(Clone)]
 pub(super) struct Way {
     pub(super) dialer: Arc<dyn Dialer>,
     pub(super) tls: Arc<ClientConfig>,
 }
 
-/// A link; dropping it closes it.
+/// A connection to an agent, closed on drop.
 pub(super) struct Link {
     address: Address,
     shared: Arc<Shared>,
     _task: AbortOnDropHandle<()>,
 }
 
-/// What the stream's task and the passes share.
+/// State shared by the watch task and the reconciler.
 pub(super) struct Shared {
     heard: Mutex<Heard>,
     connection: Mutex<Option<Connection>>,
@@ -61,7 +61,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Link {
-    /// Begins to dial.
+    /// Starts connecting in the background.
     pub(super) fn open(address: Address, way: Way, wake: Wake) -> Self {
         let shared = Arc::new(Shared {
             heard: Mutex::new(Heard::nothing(Instant::now())),
@@ -76,22 +76,18 @@ impl Link {
         }
     }
 
-    /// Where it leads.
     pub(super) fn address(&self) -> &Address {
         &self.address
     }
 
-    /// What a pass may rest on.
     pub(super) fn snapshot(&self, now: Instant) -> Said {
         lock(&self.shared.heard).snapshot(now)
     }
 
-    /// It has not had the time to say anything yet.
     pub(super) fn is_unheard(&self, now: Instant) -> bool {
         lock(&self.shared.heard).is_unheard(now)
     }
 
-    /// When it was last heard to take writes.
     pub(super) fn serving(&self) -> Option<Instant> {
         lock(&self.shared.heard).serving()
     }
@@ -104,10 +100,10 @@ impl Link {
 impl Shared {
     fn connection(&self) -> Result<Connection, DialError> {
         let connection = lock(&self.connection).clone();
-        connection.ok_or_else(|| DialError::Answer("its stream is not connected".to_owned()))
+        connection.ok_or_else(|| DialError::Answer("watch stream is not connected".to_owned()))
     }
 
-    /// Asks something that changes nothing.
+    /// Sends a request that has no side effects.
     pub(super) async fn ask<Q, A>(&self, path: &str, question: &Q) -> Result<A, DialError>
     where
         Q: Serialize + Sync,
@@ -116,23 +112,23 @@ impl Shared {
         self.connection()?.post(path, question).await
     }
 
-    /// Gives an order; the reply's state is heard at once.
+    /// Sends a command and caches the state in the reply.
     pub(super) async fn order(&self, order: &Order) -> Result<Reply, DialError> {
         let connection = self.connection()?;
         let reply: Reply = tokio::select! {
             biased;
             reply = connection.post(wire::PATH_ORDER, order) => reply?,
             () = connection.cut.cancelled() => {
-                return Err(DialError::Answer("its stream broke while it was ordered".to_owned()));
+                return Err(DialError::Answer("watch stream disconnected during the command".to_owned()));
             }
         };
         let change = {
             let mut heard = lock(&self.heard);
-            // The answer of a former stream tells nothing about this one.
+            // Sequence numbers from a previous stream are not comparable with current ones.
             if connection.cut.is_cancelled() {
                 Change::Noise
             } else {
-                heard.state(reply.state.clone(), Instant::now())
+                heard.apply_state(reply.state.clone(), Instant::now())
             }
         };
         self.wake.on(change);
@@ -147,10 +143,14 @@ async fn follow(address: Address, way: Way, shared: Arc<Shared>) {
         let ended = attempt(&address, &way, &shared, &mut pause).await;
         *lock(&shared.connection) = None;
         let why = match ended {
-            Ok(()) => "its stream ended".to_owned(),
+            Ok(()) => "watch stream ended".to_owned(),
             Err(error) => error.to_string(),
         };
-        tracing::debug!(agent = address.server_name, why, "no stream");
+        tracing::debug!(
+            agent = address.server_name,
+            why,
+            "agent watch stream is disconnected"
+        );
         let change = lock(&shared.heard).broke(why);
         wake.on(change);
         tokio::time::sleep(pause).await;
@@ -182,13 +182,13 @@ async fn attempt(
     .await
 }
 
-/// Reads frames until the stream ends or is silent.
+/// Reads frames until the stream ends or times out.
 async fn frames(mut body: Incoming, mut heard: impl FnMut(Frame)) -> Result<(), DialError> {
     let mut lines = Lines::default();
     loop {
         let next = tokio::time::timeout(SILENT, body.frame());
         let Ok(next) = next.await else {
-            return Err(DialError::Answer("its stream went silent".to_owned()));
+            return Err(DialError::Answer("watch stream timed out".to_owned()));
         };
         let Some(part) = next else { return Ok(()) };
         let Ok(data) = part?.into_data() else {
@@ -203,7 +203,7 @@ async fn frames(mut body: Incoming, mut heard: impl FnMut(Frame)) -> Result<(), 
     }
 }
 
-/// Cuts a stream of bytes into lines.
+/// Splits a byte stream into non-blank lines.
 #[derive(Default)]
 struct Lines(BytesMut);
 
@@ -211,7 +211,7 @@ impl Lines {
     fn push(&mut self, data: &Bytes) -> Result<(), DialError> {
         if self.0.len() + data.len() > dial::BODY_BYTES_MAX {
             return Err(DialError::Answer(
-                "a line of its stream has no end".to_owned(),
+                "watch stream frame exceeds the size limit".to_owned(),
             ));
         }
         self.0.extend_from_slice(data);
@@ -230,7 +230,6 @@ impl Lines {
     }
 }
 
-/// How a change reaches the cluster's task.
 impl Wake {
     fn on(&self, change: Change) {
         let matters = match change {

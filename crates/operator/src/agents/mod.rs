@@ -1,6 +1,6 @@
-//! The agents of one cluster: a standing link to each, a snapshot for each
-//! pass, orders. Agents never dial the operator (D3). Never decides what to
-//! order; asks before each order whether we still lead.
+//! Connections to the agents of one cluster, used to watch their state and send commands.
+//!
+//! The operator initiates every connection and checks that it is the leader before each command.
 
 mod heard;
 mod link;
@@ -27,17 +27,17 @@ pub use heard::{Fresh, Said};
 pub use link::Address;
 use link::{Link, Shared, Way};
 
-/// Wakes a cluster's task.
+/// Wakes a cluster's HA task to run a pass.
 #[derive(Clone, Default)]
 pub struct Wake {
     notify: Arc<Notify>,
-    /// Something is under way: growth matters too.
+    /// Whether replication progress also triggers a pass.
     restless: Arc<AtomicBool>,
     connected: Gauge,
 }
 
 impl Wake {
-    /// With the gauge of connected agents.
+    /// Creates a trigger that counts connected agents in the given gauge.
     pub fn new(connected: Gauge) -> Self {
         Self {
             connected,
@@ -45,17 +45,17 @@ impl Wake {
         }
     }
 
-    /// Start a pass now.
+    /// Requests an immediate pass.
     pub fn now(&self) {
         self.notify.notify_one();
     }
 
-    /// Waits for the next wake.
+    /// Waits until a pass is requested.
     pub async fn wait(&self) {
         self.notify.notified().await;
     }
 
-    /// Whether growth of GTID sets is to wake the task.
+    /// Sets whether advancing GTID sets trigger a pass.
     pub fn set_restless(&self, restless: bool) {
         self.restless.store(restless, Ordering::Relaxed);
     }
@@ -70,7 +70,7 @@ impl Wake {
     }
 }
 
-/// Counts a connected stream as long as it lives.
+/// Decrements the gauge of connected agents on drop.
 struct Connected(Gauge);
 
 impl Drop for Connected {
@@ -79,24 +79,24 @@ impl Drop for Connected {
     }
 }
 
-/// Why an order has no reply.
+/// A failure to get a reply to a command.
 #[derive(Debug, thiserror::Error)]
 pub enum OrderError {
-    /// We no longer lead.
+    /// This operator is no longer the leader.
     #[error(transparent)]
     NotLeading(#[from] NotLeading),
-    /// There is no link to that instance.
-    #[error("there is no link to instance {0}")]
+    /// The instance has no agent link.
+    #[error("no connection to the agent of instance {0}")]
     NoLink(Ordinal),
-    /// It took longer than its bound; it may still be done.
-    #[error("no answer in {0} ms")]
+    /// The request timed out. The command may still take effect.
+    #[error("timed out after {0} ms")]
     Timeout(u128),
-    /// The connection failed; it may still be done.
+    /// The connection failed. The command may still take effect.
     #[error(transparent)]
     Dial(#[from] DialError),
 }
 
-/// The operator's identity towards one cluster.
+/// The operator's TLS client identity for one cluster.
 #[derive(Clone)]
 struct Identity {
     authority: Pair,
@@ -104,19 +104,19 @@ struct Identity {
     made: OffsetDateTime,
 }
 
-/// The agents of one cluster.
+/// The connections to all agents of one cluster.
 pub struct Agents {
     links: BTreeMap<Ordinal, Link>,
     identity: Option<Identity>,
     wake: Wake,
     term: CurrentTerm,
     dialer: Arc<dyn Dialer>,
-    /// An instance without a link has been silent since then at least.
+    /// Instances without a link count as unreachable since this time.
     begun: Instant,
 }
 
 impl Agents {
-    /// No links yet.
+    /// Creates a pool with no links.
     pub fn new(wake: Wake, term: CurrentTerm, dialer: Arc<dyn Dialer>) -> Self {
         Self {
             links: BTreeMap::new(),
@@ -128,11 +128,11 @@ impl Agents {
         }
     }
 
-    /// Links to these, under this authority; where its Secret is gone or damaged,
-    /// under the one that was used last: a Pod with a new address must be heard
-    /// whatever became of a Secret. A link whose Pod or address changed
-    /// is made anew. One whose Pod is gone stays until there is another: a Pod
-    /// deleted by force may still run, and its silence has to be counted on.
+    /// Opens links to the given addresses, replacing those whose Pod or address changed.
+    ///
+    /// If the CA Secret is missing or corrupt, the previous identity is used so that new Pods stay
+    /// reachable. The link to a deleted Pod is kept until a replacement appears: a force-deleted
+    /// Pod may still be running, and the time since its last frame must keep counting.
     pub(crate) fn follow(
         &mut self,
         wanted: BTreeMap<Ordinal, Address>,
@@ -157,8 +157,8 @@ impl Agents {
         made
     }
 
-    /// Keeps the client configuration up to date; a changed authority cuts all
-    /// links, one that cannot sign changes nothing.
+    /// Issues a new client certificate when the CA changes or half the lifetime has passed. This
+    /// closes all links. On error, the current identity and links are kept.
     fn identify(&mut self, authority: &Pair, now: OffsetDateTime) -> Result<(), PkiError> {
         let is_good = |identity: &Identity| {
             identity.authority == *authority && now < identity.made + pki::CLIENT_LIFE / 2
@@ -173,12 +173,11 @@ impl Agents {
             key: &client.key,
         };
         let tls = dial::tls(credentials).map_err(|error| PkiError::Read {
-            what: "the cluster's certificate authority",
+            what: "the cluster CA",
             why: error.to_string(),
         })?;
-        // Links keep the configuration that they were made with, which is good
-        // for as long as they live; one that breaks later than its certificate
-        // would fail for ever, so all are made anew with the new one.
+        // A link keeps its original TLS configuration, so it could never reconnect after the old
+        // certificate expires.
         self.links.clear();
         self.identity = Some(Identity {
             authority: authority.clone(),
@@ -188,7 +187,7 @@ impl Agents {
         Ok(())
     }
 
-    /// What each agent says now. Taken first in a pass, before the record.
+    /// Returns each agent's current state. A pass must call this before reading the live HA record.
     pub fn snapshot(&self, now: Instant) -> BTreeMap<Ordinal, Said> {
         self.links
             .iter()
@@ -196,23 +195,23 @@ impl Agents {
             .collect()
     }
 
-    /// Some agent has not had the time to say anything since we began to dial it.
+    /// Whether any new link is still waiting for its first frame.
     pub(crate) fn are_unheard(&self, now: Instant) -> bool {
         self.links.values().any(|link| link.is_unheard(now))
     }
 
-    /// For how long nothing can have been heard from an instance without a link.
+    /// How long instances without a link count as unreachable.
     pub(crate) fn milliseconds_without_link(&self, now: Instant) -> u64 {
         let elapsed = now.saturating_duration_since(self.begun);
         u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// When each was last heard to take writes.
+    /// When the instance was last known to accept writes.
     pub(crate) fn serving(&self, of: Ordinal) -> Option<Instant> {
         self.links.get(&of).and_then(Link::serving)
     }
 
-    /// A handle for one order, so that several go out at once.
+    /// Returns a client for one agent. Clients can be used concurrently.
     pub fn handle(&self, to: Ordinal) -> Option<Handle> {
         let link = self.links.get(&to)?;
         Some(Handle {
@@ -221,7 +220,7 @@ impl Agents {
         })
     }
 
-    /// Handles for all, this one's first.
+    /// Returns clients for all agents, starting with `first`.
     pub fn handles(&self, first: Option<Ordinal>) -> Vec<Handle> {
         let mut all: Vec<Ordinal> = self.links.keys().copied().collect();
         all.sort_by_key(|of| Some(*of) != first);
@@ -229,14 +228,14 @@ impl Agents {
     }
 }
 
-/// Gives one order, or asks.
+/// Sends requests to one agent.
 pub struct Handle {
     shared: Arc<Shared>,
     term: CurrentTerm,
 }
 
 impl Handle {
-    /// Gives the order and waits at most this long.
+    /// Sends a command and waits for the reply, up to the timeout.
     pub async fn order(&self, order: &Order, bound: Duration) -> Result<Reply, OrderError> {
         self.term.check()?;
         match tokio::time::timeout(bound, self.shared.order(order)).await {
@@ -245,7 +244,7 @@ impl Handle {
         }
     }
 
-    /// Has mysqld look at settings, without starting with them.
+    /// Asks the agent to validate a MySQL configuration without applying it.
     pub async fn try_settings(&self, trial: &Trial, bound: Duration) -> Result<Tried, OrderError> {
         match tokio::time::timeout(bound, self.shared.ask(wire::PATH_TRIAL, trial)).await {
             Ok(tried) => Ok(tried?),

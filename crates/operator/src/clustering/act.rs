@@ -1,6 +1,6 @@
-//! act: performs what was planned. One match over everything Katazuke can do
-//! to a cluster, no wildcard. Never decides, never retries: what did not work
-//! is seen and planned again by the next pass.
+//! Executes planned actions against agents and the Kubernetes API.
+//!
+//! Failed actions are not retried here: the next pass observes the result and plans again.
 
 use api::{HaRecord, MySQLCluster};
 use futures::future::join_all;
@@ -15,10 +15,11 @@ use serde_json::json;
 use tokio::time::Instant;
 use wire::{Outcome, Refusal};
 
-use super::addresses::is_ours;
 use super::error::ActError;
 use super::observe::write_role;
 use super::order::{self, Cluster};
+use super::ownership::is_ours;
+use super::pvc_usage::is_of;
 use super::record;
 use super::volumes::{self, Which};
 use crate::agents::{Agents, OrderError};
@@ -31,34 +32,31 @@ use crate::resources::Valid;
 use crate::writes::Object;
 use crate::{relabel, routing};
 
-/// What the actions of one pass rest on.
+/// The inputs shared by all actions of one pass.
 pub(super) struct Stage<'a> {
     /// Clients and metrics.
     pub context: &'a Context,
-    /// The resource as read live.
+    /// The MySQLCluster as read from the API server, bypassing the cache.
     pub live: &'a MySQLCluster,
-    /// The picture that was planned on.
+    /// The snapshot on which the plan is based.
     pub observed: &'a Observed,
-    /// What it was judged to be.
     pub judgement: &'a Judgement,
-    /// The agents.
     pub agents: &'a Agents,
     /// The last valid spec.
     pub valid: Option<&'a Valid>,
 }
 
-/// What became of one action.
+/// An action and its result.
 pub(super) struct Performed<'a> {
-    /// Which.
     pub action: &'a Action,
-    /// What became of it.
     pub result: Result<Effect, ActError>,
-    /// When it was answered.
+    /// When the action finished.
     pub at: Instant,
 }
 
 impl Performed<'_> {
-    /// The record was not stored as it was written, and will not be the next time.
+    /// Whether the CRD schema or a webhook prevents storing the HA record unchanged. An immediate
+    /// retry would fail the same way.
     pub(super) fn is_unkept(&self) -> bool {
         matches!(
             self.result,
@@ -67,56 +65,64 @@ impl Performed<'_> {
     }
 }
 
-/// The effect of an action that was answered.
+/// The outcome of an action that received a response.
 pub(super) enum Effect {
-    /// The record was written; this is the resource now.
+    /// The HA record was written. Holds the updated MySQLCluster.
     Recorded(Box<MySQLCluster>),
-    /// The order was done.
+    /// The agent completed the command.
     Done,
-    /// The order was accepted.
+    /// The agent started the command in the background.
     Started,
-    /// The agent refused.
+    /// The agent rejected the command.
     Refused {
-        /// Which precondition.
+        /// The precondition that failed.
         gate: Refusal,
-        /// Its sentence.
         message: String,
     },
-    /// The agent tried and failed.
+    /// The command failed on the agent.
     Failed(String),
-    /// The API server did it.
+    /// The API server applied the change.
     Applied,
-    /// The role label is as it should be.
+    /// The role label was set.
     Labelled {
-        /// The Pod's version with it.
+        /// The Pod's resource version after the update.
         version: Option<String>,
-        /// Other managers that held it; empty where none did.
+        /// The field managers that previously owned the label, if any.
         taken_from: String,
     },
-    /// It was there already: the watch is behind.
+    /// Nothing was changed, usually because the cache was stale.
     AsWanted,
 }
 
-/// In the log; the record itself is in the action.
-impl std::fmt::Debug for Effect {
+impl std::fmt::Display for Effect {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::Recorded(cluster) => write!(f, "Recorded({:?})", cluster.resource_version()),
-            Self::Done => f.write_str("Done"),
-            Self::Started => f.write_str("Started"),
-            Self::Refused { gate, message } => write!(f, "Refused({gate:?}: {message})"),
-            Self::Failed(message) => write!(f, "Failed({message})"),
-            Self::Applied => f.write_str("Applied"),
+            Self::Recorded(cluster) => {
+                let version = cluster.resource_version().unwrap_or_default();
+                write!(f, "HA record written (resourceVersion {version})")
+            }
+            Self::Done => f.write_str("done"),
+            Self::Started => f.write_str("started"),
+            Self::Refused { gate, message } => write!(f, "rejected ({gate}): {message}"),
+            Self::Failed(message) => write!(f, "failed: {message}"),
+            Self::Applied => f.write_str("applied"),
             Self::Labelled {
                 version,
                 taken_from,
-            } => write!(f, "Labelled({version:?} {taken_from})"),
-            Self::AsWanted => f.write_str("AsWanted"),
+            } => {
+                let version = version.as_deref().unwrap_or_default();
+                write!(f, "role label set (resourceVersion {version})")?;
+                if !taken_from.is_empty() {
+                    write!(f, ", previously managed by {taken_from}")?;
+                }
+                Ok(())
+            }
+            Self::AsWanted => f.write_str("unchanged"),
         }
     }
 }
 
-/// Performs all actions at once; they are independent of each other.
+/// Executes the actions concurrently. The actions of a plan are independent.
 pub(super) async fn act<'a>(stage: &Stage<'_>, actions: &'a [Action]) -> Vec<Performed<'a>> {
     join_all(actions.iter().map(|action| async move {
         let result = perform(stage, action).await;
@@ -175,9 +181,10 @@ fn which(ordinal: Ordinal, generation: u32, uid: &str) -> Which<'_> {
     }
 }
 
-/// R1: only over the very resource that was read. And whole: what a definition does not
-/// know the API server would take out without a word, and the same would be written again
-/// and again.
+/// Writes the HA record with compare-and-swap on the resource version (R1).
+///
+/// Field validation is strict. Otherwise an outdated CRD would silently prune unknown fields and
+/// the operator would repeat the write forever.
 async fn write_record(stage: &Stage<'_>, record: &Record) -> Result<Effect, ActError> {
     let api = clusters(stage);
     let name = stage.live.name_any();
@@ -187,8 +194,8 @@ async fn write_record(stage: &Stage<'_>, record: &Record) -> Result<Effect, ActE
     let Some(patch) = merge_patch(&from, &to) else {
         return Ok(Effect::Applied);
     };
-    // The rest of the status is written when clients wait no longer. Until then it
-    // would say what was before the failover.
+    // Full status updates are deferred during a failover. Include the situation here so that it
+    // does not show the state before the failover.
     let Judgement { situation, why } = stage.judgement;
     let status = match *situation == Situation::FailingOver {
         true => json!({"ha": patch, "situation": situation.word(), "why": why}),
@@ -267,7 +274,7 @@ pub(super) fn outcome_label(outcome: Option<&Outcome>) -> &'static str {
     }
 }
 
-/// The role label is a safety field: taken if another manager holds it.
+/// Sets the role label. It routes client traffic, so field ownership is forced.
 async fn set_role(stage: &Stage<'_>, of: Ordinal, role: Option<Role>) -> Result<Effect, ActError> {
     let api: Api<Pod> = namespaced(stage);
     let name = stage.observed.name(of);
@@ -325,8 +332,8 @@ async fn lead_writers(stage: &Stage<'_>, to: Option<Ordinal>) -> Result<Effect, 
     })
 }
 
-/// The claim where it is missing, then the Pod. Both names are fixed, so that
-/// the API server itself refuses a second one.
+/// Creates the PVC if it is missing, then the Pod. The names are deterministic, so the API server
+/// rejects duplicates.
 async fn create(stage: &Stage<'_>, ordinal: Ordinal, generation: u32) -> Result<Effect, ActError> {
     let valid = stage.valid.ok_or(ActError::NoValidSpec)?;
     let params = PostParams {
@@ -342,18 +349,18 @@ async fn create(stage: &Stage<'_>, ordinal: Ordinal, generation: u32) -> Result<
             find_again(stage, &api, &pod).await
         }
         Err(source) => Err(ActError::Create {
-            what: format!("Pod {}", pod.name_any()),
+            object: format!("Pod {}", pod.name_any()),
             source,
         }),
     }
 }
 
-/// The Pod of that name that no watch shows: the watch is behind, or the Pod lost
-/// the labels by which it is found, which are put back.
+/// Handles a Pod that exists but is not cached. Either the cache is stale, or the Pod lost its
+/// selector labels, which are then restored.
 async fn find_again(stage: &Stage<'_>, api: &Api<Pod>, wanted: &Pod) -> Result<Effect, ActError> {
     let name = wanted.name_any();
     let failed = |source| ActError::Create {
-        what: format!("Pod {name}"),
+        object: format!("Pod {name}"),
         source,
     };
     let Some(live) = api.get_opt(&name).await.map_err(failed)? else {
@@ -373,8 +380,8 @@ async fn find_again(stage: &Stage<'_>, api: &Api<Pod>, wanted: &Pod) -> Result<E
     Ok(Effect::AsWanted)
 }
 
-/// Applied, so that the same manager may change it later; one that exists is
-/// left as it is, whoever made it: it may hold data.
+/// Creates the PVC with server-side apply, so that the same field manager can update it later. An
+/// existing PVC may hold data and is left unchanged.
 async fn ensure_claim(
     stage: &Stage<'_>,
     valid: &Valid,
@@ -384,7 +391,7 @@ async fn ensure_claim(
     let claim = valid.claim(ordinal, generation);
     let name = claim.name_any();
     let failed = |source| ActError::Create {
-        what: format!("claim {name}"),
+        object: format!("PVC {name}"),
         source,
     };
     let api: Api<PersistentVolumeClaim> = namespaced(stage);
@@ -400,9 +407,9 @@ async fn ensure_claim(
     Ok(())
 }
 
-/// One that is on its way out takes its data along. What another resource of
-/// this name left joins no cluster that serves, unless the record names the
-/// instance: a status that was restored goes on with the volumes that it is about.
+/// Rejects a terminating PVC, whose data is about to be lost, and a PVC from an earlier cluster of
+/// the same name. The latter is allowed if the HA record lists the instance, so that a restored
+/// status can continue with its original volumes.
 fn may_be_used(
     stage: &Stage<'_>,
     ordinal: Ordinal,
@@ -414,15 +421,15 @@ fn may_be_used(
     }
     let record = &stage.observed.record;
     let recorded = record.acker(ordinal).is_some() || record.primary_ordinal() == Some(ordinal);
-    // Data that is in nobody's way is looked at, but not in place of what is adopted.
+    // Before bootstrap, any PVC may be mounted for inspection unless `spec.adopt` is set.
     let unsaid = record.primary.is_none() && stage.live.spec.adopt.is_none();
-    match volumes::is_of(stage.live, claim) || recorded || unsaid {
+    match is_of(stage.live, claim) || recorded || unsaid {
         true => Ok(()),
         false => Err(ActError::AnotherClaim { name }),
     }
 }
 
-/// Only the very Pod that was observed, as it is now.
+/// Deletes the Pod if it still has the observed UID.
 async fn delete(stage: &Stage<'_>, ordinal: Ordinal, uid: &str) -> Result<Effect, ActError> {
     let api: Api<Pod> = namespaced(stage);
     let name = stage.observed.name(ordinal);
@@ -440,7 +447,7 @@ async fn delete(stage: &Stage<'_>, ordinal: Ordinal, uid: &str) -> Result<Effect
     match api.delete(&name, &params).await {
         Ok(_) => Ok(Effect::Applied),
         Err(kube::Error::Api(status)) if status.code == 404 => Ok(Effect::Applied),
-        // It changed since it was read: the next pass reads it again.
+        // The Pod changed after it was read. The next pass retries.
         Err(kube::Error::Api(status)) if status.code == 409 => Ok(Effect::AsWanted),
         Err(error) => Err(ActError::Delete(error)),
     }

@@ -1,4 +1,4 @@
-//! Where the agents of one cluster are.
+//! Resolves agent addresses from cached Pods.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -8,12 +8,13 @@ use katazuke_core::record::Ordinal;
 use kube::ResourceExt;
 
 use super::ordinal;
+use super::ownership::is_ours;
 use crate::agents::Address;
 use crate::cache::Key;
 use crate::context::Caches;
 use crate::pki::InstanceName;
 
-/// Where the agents of a cluster's own Pods are.
+/// Returns the agent address of each Pod that belongs to the cluster and has an IP.
 pub(super) fn addresses(caches: &Caches, key: &Key, uid: &str) -> BTreeMap<Ordinal, Address> {
     let pods = caches.pods.of(key).into_iter();
     let all = pods.filter_map(|(name, pod)| {
@@ -35,24 +36,4 @@ fn address(pod: &Pod, name: &str, key: &Key, uid: &str) -> Option<Address> {
         socket: SocketAddr::new(ip, wire::layout::AGENT_PORT),
         server_name: names.server_name(),
     })
-}
-
-/// An owner of it is this very cluster.
-pub(crate) fn belongs<K: ResourceExt>(object: &K, uid: &str) -> bool {
-    let mut owners = object.owner_references().iter();
-    owners.any(|owner| owner.uid == uid)
-}
-
-/// This very cluster made it: it owns it, or somebody took the owner away and the
-/// labels still say so. Nothing is deleted on the word of a label.
-pub(crate) fn is_ours<K: ResourceExt>(object: &K, uid: &str) -> bool {
-    belongs(object, uid) || maker_of_ownerless(object) == Some(uid)
-}
-
-/// Whose an object was that nobody owns any more, by its labels.
-pub(crate) fn maker_of_ownerless<K: ResourceExt>(object: &K) -> Option<&str> {
-    let mut owners = object.owner_references().iter();
-    let is_owned = owners.any(|owner| owner.controller == Some(true));
-    let maker = object.labels().get(manifests::labels::CLUSTER_UID);
-    maker.filter(|_| !is_owned).map(String::as_str)
 }

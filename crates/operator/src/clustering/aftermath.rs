@@ -1,5 +1,4 @@
-//! What was performed, taken into memory, metrics and the log: refusals, the
-//! write gap, the changes of primary that ended. Never plans.
+//! Records action results in the reconciler's state, metrics and logs.
 
 use std::sync::Arc;
 
@@ -7,7 +6,7 @@ use api::{Change, MySQLCluster};
 use katazuke_core::observed::Refusal;
 use katazuke_core::plan::wanted_because;
 use katazuke_core::record::{Kind, Ordinal, Record, Step};
-use katazuke_core::{Action, Directive, Observed};
+use katazuke_core::{Action, Directive, Observed, Plan, notation};
 use tokio::time::Instant;
 
 use super::act::{Effect, Performed};
@@ -16,18 +15,17 @@ use super::{Clustering, Decided, report, story};
 use crate::ending::News;
 use crate::metrics::{ErrorStep, RefusalLabels};
 
-/// What a pass hands to its report.
+/// Events and status changes produced by the actions of one pass.
 #[derive(Default)]
-pub(super) struct Reported {
-    pub(super) events: Vec<story::Told>,
-    pub(super) hindrance: Option<String>,
-    pub(super) switchover: Option<Change>,
-    pub(super) failover: Option<Change>,
+pub(crate) struct Reported {
+    pub(crate) events: Vec<story::Told>,
+    pub(crate) hindrance: Option<String>,
+    pub(crate) switchover: Option<Change>,
+    pub(crate) failover: Option<Change>,
 }
 
 impl Reported {
-    /// Nothing was done that anybody has to hear of.
-    pub(super) fn is_nothing(&self) -> bool {
+    pub(crate) fn is_nothing(&self) -> bool {
         let Self {
             events,
             hindrance,
@@ -38,17 +36,17 @@ impl Reported {
     }
 }
 
-pub(super) struct TakenIn {
-    pub(super) base: Arc<MySQLCluster>,
-    pub(super) recorded: bool,
-    /// The API server refused an action.
-    pub(super) refused: bool,
-    pub(super) told: Reported,
+pub(crate) struct TakenIn {
+    pub(crate) base: Arc<MySQLCluster>,
+    pub(crate) recorded: bool,
+    /// Whether an action failed in a way that calls for a retry delay.
+    pub(crate) refused: bool,
+    pub(crate) told: Reported,
 }
 
 impl Clustering {
-    /// What was performed, into memory, metrics and the log.
-    pub(super) fn take_in(
+    /// Logs each result, updates state and metrics, and collects the events to publish.
+    pub(crate) fn take_in(
         &mut self,
         decided: &Decided,
         base: &Arc<MySQLCluster>,
@@ -62,7 +60,7 @@ impl Clustering {
             told: Reported::default(),
         };
         for one in performed {
-            tracing::info!(action = ?one.action, result = ?one.result, "acted");
+            log_result(&observed.cluster, one);
             if let Some(told) = story::performed(observed, one) {
                 let note = &told.happening.note;
                 let in_vain = matches!(one.result, Ok(Effect::Refused { .. } | Effect::Failed(_)));
@@ -125,7 +123,7 @@ impl Clustering {
         taken
     }
 
-    pub(super) fn ordered(
+    pub(crate) fn ordered(
         &mut self,
         observed: &Observed,
         to: Ordinal,
@@ -157,13 +155,13 @@ impl Clustering {
         }
     }
 
-    pub(super) fn count_refusal(&self, act: &'static str, gate: &'static str) {
+    pub(crate) fn count_refusal(&self, act: &'static str, gate: &'static str) {
         let refusals = &self.context.metrics.refusals;
         let refusal = RefusalLabels { act, gate };
         refusals.of(&self.labels, refusal).inc();
     }
 
-    /// R5.
+    /// Counts the removal of semi-sync replicas under an unchanged primary (R5).
     fn change_of_ackers(&self, before: &Record, after: &Record) {
         if before.primary_ordinal() == after.primary_ordinal()
             && before.ackers.len() > after.ackers.len()
@@ -173,8 +171,8 @@ impl Clustering {
         }
     }
 
-    /// Begin and end of a change of primary, for the write gap.
-    pub(super) fn change_of_primary(
+    /// Tracks the start and end of a failover or switchover and reports its write gap.
+    pub(crate) fn change_of_primary(
         &mut self,
         decided: &Decided,
         after: &Record,
@@ -230,7 +228,16 @@ impl Clustering {
     }
 }
 
-pub(super) fn gate_name(refusal: wire::Refusal) -> &'static str {
+fn log_result(cluster: &str, executed: &Performed<'_>) {
+    let action = notation::plan(cluster, &Plan::Do(vec![executed.action.clone()]));
+    let action = action.trim_end();
+    match &executed.result {
+        Ok(result) => tracing::info!(action, %result, "action finished"),
+        Err(error) => tracing::info!(action, %error, "action failed"),
+    }
+}
+
+pub(crate) fn gate_name(refusal: wire::Refusal) -> &'static str {
     match refusal {
         wire::Refusal::Stale => "Stale",
         wire::Refusal::NotMe => "NotMe",

@@ -1,4 +1,4 @@
-//! `status.ha` and the metric label values of this loop against the compatibility baseline.
+//! Checks `status.ha` and the HA loop's metric label values against the compatibility baseline.
 
 use api::{HaRecord, MySQLClusterStatus};
 use katazuke_core::consent::Asked;
@@ -69,7 +69,7 @@ fn error_labels() {
         ActError::SetRole(api()),
         ActError::LeadWriters(LeadError::NotSelected { service: text() }),
         ActError::Create {
-            what: text(),
+            object: text(),
             source: api(),
         },
         ActError::NoValidSpec,

@@ -1,5 +1,4 @@
-//! What can fail in a pass, and when to try again. A variant says what was
-//! being done; its name is the metric's label.
+//! Errors of the HA loop, with their retry policies and metric labels.
 
 use std::time::Duration;
 
@@ -10,34 +9,30 @@ use super::record::Unreadable;
 use crate::definition::Unknown;
 use crate::resources::{namespace_ends, words};
 
-/// A pass failed.
+/// An error that aborts a pass.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum PassError {
-    /// The resource could not be read live.
-    #[error("cannot read the resource: {n}", n = words(.0))]
+    #[error("failed to read the MySQLCluster: {n}", n = words(.0))]
     ReadCluster(#[source] kube::Error),
-    /// The stored record is damaged: nothing may rest on it.
+    /// The stored HA record is corrupt, so no decision can be made.
     #[error(transparent)]
     ReadRecord(#[from] Unreadable),
-    /// The status could not be written.
-    #[error("cannot write the status: {n}", n = words(.0))]
+    #[error("failed to update the status: {n}", n = words(.0))]
     WriteStatus(#[source] kube::Error),
-    /// Somebody else leads.
     #[error(transparent)]
     NotLeading(#[from] NotLeading),
 }
 
-/// When to try again.
+/// When to retry a failed pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Retry {
-    /// After this time, or when something changes.
+    /// After this delay, or earlier on a change.
     After(Duration),
-    /// Never in this term.
+    /// Not during this leadership term.
     Never,
 }
 
 impl PassError {
-    /// Exhaustive, so that a new variant has to answer.
     pub(super) fn retry(&self) -> Retry {
         match self {
             Self::ReadCluster(_) | Self::WriteStatus(_) => Retry::After(Duration::from_millis(500)),
@@ -46,7 +41,7 @@ impl PassError {
         }
     }
 
-    /// Label of the metric.
+    /// The `reason` metric label.
     pub(super) fn reason(&self) -> &'static str {
         match self {
             Self::ReadCluster(_) => "ReadCluster",
@@ -56,7 +51,7 @@ impl PassError {
         }
     }
 
-    /// Only what a human has to look at.
+    /// Whether the error requires manual intervention.
     pub(super) fn needs_human(&self) -> bool {
         match self {
             Self::ReadRecord(_) => true,
@@ -65,97 +60,76 @@ impl PassError {
     }
 }
 
-/// One action failed; the next pass sees what holds and plans again.
+/// The failure of one action. The next pass observes the result and plans again.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ActError {
-    /// The record was changed by somebody since it was read (R1).
-    #[error("the record was changed meanwhile")]
+    /// The compare-and-swap on the HA record failed (R1).
+    #[error("the HA record was modified concurrently")]
     RecordConflict,
-    /// It could not be written.
-    #[error("cannot write the record: {n}", n = words(.0))]
+    #[error("failed to patch status.ha: {n}", n = words(.0))]
     WriteRecord(#[source] kube::Error),
-    /// Its definition is older than this operator.
+    /// The installed CRD lacks fields that this operator writes.
     #[error(transparent)]
     RecordNotWhole(Unknown),
-    /// It is not what was written; the resource as it is.
+    /// The stored HA record differs from the one sent. Holds the resulting MySQLCluster.
     #[error(
-        "the record is not as it was written: an admission webhook or policy rewrites status.ha of MySQLCluster. Have it leave that alone"
+        "an admission webhook or policy modified status.ha; configure it to skip the \
+         MySQLCluster status"
     )]
     RecordRewritten(Box<MySQLCluster>),
-    /// No answer to an order.
-    #[error("cannot order: {0}")]
+    #[error("agent request failed: {0}")]
     Order(#[from] crate::agents::OrderError),
-    /// The label could not be set.
-    #[error("cannot set the role label: {n}", n = words(.0))]
+    #[error("failed to patch the Pod labels: {n}", n = words(.0))]
     SetRole(#[source] kube::Error),
-    /// Writers are not led to the primary.
+    /// The fallback EndpointSlice could not be updated.
     #[error(transparent)]
     LeadWriters(#[from] crate::endpoints::LeadError),
-    /// The Pod or claim could not be made.
-    #[error("cannot create {what}: {n}", n = words(source))]
+    #[error("failed to create {object}: {n}", n = words(source))]
     Create {
-        /// Which object.
-        what: String,
-        /// How it failed.
+        /// The kind and name of the Pod or PVC.
+        object: String,
         source: kube::Error,
     },
-    /// There never was a valid spec to build it from.
-    #[error("there is no valid spec to build it from")]
+    #[error("the MySQLCluster has no valid spec")]
     NoValidSpec,
-    /// The Pod could not be deleted.
-    #[error("cannot delete the Pod: {n}", n = words(.0))]
+    #[error("API request for the Pod failed: {n}", n = words(.0))]
     Delete(#[source] kube::Error),
-    /// A claim could not be read, marked or deleted.
-    #[error("cannot change the claim: {n}", n = words(.0))]
+    /// A PVC could not be read, annotated or deleted.
+    #[error("API request for the PVC failed: {n}", n = words(.0))]
     Volume(#[source] kube::Error),
-    /// A Pod uses a claim that is to be deleted.
-    #[error("a Pod uses the claim")]
+    #[error("the PVC is still mounted by a Pod")]
     VolumeInUse,
-    /// The claim of that name is not the one that was meant.
     #[error(
-        "claim {name} was made by another resource, or anew: delete it if nobody needs its data, or give the cluster another name"
+        "PVC {name} belongs to another MySQLCluster or was recreated; use a different cluster \
+         name, or delete the PVC if you can afford to lose its data"
     )]
-    AnotherClaim {
-        /// Which.
-        name: String,
-    },
-    /// The claim of that name is on its way out.
-    #[error("claim {name} is being deleted; the instance is made when it is gone")]
-    ClaimEnds {
-        /// Which.
-        name: String,
-    },
-    /// A claim was deleted that the plan took for one that stays.
-    #[error("claim {name} was deleted a moment ago, and its data goes with the Pod: looking again")]
-    ClaimEndsUnseen {
-        /// Which.
-        name: String,
-    },
-    /// A Pod of somebody else has the name.
+    AnotherClaim { name: String },
+    #[error("PVC {name} is being deleted; the instance will be created afterwards")]
+    ClaimEnds { name: String },
+    /// The PVC started terminating after the snapshot was taken.
     #[error(
-        "a Pod {name} that this cluster did not make is in the way: delete it, or give the cluster another name"
+        "PVC {name} just started terminating, so deleting the Pod would destroy its data; the \
+         operator will re-evaluate"
     )]
-    ForeignPod {
-        /// Which.
-        name: String,
-    },
-    /// Somebody changes the role label again and again.
+    ClaimEndsUnseen { name: String },
     #[error(
-        "the role label was set so often within a minute that this waits; find who changes it: kubectl -n {namespace} get pod {name} --show-managed-fields -o yaml"
+        "Pod {name} already exists and does not belong to this cluster; delete it or use a \
+         different cluster name"
     )]
-    LabelledTooOften {
-        /// In which namespace.
-        namespace: String,
-        /// Of which Pod.
-        name: String,
-    },
-    /// The Pod is another one by now.
-    #[error("the Pod is another one by now")]
+    ForeignPod { name: String },
+    /// Another client keeps changing the role label.
+    #[error(
+        "role label updates are rate limited after too many changes in one minute; to find the \
+         conflicting field manager, run: kubectl -n {namespace} get pod {name} \
+         --show-managed-fields -o yaml"
+    )]
+    LabelledTooOften { namespace: String, name: String },
+    #[error("the Pod was deleted or replaced")]
     AnotherPod,
 }
 
 impl ActError {
-    /// Nothing can be made in a namespace that is being deleted.
+    /// Whether an object could not be created because its namespace is terminating.
     pub(super) fn is_namespace_ending(&self) -> bool {
         match self {
             Self::Create { source, .. } => namespace_ends(source),
@@ -179,7 +153,7 @@ impl ActError {
         }
     }
 
-    /// The API server refused or did not answer: asking again at once does not help.
+    /// Whether an immediate retry would probably fail again, as after an API error.
     pub(super) fn is_refused_by_api(&self) -> bool {
         match self {
             Self::WriteRecord(_)
@@ -203,7 +177,7 @@ impl ActError {
         }
     }
 
-    /// Label of the metric.
+    /// The `reason` metric label.
     pub(super) fn reason(&self) -> &'static str {
         match self {
             Self::RecordConflict => "RecordConflict",

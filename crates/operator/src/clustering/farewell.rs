@@ -1,8 +1,7 @@
-//! What a deleted cluster leaves: the volumes that its policy retains, each marked
-//! with since when no instance uses it and with what was last heard to be on it.
-//! Never holds a deletion up, for there is no finalizer: the marks are made beside
-//! it, and what could not be marked in time is said and left. Never touches a
-//! claim that goes with the cluster, or that another resource goes on with.
+//! Annotates the retained PVCs of a deleted cluster with a timestamp and their last known GTIDs.
+//!
+//! This is best effort and uses no finalizer, so it cannot block the deletion. PVCs that are
+//! deleted with the cluster or adopted by another one are skipped.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,26 +15,27 @@ use serde_json::json;
 use time::OffsetDateTime;
 use tokio::time::Instant;
 
+use super::addresses::addresses;
 use super::observe::received;
-use super::volumes::{GTIDS_BYTES_MAX, annotate, claims, is_marked, is_of, uses};
-use super::{Clustering, addresses, belongs, ordinal, report};
+use super::ownership::belongs;
+use super::pvc_usage::{claims, is_marked, is_of, uses};
+use super::volumes::{GTIDS_BYTES_MAX, annotate};
+use super::{Clustering, ordinal, report};
 use crate::agents::{Agents, Said};
 use crate::cache::Key;
 use crate::context::{Caches, Context, reference};
 use crate::events::{Happening, Reason};
 
-/// Pods may take their grace period to stop, and a node that does not answer
-/// never lets them go.
+/// How long to wait for Pods to terminate. Pods on an unreachable node never do.
 const LISTENS: Duration = Duration::from_mins(3);
-/// Between two looks.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// What is on the claims, by name, as last heard.
+/// The last reported GTID set of each PVC, by PVC name.
 #[derive(Default)]
 pub(super) struct LastWords(BTreeMap<String, String>);
 
 impl LastWords {
-    /// Notes what the agents say of the volumes that they are on.
+    /// Records the GTID sets reported by reachable agents.
     pub(super) fn listen(&mut self, agents: &Agents, caches: &Caches, key: &Key, uid: &str) {
         let pods = caches.pods.of(key);
         for (of, said) in agents.snapshot(Instant::now()) {
@@ -54,7 +54,7 @@ impl LastWords {
     }
 }
 
-/// What is left to do when the passes are over.
+/// The cleanup that runs after a cluster's last pass.
 pub(super) struct Farewell {
     context: Arc<Context>,
     key: Key,
@@ -64,7 +64,7 @@ pub(super) struct Farewell {
 }
 
 impl Clustering {
-    /// After the last pass.
+    /// Hands the agent connections and known GTID sets over to the cleanup.
     pub(super) fn farewell(&mut self) -> Farewell {
         let context = self.context.clone();
         let (wake, term) = (self.shared.wake.clone(), context.term.clone());
@@ -80,7 +80,7 @@ impl Clustering {
 }
 
 impl Farewell {
-    /// Waits until no Pod is left, hears what the agents say meanwhile, and marks.
+    /// Tracks GTID sets until all Pods have terminated, then annotates the retained PVCs.
     pub(super) async fn say(mut self) {
         let begun = Instant::now();
         while self.context.term.check().is_ok() {
@@ -92,12 +92,13 @@ impl Farewell {
                     Err(error) if late => {
                         tracing::warn!(
                             %error,
-                            "the volumes of a deleted cluster stay without marks"
+                            "failed to annotate the retained PVCs of a deleted cluster; giving \
+                             up"
                         );
                         return;
                     }
                     Err(error) => {
-                        tracing::info!(%error, "they are marked again soon");
+                        tracing::info!(%error, "failed to annotate retained PVCs; retrying");
                     }
                 }
             }
@@ -111,7 +112,7 @@ impl Farewell {
         let wanted = addresses(caches, &self.key, &self.uid);
         let now = OffsetDateTime::now_utc();
         if let Err(error) = self.agents.follow(wanted, authority.as_ref(), now) {
-            tracing::info!(%error, "cannot dial the agents");
+            tracing::info!(%error, "failed to set up TLS for agent connections");
         }
         self.last_words
             .listen(&self.agents, caches, &self.key, &self.uid);
@@ -122,7 +123,7 @@ impl Farewell {
         pods.values().any(|pod| belongs(&**pod, &self.uid))
     }
 
-    /// Each on a live read. An object that is gone meanwhile needs no mark.
+    /// Reads each PVC from the API server and annotates it if it is retained and unused.
     async fn mark_all(&self) -> Result<(), kube::Error> {
         let client = &self.context.client;
         let clusters: Api<MySQLCluster> = Api::namespaced(client.clone(), &self.key.namespace);
@@ -160,8 +161,9 @@ impl Farewell {
 
     fn told(&self, claim: &PersistentVolumeClaim) -> Happening {
         let note = format!(
-            "the MySQLCluster {} that made the claim {} was deleted and its volume stays. \
-             A MySQLCluster of this name goes on with it by spec.adopt.clusterUid: {}; otherwise it is yours to delete",
+            "MySQLCluster {} was deleted and PVC {} was retained. To reuse it, create a \
+             MySQLCluster with the same name and spec.adopt.clusterUid: {}. The operator will \
+             not delete it.",
             self.key.name,
             claim.name_any(),
             self.uid
@@ -172,31 +174,32 @@ impl Farewell {
     fn cannot_go(&self, claim: &PersistentVolumeClaim) -> Happening {
         let (cluster, claim, label) = (&self.key.name, claim.name_any(), labels::PROTECTED);
         let note = format!(
-            "the claim {claim} was to go with the MySQLCluster {cluster}, and the API server refuses that for its label {label}. \
-             If its data is not wanted: kubectl --namespace {} label pvc {claim} {label}-",
+            "PVC {claim} was not deleted with MySQLCluster {cluster} because it has the label \
+             {label}. Removing the label permanently deletes the PVC and its data: kubectl \
+             --namespace {} label pvc {claim} {label}-",
             self.key.namespace
         );
         Happening::new(Reason::VolumeStillProtected, note)
     }
 }
 
-/// It was made by this very resource, stays, and says nothing of its end yet.
+/// Whether the cluster created this PVC, retains it, and has not annotated it yet.
 fn is_to_be_marked(claim: &PersistentVolumeClaim, uid: &str) -> bool {
     let made_by = claim.labels().get(labels::CLUSTER_UID);
     let goes = claim.metadata.deletion_timestamp.is_some() || belongs(claim, uid);
     made_by.is_some_and(|made_by| made_by == uid) && !goes && !is_marked(claim)
 }
 
-/// It is to go, and cannot. The label stays all the same: a protected cluster that was lost
-/// with its definition leaves the same picture.
+/// Whether the protection label blocks garbage collection of the PVC. The operator leaves the label
+/// in place, because a protected cluster lost through deletion of its CRD looks the same.
 fn is_still_protected(claim: &PersistentVolumeClaim, uid: &str) -> bool {
     let label = claim.labels().get(labels::PROTECTED);
     let is_protected = label.is_some_and(|value| value == "true");
     is_protected && claim.metadata.deletion_timestamp.is_none() && belongs(claim, uid)
 }
 
-/// The clusters, each by its uid, that were deleted while nobody led, and whose
-/// volumes say nothing of it or cannot go.
+/// Returns the key and UID of each cluster that was deleted while no operator was leader and left
+/// unannotated or still protected PVCs.
 pub(crate) fn left_unmarked(caches: &Caches) -> Vec<(Key, String)> {
     let mut left = Vec::new();
     for key in caches.claims.keys() {

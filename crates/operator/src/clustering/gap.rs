@@ -1,46 +1,45 @@
-//! How long no instance took writes at a change of the primary. Measured on
-//! our own monotonic clock, from the last word of the old primary's agent that
-//! it took writes (a frame each 250 ms, less the age of its server's last
-//! answer) to the moment when the order to open the new one was answered. So
-//! it is at most a heartbeat too long. Never estimated: a change that was begun
-//! under another leader has no gap.
+//! Measures write downtime during a failover or switchover.
+//!
+//! The gap starts when the old primary was last known to be writable (the time of a frame minus the
+//! age of mysqld's last response) and ends when the new primary confirms `Open`. It is measured on
+//! the operator's monotonic clock and overestimates by at most one 250 ms heartbeat. No gap is
+//! reported for a change that a previous leader started.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Watches one cluster.
+/// Measures the write gaps of one cluster.
 #[derive(Debug, Default)]
-pub(super) struct Gap {
-    /// The last word of any recorded primary that it takes writes.
+pub(crate) struct Gap {
+    /// When a recorded primary was last known to accept writes.
     serving: Option<Instant>,
-    /// Where the gap under way began.
+    /// The start of the current gap.
     began: Option<Instant>,
-    /// Its length, once closed.
+    /// Set once writes are enabled again.
     length: Option<Duration>,
 }
 
 impl Gap {
-    /// The recorded primary was last heard to take writes then.
-    pub(super) fn serving(&mut self, at: Option<Instant>) {
+    pub(crate) fn serving(&mut self, at: Option<Instant>) {
         self.serving = self.serving.max(at);
     }
 
-    /// A transition that leaves the primary is recorded.
-    pub(super) fn leave(&mut self) {
+    /// Starts the gap when a failover or switchover is recorded.
+    pub(crate) fn leave(&mut self) {
         self.began = self.serving;
         self.length = None;
     }
 
-    /// The new primary was opened; only the first opening of a transition counts.
-    pub(super) fn open(&mut self, at: Instant) {
+    /// Stops the timer when writes are first enabled during a transition.
+    pub(crate) fn open(&mut self, at: Instant) {
         if self.length.is_none() {
             self.length = self.began.map(|began| at.saturating_duration_since(began));
         }
     }
 
-    /// The transition ended.
-    pub(super) fn end(&mut self) -> Option<Duration> {
+    /// Returns the gap and resets the timer at the end of a transition.
+    pub(crate) fn end(&mut self) -> Option<Duration> {
         self.began = None;
         self.length.take()
     }

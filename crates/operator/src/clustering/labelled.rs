@@ -1,6 +1,4 @@
-//! Role labels as they were written last, for as long as the watch is behind: what
-//! is there already is not written again at every pass. Memory only; a newer word
-//! of the watch always counts more.
+//! Remembers written role labels until the Pod cache catches up, to avoid redundant patches.
 
 use std::collections::BTreeMap;
 
@@ -12,9 +10,9 @@ use kube::ResourceExt;
 
 use super::observe::read_role;
 
-/// By instance; each of the Pod that it had then.
+/// The role last written to each instance's Pod.
 #[derive(Debug, Default)]
-pub(super) struct Labelled(BTreeMap<Ordinal, Written>);
+pub(crate) struct Labelled(BTreeMap<Ordinal, Written>);
 
 #[derive(Debug)]
 struct Written {
@@ -24,8 +22,8 @@ struct Written {
 }
 
 impl Labelled {
-    /// Written, and seen at this version of the Pod.
-    pub(super) fn note(
+    /// Records a written role and the resulting resource version.
+    pub(crate) fn note(
         &mut self,
         observed: &Observed,
         of: Ordinal,
@@ -41,9 +39,8 @@ impl Labelled {
         }
     }
 
-    /// The role of a Pod: by what was written at a newer version than this one,
-    /// else by its labels.
-    pub(super) fn role(&self, of: Ordinal, pod: &Pod) -> Option<Role> {
+    /// Returns the written role if the cached Pod predates it, otherwise the role in its labels.
+    pub(crate) fn role(&self, of: Ordinal, pod: &Pod) -> Option<Role> {
         let version = pod.resource_version();
         let version = version.and_then(|version| version.parse::<u64>().ok());
         let is_newer = |written: &&Written| {

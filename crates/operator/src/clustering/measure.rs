@@ -1,5 +1,4 @@
-//! What a pass found, as numbers. Never judges, and
-//! keeps nothing but when a step began.
+//! Updates the cluster metrics from the results of a pass.
 
 use std::collections::BTreeMap;
 
@@ -15,13 +14,12 @@ use super::steps::Ended;
 use crate::context::Findings;
 use crate::metrics::{InstanceLabels, RoleLabel, RoleLabels, StepLabels};
 
-/// As a gauge holds it.
+/// Converts to a gauge value, saturating on overflow.
 fn number(value: impl TryInto<i64>) -> i64 {
     value.try_into().unwrap_or(i64::MAX)
 }
 
 impl Clustering {
-    /// The cluster as a whole.
     pub(super) fn measure(&self, observed: &Observed, judgement: &Judgement, found: &Findings) {
         let (metrics, labels) = (&self.context.metrics, &self.labels);
         let situation = judgement.situation;
@@ -49,7 +47,6 @@ impl Clustering {
         gauge.set_all(labels, expiries.collect());
     }
 
-    /// Its instances, one by one.
     pub(super) fn measure_instances(&self, observed: &Observed, reports: &[InstanceReport]) {
         let (metrics, labels) = (&self.context.metrics, &self.labels);
         let (mut roles, mut errant) = (BTreeMap::new(), BTreeMap::new());
@@ -71,13 +68,12 @@ impl Clustering {
         metrics.errant_transactions.set_all(labels, errant);
     }
 
-    /// What the resource says of itself.
     pub(super) fn measure_conditions(&self, told: &MySQLClusterStatus) {
         let metrics = &self.context.metrics;
         metrics.set_conditions(&self.labels, &told.conditions);
     }
 
-    /// A record was written in place of another.
+    /// Records the duration of the transition step that an HA record update completed, if any.
     pub(super) fn measure_steps(&mut self, before: &Record, after: &Record, at: Instant) {
         let (before, after) = (before.transition.as_ref(), after.transition.as_ref());
         if let Some(Ended { kind, step, took }) = self.steps.recorded(before, after, at) {

@@ -1,6 +1,6 @@
-//! observe: turns what the caches and the agents say into core's picture.
-//! Parses at the border. What could not be seen stays unknown; nothing is
-//! judged here, and nothing is read that was not handed in.
+//! Builds the `Observed` snapshot from cached Kubernetes objects and agent states, without I/O.
+//!
+//! Anything that could not be observed is `Seen::Unknown` rather than absent.
 
 mod agent;
 mod left;
@@ -26,49 +26,48 @@ use kube::ResourceExt;
 use agent::agent;
 pub(super) use agent::received;
 
-use super::addresses::maker_of_ownerless;
 use super::labelled::Labelled;
+use super::ownership::maker_of_ownerless;
+use super::pvc_usage::{is_marked, is_of, uids};
 use super::record::read_acknowledge;
 use super::story::FENCED;
 use super::trouble;
-use super::volumes::{is_marked, is_of, uids};
 use crate::agents::Said;
 use crate::labels;
 use crate::resources::Quotes;
 
-/// What one pass looks at.
+/// The inputs from which a snapshot is built.
 pub(super) struct Sources<'a> {
-    /// The resource.
     pub cluster: &'a MySQLCluster,
-    /// `status.ha`, read.
+    /// The parsed `status.ha`.
     pub record: Record,
-    /// Taken before the record.
+    /// Must be captured before the live HA record is read.
     pub said: &'a BTreeMap<Ordinal, Said>,
-    /// How long an instance without a link has been silent at least.
+    /// How long instances without an agent link count as unreachable.
     pub milliseconds_without_link: u64,
     /// Pods of the cluster by name; `None` while the cache is not synced.
     pub pods: Option<BTreeMap<String, Arc<KubePod>>>,
-    /// Claims of the cluster by name; `None` while the cache is not synced.
+    /// PVCs of the cluster by name; `None` while the cache is not synced.
     pub claims: Option<BTreeMap<String, Arc<PersistentVolumeClaim>>>,
-    /// Where the cluster's Services lead, by the name of the slice.
+    /// EndpointSlices of the cluster's Services by name.
     pub slices: BTreeMap<String, Arc<EndpointSlice>>,
     /// Nodes by name.
     pub node: &'a dyn Fn(&str) -> Option<Arc<Node>>,
-    /// Hash that an up-to-date Pod carries, where the spec is valid.
+    /// The spec hash of an up-to-date Pod, if the spec is valid.
     pub spec_hash: &'a dyn Fn(Ordinal) -> Option<String>,
-    /// What Kubernetes says of Pods and claims that wait.
+    /// Kubernetes event messages about pending Pods and PVCs.
     pub quotes: &'a Quotes,
-    /// Role labels that we wrote and the watch may not show yet.
+    /// Written role labels that may not be in the cache yet.
     pub labelled: &'a Labelled,
-    /// Counted so far.
+    /// How long each timed condition has held.
     pub waits: Waits,
-    /// Orders that were refused.
+    /// The last rejected command of each instance.
     pub refusals: &'a BTreeMap<Ordinal, Refusal>,
-    /// Seconds since 1970: what is dated becomes an age.
+    /// The current Unix time, used to compute ages.
     pub now_seconds: u64,
 }
 
-/// The picture of this pass.
+/// Builds the snapshot for one pass.
 pub(super) fn observe(sources: &Sources<'_>) -> Observed {
     let name = sources.cluster.name_any();
     let replicas = u32::try_from(sources.cluster.spec.replicas).unwrap_or(0);
@@ -102,7 +101,7 @@ pub(super) fn observe(sources: &Sources<'_>) -> Observed {
     })
 }
 
-/// `2` in `shop-2`.
+/// Parses the ordinal from an instance name, such as `2` from `shop-2`.
 pub fn ordinal(cluster: &str, instance: &str) -> Option<Ordinal> {
     let number = instance.strip_prefix(cluster)?.strip_prefix('-')?;
     number.parse().ok().map(Ordinal)
@@ -139,7 +138,7 @@ fn spec(cluster: &MySQLCluster, replicas: u32) -> Spec {
             api::OnScaleDown::Retain => OnScaleDown::Retain,
             api::OnScaleDown::Delete => OnScaleDown::Delete,
         },
-        // What cannot be read drops nothing.
+        // An invalid period becomes 0, which disables deletion.
         keep_old_volume_seconds: spec.rebuild.old_volume_kept_for_seconds().unwrap_or(0),
         keep_archive_seconds: api::period_seconds(&spec.rebuild.keep_archive_for).unwrap_or(0),
         adopts: spec.adopt.is_some(),
@@ -147,7 +146,7 @@ fn spec(cluster: &MySQLCluster, replicas: u32) -> Spec {
     }
 }
 
-/// The request, or what the annotation says that is none.
+/// Returns the parsed switchover request, or the annotation's text if it is malformed.
 fn request(cluster: &MySQLCluster) -> (Option<Request>, Option<String>) {
     let Some(text) = cluster.annotations().get(manifests::labels::SWITCHOVER) else {
         return (None, None);
@@ -179,7 +178,7 @@ fn by_hand(cluster: &MySQLCluster) -> ByHand {
     }
 }
 
-/// One annotation of each kind, where it is there.
+/// Parses the approval annotations, at most one of each kind.
 fn consents(cluster: &MySQLCluster) -> Vec<Consent> {
     let name = cluster.name_any();
     let annotations = cluster.annotations();
@@ -190,7 +189,7 @@ fn consents(cluster: &MySQLCluster) -> Vec<Consent> {
     consent::Kind::ALL.into_iter().filter_map(found).collect()
 }
 
-/// A word that is misspelt would ask for nothing, in silence.
+/// Returns unrecognized annotations with the operator's prefix, so that typos can be reported.
 fn unknown_annotations(cluster: &MySQLCluster) -> Vec<String> {
     let keys = cluster.annotations().keys();
     let ours = keys.filter_map(|key| key.strip_prefix(labels::PREFIX));
@@ -219,7 +218,7 @@ fn instance(sources: &Sources<'_>, cluster: &str, of: Ordinal) -> Instance {
         None => Seen::Unknown(not_synced()),
         Some(claims) => claims
             .get(&manifests::names::volume_claim(cluster, of.0, mounted))
-            // In place of what is adopted, nobody else's counts.
+            // With `spec.adopt` set, ignore PVCs from any other cluster.
             .filter(|claim| sources.cluster.spec.adopt.is_none() || is_of(sources.cluster, claim))
             .map_or(Seen::Absent, |claim| seen_claim(claim, mounted)),
     };
@@ -238,7 +237,7 @@ fn instance(sources: &Sources<'_>, cluster: &str, of: Ordinal) -> Instance {
                 .pods
                 .as_ref()
                 .and_then(|pods| strange(sources.cluster, pods.get(&name)?))
-                .unwrap_or_else(|| "its Pod has no address to dial".to_owned()),
+                .unwrap_or_else(|| "the Pod has no IP address".to_owned()),
         }),
     };
     let refusal = sources
@@ -254,8 +253,8 @@ fn instance(sources: &Sources<'_>, cluster: &str, of: Ordinal) -> Instance {
     }
 }
 
-/// The generation of the volume that a Pod uses: while an instance is rebuilt
-/// it is an older one than the record names.
+/// Returns the volume generation that a Pod mounts. During a rebuild it is older than the one in
+/// the HA record.
 fn mounted_generation(pod: &PodSpec, cluster: &str, of: Ordinal) -> Option<u32> {
     let prefix = format!("data-{cluster}-{of}-");
     pod.volumes.as_ref()?.iter().find_map(|volume| {
@@ -265,7 +264,7 @@ fn mounted_generation(pod: &PodSpec, cluster: &str, of: Ordinal) -> Option<u32> 
 }
 
 fn not_synced() -> Silence {
-    let why = "the watch of the API server is not synced yet".to_owned();
+    let why = "the operator's Kubernetes cache is not synced yet".to_owned();
     Silence {
         milliseconds: 0,
         why,
@@ -295,7 +294,7 @@ fn seen_pod(sources: &Sources<'_>, of: Ordinal, pod: &KubePod) -> Seen<Pod> {
     }
     let claims = sources.claims.iter().flat_map(BTreeMap::values);
     let trouble = trouble::of(pod, claims.map(Arc::as_ref), sources.quotes);
-    // Without a mark it is not known, and nothing is restarted for that.
+    // A Pod without a spec hash is not considered outdated, to avoid a needless restart.
     let outdated = manifests::spec_hash(pod)
         .zip(wanted)
         .is_some_and(|(built_from, wanted)| built_from != wanted);
@@ -310,7 +309,7 @@ fn seen_pod(sources: &Sources<'_>, of: Ordinal, pod: &KubePod) -> Seen<Pod> {
     })
 }
 
-/// Whose a Pod is that this cluster did not make.
+/// Describes the Pod's owner if the Pod does not belong to this cluster.
 fn strange(cluster: &MySQLCluster, pod: &KubePod) -> Option<String> {
     let ours = cluster.metadata.uid.as_deref()?;
     let mut owners = pod.owner_references().iter();
@@ -321,14 +320,15 @@ fn strange(cluster: &MySQLCluster, pod: &KubePod) -> Option<String> {
     }
     let maker = maker_of_ownerless(pod).filter(|maker| *maker != ours)?;
     let adopted = uids(cluster).contains(&maker);
-    let left = format!("Pod {name} was left by a deleted MySQLCluster of this name, uid {maker}");
+    let left =
+        format!("Pod {name} was left by a deleted MySQLCluster with the same name (UID {maker})");
     Some(match adopted {
-        true => format!("{left}, and is deleted to make room for the one that goes on"),
-        false => format!("{left}; delete the Pod, or go on with its volumes by spec.adopt"),
+        true => format!("{left} and will be replaced"),
+        false => format!("{left}; delete the Pod, or set spec.adopt to reuse its volumes"),
     })
 }
 
-/// The role that the labels of a Pod say.
+/// Returns the role encoded in a Pod's labels. Unexpected combinations read as `Promoted`.
 pub(super) fn read_role(pod: &KubePod) -> Option<Role> {
     use manifests::labels::{READS, ROLE, ROLE_PRIMARY, ROLE_REPLICA};
     let label = |key| pod.labels().get(key).map(String::as_str);
@@ -340,7 +340,7 @@ pub(super) fn read_role(pod: &KubePod) -> Option<Role> {
     }
 }
 
-/// The labels of a role.
+/// Returns the Pod labels for a role.
 pub(super) fn write_role(role: Option<Role>) -> &'static [(&'static str, &'static str)] {
     use manifests::labels::{READS, ROLE, ROLE_PRIMARY, ROLE_REPLICA};
     match role {

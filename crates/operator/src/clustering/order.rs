@@ -1,5 +1,4 @@
-//! From core's directive to the order on the wire: names, addresses, the
-//! record's stamp. Pure. Never adds a decision: one directive, one act.
+//! Converts a planned `AgentCommand` to a wire request with addresses and the HA record version.
 
 use std::time::Duration;
 
@@ -11,23 +10,19 @@ use wire::{Act, Endpoint, Order, Stamp, Topology};
 
 use crate::pki::InstanceName;
 
-/// How long an order may take before it counts as unanswered.
 const BOUND: Duration = Duration::from_secs(5);
-/// Beyond what a freeze may wait by itself.
+/// Added to the wait time of a `Freeze` command to get its timeout.
 const BOUND_FREEZE_MORE: Duration = Duration::from_secs(3);
 
-/// Whose orders these are.
-pub(super) struct Cluster<'a> {
-    /// Its name.
+/// Identifies the MySQLCluster that a command belongs to.
+pub(crate) struct Cluster<'a> {
     pub name: &'a str,
-    /// Namespace.
     pub namespace: &'a str,
-    /// Uid of the resource.
     pub uid: &'a str,
 }
 
-/// The order for a directive, under the record as committed.
-pub(super) fn order(
+/// Builds the request for a command, stamped with the committed HA record.
+pub(crate) fn order(
     cluster: &Cluster<'_>,
     observed: &Observed,
     to: Ordinal,
@@ -52,8 +47,8 @@ pub(super) fn order(
     }
 }
 
-/// How long to wait for its reply.
-pub(super) fn bound(directive: &Directive) -> Duration {
+/// Returns how long to wait for the reply.
+pub(crate) fn bound(directive: &Directive) -> Duration {
     match directive {
         Directive::Freeze {
             id: _,
@@ -86,7 +81,8 @@ pub(super) fn bound(directive: &Directive) -> Duration {
     }
 }
 
-/// What an agent must know of the record when no operator answers (section 12).
+/// Returns the part of the HA record that an agent needs when no operator is connected
+/// (docs/clustering.md, section 12).
 fn topology(cluster: &Cluster<'_>, observed: &Observed) -> Topology {
     let record = &observed.record;
     let member = |member: &Member| {
@@ -109,7 +105,7 @@ fn topology(cluster: &Cluster<'_>, observed: &Observed) -> Topology {
     }
 }
 
-/// Who may replicate from it.
+/// Returns the peers that may replicate from the instance.
 fn peers(observed: &Observed, to: Ordinal) -> Vec<String> {
     let peers = may_replicate(observed, to).into_iter();
     let name =
@@ -127,7 +123,7 @@ fn endpoint(cluster: &Cluster<'_>, ordinal: Ordinal, uuid: Uuid) -> Endpoint {
     }
 }
 
-/// The name of an instance, and the one in its certificate.
+/// Returns the instance name and the DNS name in its certificate.
 fn named(cluster: &Cluster<'_>, ordinal: Ordinal) -> (String, String) {
     let instance = format!("{}-{ordinal}", cluster.name);
     let names = InstanceName {
@@ -209,8 +205,7 @@ fn act(cluster: &Cluster<'_>, directive: &Directive) -> Act {
 mod tests {
     use super::*;
 
-    /// What the agent reads from it must be what the record says: agents decide
-    /// on it when nobody else can (section 12).
+    /// Agents base autonomous decisions on this topology, so it must match the HA record.
     #[test]
     fn an_order_tells_the_record_that_it_rests_on() {
         let picture = "record: v=9 e=3 primary=0/a/i1 k=1 ackers=1/b/i2 watermark=a:1-4 transition=failover/fencing/9/0/-\n\

@@ -1,8 +1,8 @@
-//! Orders that an agent refused, or failed to carry out, while nobody waits for them:
-//! each is given again after twice the time, not in every pass. A disk that is full
-//! stays so for a while, and every order in vain is a line in two logs. Memory only:
-//! a new leader begins anew. Never holds back what clients may wait for, nor what keeps
-//! a server from answering them that must not.
+//! Exponential backoff for agent commands that were rejected or failed.
+//!
+//! A persistent failure, such as a full disk, would otherwise flood the operator and agent logs.
+//! Backoff does not apply while clients may be waiting, or to the safety-critical `FenceSelf` and
+//! `SemiSync` commands. It is kept in memory and resets on a leader change.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,25 +14,25 @@ use tokio::time::Instant;
 const SHORTEST: Duration = Duration::from_millis(500);
 const LONGEST: Duration = Duration::from_secs(10);
 
-/// By instance and act.
+/// Backoff state by instance and command name.
 #[derive(Debug, Default)]
-pub(super) struct Patience {
+pub(crate) struct Patience {
     in_vain: BTreeMap<(Ordinal, &'static str), InVain>,
 }
 
 #[derive(Debug)]
 struct InVain {
-    /// Another record may change the answer.
+    /// The HA record version at the failure. A new version resets the backoff.
     version: u64,
     at: Instant,
     rest: Duration,
-    /// What was told of it, which stays true meanwhile.
+    /// The failure message, which stays in the status during the backoff.
     note: String,
 }
 
 impl Patience {
-    /// An agent did not do it.
-    pub(super) fn in_vain(
+    /// Starts or doubles the backoff for a command.
+    pub(crate) fn in_vain(
         &mut self,
         observed: &Observed,
         action: &Action,
@@ -55,15 +55,15 @@ impl Patience {
         self.in_vain.insert(key, in_vain);
     }
 
-    /// It did.
-    pub(super) fn done(&mut self, action: &Action) {
+    /// Clears the backoff for a command.
+    pub(crate) fn done(&mut self, action: &Action) {
         if let Some(key) = key(action) {
             self.in_vain.remove(&key);
         }
     }
 
-    /// Takes out what has to rest; what was told of the first of them.
-    pub(super) fn hold_back(
+    /// Removes commands that are backing off and returns the first one's failure message.
+    pub(crate) fn hold_back(
         &self,
         observed: &Observed,
         situation: Situation,
@@ -120,8 +120,7 @@ mod tests {
         }
     }
 
-    /// For how many of so many seconds an order is given that is always in vain, in a
-    /// pass every 250 ms.
+    /// Counts the attempts of an always failing command, with one pass every 250 ms.
     fn given(situation: Situation, seconds: u32) -> usize {
         let observed = notation::observed("record: v=7 e=2 primary=0/a k=1").unwrap();
         let mut patience = Patience::default();
@@ -130,7 +129,7 @@ mod tests {
         let given = passes.filter(|now| {
             let mut actions = vec![stop()];
             let note = patience.hold_back(&observed, situation, &mut actions, *now);
-            // The sentence stays, whether it is given or not.
+            // A skipped command still reports its last failure.
             assert_eq!(note.is_some(), actions.is_empty());
             if actions.is_empty() {
                 return false;

@@ -1,10 +1,10 @@
-//! The record between its two shapes: `status.ha` as the API server stores it,
-//! and core's. Loss-less both ways. What cannot be read is an error: it is
-//! never taken for an empty record, which would mean a cluster without data.
+//! Lossless conversion of the HA record between `status.ha` and core's `Record`.
+//!
+//! An invalid record is an error. Treating it as empty would imply that the cluster has no data.
 
 use api::{
-    Acker, BootstrapRecord, DeposedRecord, GivenUpRecord, HaRecord, PrimaryRecord, TransitionKind,
-    TransitionRecord, TransitionStep, VolumeRecord,
+    Acker, BootstrapRecord, DeposedRecord, GivenUpRecord, HaRecord, MySQLCluster, PrimaryRecord,
+    TransitionKind, TransitionRecord, TransitionStep, VolumeRecord,
 };
 use gtid::{GtidSet, Uuid};
 use katazuke_core::record::{
@@ -12,18 +12,28 @@ use katazuke_core::record::{
     Transition,
 };
 
-/// A field of the stored record that cannot be read.
+/// An invalid field in `status.ha`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("status.ha.{field} cannot be read: {why}")]
+#[error("failed to parse status.ha.{field}: {why}")]
 pub struct Unreadable {
-    /// Which field.
+    /// The field's path below `status.ha`.
     pub field: &'static str,
-    /// Why.
+    /// The invalid value and the parse error.
     pub why: String,
 }
 
-/// From `status.ha`; nothing stored is the empty record.
-pub(super) fn read(stored: Option<&HaRecord>) -> Result<Record, Unreadable> {
+/// Parses the HA record from a cluster's status.
+pub fn record_of(cluster: &MySQLCluster) -> Result<Record, Unreadable> {
+    read(
+        cluster
+            .status
+            .as_ref()
+            .and_then(|status| status.ha.as_ref()),
+    )
+}
+
+/// Parses `status.ha`. A missing field yields the empty record.
+pub(crate) fn read(stored: Option<&HaRecord>) -> Result<Record, Unreadable> {
     let Some(stored) = stored else {
         return Ok(Record::default());
     };
@@ -83,8 +93,8 @@ pub(super) fn read(stored: Option<&HaRecord>) -> Result<Record, Unreadable> {
     })
 }
 
-/// To `status.ha`.
-pub(super) fn write(record: &Record) -> HaRecord {
+/// Converts a record to its `status.ha` form.
+pub(crate) fn write(record: &Record) -> HaRecord {
     let Record {
         version,
         epoch,
@@ -177,16 +187,16 @@ fn write_given_up(given_up: &GivenUp) -> GivenUpRecord {
     }
 }
 
-/// The level of durability in core's words.
-pub(super) fn read_acknowledge(level: api::Acknowledge) -> Acknowledge {
+/// Converts the durability level from its API type.
+pub(crate) fn read_acknowledge(level: api::Acknowledge) -> Acknowledge {
     match level {
         api::Acknowledge::Received => Acknowledge::Received,
         api::Acknowledge::Fsynced => Acknowledge::Fsynced,
     }
 }
 
-/// The level as an agent was told it.
-pub(super) fn read_told_acknowledge(level: wire::Acknowledge) -> Acknowledge {
+/// Converts the durability level from its wire type.
+pub(crate) fn read_told_acknowledge(level: wire::Acknowledge) -> Acknowledge {
     match level {
         wire::Acknowledge::Received => Acknowledge::Received,
         wire::Acknowledge::Fsynced => Acknowledge::Fsynced,

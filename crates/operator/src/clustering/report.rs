@@ -1,6 +1,7 @@
-//! report: the status as it should read now, written only where it differs.
-//! Nothing that ticks is in it, so a cluster at rest causes no writes. Never
-//! writes `ha`: that is done by act alone, by compare-and-swap.
+//! Builds the MySQLCluster status and patches the fields that changed.
+//!
+//! The status has no continuously changing values, so a stable cluster causes no writes.
+//! `status.ha` is left unchanged; only `act` writes it.
 
 use std::collections::BTreeMap;
 
@@ -22,32 +23,28 @@ use super::story::archived;
 use crate::context::Findings;
 use crate::merge::merge_patch;
 
-/// The situation of a cluster that cannot be judged: not one of the judge's,
-/// which is given a record that could be read.
+/// The situation reported for an invalid HA record. It is not a `Situation` variant, because
+/// `judge` only receives valid records.
 pub(super) const RECORD_UNREADABLE: &str = "RecordUnreadable";
 
-/// What is reported.
+/// The inputs from which the status is built.
 pub(super) struct Report<'a> {
-    /// The picture.
     pub observed: &'a Observed,
-    /// What was judged.
     pub judgement: &'a Judgement,
-    /// What was planned.
     pub plan: &'a Plan,
-    /// Of the instances that answer and have their volume.
+    /// The rollback archives of reachable instances with a readable volume.
     pub archives: &'a BTreeMap<Ordinal, Vec<wire::Archive>>,
-    /// What the task of owned objects found.
+    /// The results of the resources task.
     pub findings: &'a Findings,
-    /// A planned change of primary that ended in this pass.
+    /// The switchover completed in this pass, if any.
     pub switchover: Option<Change>,
-    /// An unplanned one.
+    /// The failover completed in this pass, if any.
     pub failover: Option<Change>,
-    /// Refusals and failures of this pass, in one sentence; they explain why
-    /// nothing moves.
+    /// The first rejected or failed action, which explains a lack of progress.
     pub hindrance: Option<String>,
 }
 
-/// The status that should be, given the one that is.
+/// Builds the desired status from this pass and the previous status.
 pub(super) fn status(
     report: &Report<'_>,
     former: &MySQLClusterStatus,
@@ -112,16 +109,17 @@ pub(super) fn status(
     }
 }
 
-/// The status of a cluster whose record cannot be read: what is said of it is
-/// not known any more, and the record stays as it is.
+/// Builds the status for an invalid HA record. Conditions become false or unknown, and the record
+/// is preserved.
 pub(super) fn unreadable(
     former: &MySQLClusterStatus,
     damage: &Unreadable,
     now: &Time,
 ) -> MySQLClusterStatus {
     let why = format!(
-        "{damage}. Nothing is done with this cluster, and its servers go on as they are. \
-         Correct the field from a copy (kubectl edit --subresource=status)"
+        "The HA record is invalid, so automatic failover and recovery are suspended. MySQL \
+         servers are left as they are. Cause: {damage}. Restore the field from a backup with \
+         kubectl edit --subresource=status."
     );
     let mut status = former.clone();
     let condition = |kind, status| Condition {
@@ -158,7 +156,7 @@ pub(super) fn unreadable(
     status
 }
 
-/// Writes it if it differs from what `base` has; the resource as it is then.
+/// Patches the status if it differs from `base`, and returns the updated MySQLCluster.
 pub(super) async fn write(
     client: &Client,
     base: &MySQLCluster,
@@ -185,13 +183,13 @@ pub(super) async fn write(
         .await
     {
         Ok(cluster) => Ok(Some(cluster)),
-        // Changed meanwhile, or gone: the watch says so and the next pass reports.
+        // The cluster was modified or deleted. The watch triggers another pass.
         Err(kube::Error::Api(status)) if status.code == 409 || status.code == 404 => Ok(None),
         Err(error) => Err(PassError::WriteStatus(error)),
     }
 }
 
-/// Nothing differs but sentences, which may count milliseconds.
+/// Whether the statuses are equal except for messages, which may contain elapsed times.
 pub(super) fn only_words_differ(former: &MySQLClusterStatus, wanted: &MySQLClusterStatus) -> bool {
     let without_words = |status: &MySQLClusterStatus| {
         let mut status = status.clone();
@@ -207,7 +205,7 @@ pub(super) fn only_words_differ(former: &MySQLClusterStatus, wanted: &MySQLClust
     without_words(former) == without_words(wanted)
 }
 
-/// `Ready` must not be true while the spec is not brought about.
+/// Sets `Ready` to false while `Reconciled` is false.
 fn unready(all: &mut [Condition], found: &[Condition]) {
     let Some(bad) = found
         .iter()
@@ -225,7 +223,7 @@ fn unready(all: &mut [Condition], found: &[Condition]) {
     }
 }
 
-/// What was judged, the gate that holds, what else is not as the spec wants it.
+/// Builds `status.why` from the judgement, any blocking reason and the resource problems.
 fn why(report: &Report<'_>) -> String {
     let Report {
         observed,
@@ -252,7 +250,7 @@ fn why(report: &Report<'_>) -> String {
     why
 }
 
-/// The name of the instance that takes writes.
+/// Returns the name of the primary if it accepts writes.
 fn serving_primary(observed: &Observed) -> Option<String> {
     let primary = observed.record.primary_ordinal()?;
     let server = observed.primary_server()?;
@@ -267,7 +265,7 @@ fn retained(observed: &Observed, left: &LeftVolume) -> RetainedVolume {
         kept,
     } = left;
     let reason = match (observed.record.given_up(uid), kept) {
-        (Some(_), _) => "it was given up and is being deleted".to_owned(),
+        (Some(_), _) => "it is pending deletion".to_owned(),
         (None, Some(kept)) => kept.why.to_string(),
         (None, None) => "no instance uses it".to_owned(),
     };
@@ -285,7 +283,7 @@ fn retained(observed: &Observed, left: &LeftVolume) -> RetainedVolume {
     }
 }
 
-/// What the scale subresource says there is; not yet proved gone counts.
+/// Counts replicas for the scale subresource, including Pods whose state is unknown.
 fn with_a_pod(observed: &Observed) -> usize {
     let instances = observed.instances.values();
     instances
@@ -320,7 +318,7 @@ fn line(observed: &Observed, instance: &InstanceReport) -> InstanceStatus {
     }
 }
 
-/// The time of the last transition is kept while the status stays.
+/// Converts a condition, preserving `lastTransitionTime` if its status is unchanged.
 fn timed(
     condition: &Condition,
     former: &[KubeCondition],
@@ -342,8 +340,8 @@ fn timed(
     }
 }
 
-/// Now, to the second, as Kubernetes stores it: a status that is compared with
-/// the stored one must not differ by fractions.
+/// Returns the current time truncated to seconds, so that it compares equal to the value that
+/// Kubernetes stores.
 pub(super) fn now() -> Time {
     let seconds = Timestamp::now().as_second();
     Time(Timestamp::from_second(seconds).unwrap_or_default())
@@ -389,14 +387,14 @@ mod tests {
             situation: Some(situation.into()),
             ..MySQLClusterStatus::default()
         };
-        let former = status("silent for 250 ms", "PrimaryUnclear");
+        let former = status("unreachable for 250 ms", "PrimaryUnclear");
         assert!(only_words_differ(
             &former,
-            &status("silent for 500 ms", "PrimaryUnclear")
+            &status("unreachable for 500 ms", "PrimaryUnclear")
         ));
         assert!(!only_words_differ(
             &former,
-            &status("silent for 500 ms", "FailingOver")
+            &status("unreachable for 500 ms", "FailingOver")
         ));
     }
 

@@ -1,14 +1,61 @@
-//! Whether a cluster may be left to its watches and streams until something changes.
-//! Not while anything is under way, nor while somebody is silent or behind: what that
-//! means is a matter of time, and no message comes to say that it is over the bound. Pure.
+//! Decides when the next pass runs.
+//!
+//! A stable cluster relies on watches and agent streams. Polling is needed during operations and
+//! while an instance is unresponsive or lagging, because no event signals that a timeout expired.
+
+use std::time::Duration;
 
 use katazuke_core::observed::Agent;
 use katazuke_core::waits::holding;
 use katazuke_core::{Judgement, Observed, Situation};
 
+use super::{Clustering, Decided};
 use crate::agents::SUSPICIOUS_MILLISECONDS;
 
-/// While this holds, every change of an agent wakes the task, and a quick timer too.
+/// The interval for a stable cluster. Watches and agent streams trigger earlier passes.
+const RESYNC: Duration = Duration::from_secs(15);
+/// The interval while an operation is in progress or the cluster is unhealthy.
+const QUICK: Duration = Duration::from_millis(250);
+/// The interval for an unhealthy cluster whose plan has stopped changing.
+const CALM: Duration = Duration::from_secs(1);
+/// How long the judgement and plan must be unchanged before the idle interval applies.
+const STALE: Duration = Duration::from_mins(1);
+/// The delay after a status write, so that the next pass flushes rate-limited message updates.
+const SAID: Duration = Duration::from_secs(3);
+/// The delay after the API server rejects an action.
+pub(super) const REFUSED: Duration = Duration::from_secs(2);
+/// The minimum time between the starts of two passes, unless the HA record was written.
+pub(super) const LEAST: Duration = Duration::from_millis(5);
+
+/// When to run the next pass.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Next {
+    /// Immediately, because the HA record was written.
+    Now,
+    /// After this delay, or earlier on a change.
+    After(Duration),
+    /// After a fixed delay that ignores triggers, because the HA record cannot be stored intact.
+    Rest,
+    /// The cluster was deleted or leadership was lost.
+    Never,
+}
+
+impl Clustering {
+    pub(super) fn pause(&self, decided: &Decided) -> Next {
+        Next::After(if !restless(&decided.observed, &decided.judgement) {
+            match self.reported.is_some_and(|at| at.elapsed() < SAID) {
+                true => SAID,
+                false => RESYNC,
+            }
+        } else if self.words.1.elapsed() > STALE {
+            CALM
+        } else {
+            QUICK
+        })
+    }
+}
+
+/// Whether to poll frequently and also wake on replication progress.
 pub(super) fn restless(observed: &Observed, judgement: &Judgement) -> bool {
     match judgement.situation {
         Situation::Paused | Situation::Offline | Situation::Deleting => {
@@ -39,13 +86,14 @@ pub(super) fn restless(observed: &Observed, judgement: &Judgement) -> bool {
     }
 }
 
-/// Said when it stays so.
+/// Whether lag, slow fsync or wrong Service routing is being timed. Each is reported only if it
+/// persists.
 fn is_behind_slow_or_astray(observed: &Observed) -> bool {
     let holding = holding(observed);
     holding.astray.is_some() || !(holding.lagging.is_empty() && holding.slow.is_empty())
 }
 
-/// A server towards its agent, or the primary towards a replica.
+/// Whether a mysqld is not responding to its agent, or a source to its replica.
 fn somebody_is_silent(observed: &Observed) -> bool {
     let is_silent = |agent: &Agent| {
         let source = agent.source_silent_milliseconds.unwrap_or(0);

@@ -1,30 +1,29 @@
-//! How long each step of a transition took: from the record that began it to the
-//! one that ended it, on our own monotonic clock. Never estimated: a step that was
-//! begun under another leader has no length.
+//! Times each transition step between the HA record updates that start and end it.
+//!
+//! Steps started by a previous leader are not measured.
 
 use std::time::Duration;
 
 use katazuke_core::record::{Kind, Step, Transition};
 use tokio::time::Instant;
 
-/// Watches one cluster.
+/// Times the transition steps of one cluster.
 #[derive(Debug, Default)]
-pub(super) struct Steps {
-    /// When the step under way was recorded.
+pub(crate) struct Steps {
+    /// When the current step was recorded.
     began: Option<Instant>,
 }
 
-/// A step that ended.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Ended {
-    pub(super) kind: Kind,
-    pub(super) step: Step,
-    pub(super) took: Duration,
+pub(crate) struct Ended {
+    pub(crate) kind: Kind,
+    pub(crate) step: Step,
+    pub(crate) took: Duration,
 }
 
 impl Steps {
-    /// A record was written in place of another; the step that it ended, if any.
-    pub(super) fn recorded(
+    /// Handles an HA record update and returns the step that it completed, if any.
+    pub(crate) fn recorded(
         &mut self,
         before: Option<&Transition>,
         after: Option<&Transition>,

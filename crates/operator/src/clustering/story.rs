@@ -1,7 +1,6 @@
-//! What happened in a pass, as events: derived from the record before and
-//! after, from what was performed, and from the lines of the instances. Pure;
-//! never looks at anything but these.
+//! Derives events from HA record updates, action results and instance changes, without I/O.
 
+mod actions;
 mod alone;
 pub(super) mod archived;
 mod consents;
@@ -17,25 +16,21 @@ use katazuke_core::conditions::InstanceReport;
 use katazuke_core::last_use::is_last_use;
 use katazuke_core::plan::wanted_because;
 use katazuke_core::record::{Kind, Ordinal, Record, Step, Transition, id_of};
-use katazuke_core::{Action, Directive, Judgement, Observed};
+use katazuke_core::{Judgement, Observed};
 
-use super::act::{Effect, Performed};
-use super::error::ActError;
 use crate::events::{Happening, Reason};
 
-pub(super) use consents::{is_rebuilt, refused as refused_consent};
+pub(super) use actions::performed;
+pub(super) use consents::{is_rebuilt, rejected_annotation_event};
 pub(super) use fenced::{FENCED, told_before};
-use opened::killed;
 pub(super) use situations::situation;
-use undone::{discarded, trimmed};
-use volumes::{given_up, volume};
+use volumes::given_up;
 
-/// About the cluster, or about one instance too.
+/// An event for the MySQLCluster and, optionally, one of its Pods.
 #[derive(Debug, PartialEq)]
 pub(super) struct Told {
-    /// The instance whose Pod is to carry it too.
+    /// The instance whose Pod also receives the event.
     pub instance: Option<Ordinal>,
-    /// What.
     pub happening: Happening,
 }
 
@@ -53,7 +48,7 @@ fn instance(of: Ordinal, reason: Reason, note: impl Into<String>) -> Told {
     }
 }
 
-/// A change of the record that was written in this pass.
+/// Returns the events for an HA record update.
 pub(super) fn record(observed: &Observed, judgement: &Judgement, after: &Record) -> Vec<Told> {
     let before = &observed.record;
     if is_rebuilt(before, after) {
@@ -64,13 +59,16 @@ pub(super) fn record(observed: &Observed, judgement: &Judgement, after: &Record)
     match (&before.primary, &after.primary) {
         (None, Some(primary)) => told.push(cluster(
             Reason::ClusterBootstrapped,
-            format!("{} is the first primary", observed.name(primary.ordinal)),
+            format!(
+                "The cluster was bootstrapped with {} as its first primary.",
+                observed.name(primary.ordinal)
+            ),
         )),
         (Some(old), Some(new)) if old.uuid != new.uuid => told.push(instance(
             new.ordinal,
             Reason::PrimaryElected,
             format!(
-                "{} is the primary after {} (epoch {})",
+                "{} was elected primary, replacing {} (epoch {}).",
                 named(observed, to),
                 named(observed, from),
                 after.epoch
@@ -84,7 +82,7 @@ pub(super) fn record(observed: &Observed, judgement: &Judgement, after: &Record)
         told.push(cluster(
             Reason::SwitchoverRefused,
             format!(
-                "request {id} was not carried out: {}",
+                "Switchover request {id} was rejected: {}",
                 refused(observed, judgement)
             ),
         ));
@@ -96,11 +94,10 @@ pub(super) fn record(observed: &Observed, judgement: &Judgement, after: &Record)
     told
 }
 
-/// What an OK is worth from now on.
 fn level(before: &Record, after: &Record) -> Option<Told> {
     (before.primary.is_some() && before.acknowledge != after.acknowledge).then(|| {
         let note = format!(
-            "an acknowledgement proves {} from now on, {} before",
+            "The durability level changed to {} (previously {}).",
             after.acknowledge.name(),
             before.acknowledge.name()
         );
@@ -125,7 +122,10 @@ fn transition(
             }),
         ) if was.step != Step::Promoting => {
             let kept = &after.watermark;
-            let note = format!("no commit can be acknowledged any more; kept is {kept}");
+            let note = format!(
+                "The semi-sync replicas are fenced, so the old primary can no longer confirm \
+                 commits. Preserved GTID set: {kept}"
+            );
             Some(cluster(Reason::AckersFenced, note))
         }
         (Some(ended), None) => over(observed, judgement, ended, after),
@@ -142,26 +142,29 @@ fn began(observed: &Observed, judgement: &Judgement, begun: &Transition) -> Opti
     let (id, from) = (&begun.id, named(observed, begun.from));
     match begun.kind {
         Kind::Failover => {
-            let note = format!("{from} is left: {}", judgement.why);
+            let note = format!("Failover from {from} started. {}", judgement.why);
             Some(cluster(Reason::FailoverStarted, note))
         }
         Kind::Switchover => {
             let to = named(observed, begun.to);
-            let note = format!("{}: from {from} to {to}", wanted_because(id));
+            let note = format!(
+                "Switchover from {from} to {to} started: {}",
+                wanted_because(id)
+            );
             Some(cluster(Reason::SwitchoverStarted, note))
         }
         Kind::Reconfigure => None,
     }
 }
 
-/// Who blocked the freeze, where somebody did; else what was judged.
+/// Explains why a transition did not proceed, preferring the primary's own rejection message.
 fn refused(observed: &Observed, judgement: &Judgement) -> String {
     let primary = observed.record.primary_ordinal();
     let refusal = primary.and_then(|of| observed.instances.get(&of)?.refusal.as_ref());
     match (refusal, &observed.request) {
         (Some(refusal), _) => refusal.message.clone(),
         (None, Some(request)) if request.to.is_some() && request.to == primary => {
-            "that instance is the primary already".to_owned()
+            "The target instance is already the primary.".to_owned()
         }
         (None, Some(_) | None) => judgement.why.clone(),
     }
@@ -178,19 +181,19 @@ fn over(
     let (reason, note) = match (ended.kind, ended.step) {
         (Kind::Failover, Step::Promoting) => (
             Reason::FailoverCompleted,
-            format!("from {from} to {primary} (epoch {epoch})"),
+            format!("Failover completed from {from} to {primary} (epoch {epoch})."),
         ),
         (Kind::Switchover, Step::Promoting) => (
             Reason::SwitchoverCompleted,
             format!(
-                "{}: from {from} to {primary} (epoch {epoch})",
+                "Switchover completed from {from} to {primary} (epoch {epoch}): {}",
                 wanted_because(id)
             ),
         ),
         (Kind::Failover | Kind::Switchover, Step::Fencing | Step::Demoting | Step::Removing) => (
             Reason::TransitionAborted,
             format!(
-                "{id} was undone, {primary} stays the primary: {}",
+                "Primary change {id} was aborted and {primary} remains the primary: {}",
                 refused(observed, judgement)
             ),
         ),
@@ -216,7 +219,10 @@ fn ackers(
         told.push(instance(
             acker.ordinal,
             Reason::InstanceRejoined,
-            format!("{} may acknowledge", observed.name(acker.ordinal)),
+            format!(
+                "{} joined as a semi-sync replica.",
+                observed.name(acker.ordinal)
+            ),
         ));
     }
     let changed_primary = before.primary_ordinal() != after.primary_ordinal();
@@ -230,7 +236,9 @@ fn ackers(
                 acker.ordinal,
                 Reason::AckerRemoved,
                 format!(
-                    "{} may no longer acknowledge: the primary has locked it out, and {} of the others hold everything; {}",
+                    "{} was removed from the semi-sync replicas. The primary has blocked its \
+                     replication, and all acknowledged transactions are on at least {} of the \
+                     others. {}",
                     observed.name(acker.ordinal),
                     after.k,
                     judgement.why
@@ -241,161 +249,10 @@ fn ackers(
     told
 }
 
-/// What was performed.
-pub(super) fn performed(observed: &Observed, performed: &Performed<'_>) -> Option<Told> {
-    let (of, text, reason) = match performed.action {
-        Action::Record(_) => return unrecorded(performed),
-        Action::Order {
-            to,
-            uuid: _,
-            directive,
-        } => (*to, directive.name(), ordered(observed, *to, directive)),
-        Action::Role { of, role: _ } => (*of, "setting the role label", None),
-        Action::LeadWriters { to } => (
-            to.or(observed.record.primary_ordinal())
-                .unwrap_or(Ordinal(0)),
-            "leading writers to it",
-            to.map(|_| (Reason::WritersLed, led(observed))),
-        ),
-        Action::CreateInstance { ordinal, .. } => (
-            *ordinal,
-            "creating the instance",
-            Some((Reason::InstanceCreated, "its Pod was created".to_owned())),
-        ),
-        Action::DeletePod { ordinal, why, .. } => (
-            *ordinal,
-            "deleting the Pod",
-            Some((
-                Reason::InstanceDeleted,
-                format!("its Pod was deleted: {why}"),
-            )),
-        ),
-        Action::KeepVolume { ordinal, .. } | Action::UseVolume { ordinal, .. } => (
-            *ordinal,
-            "marking its volume",
-            volume(observed, performed.action),
-        ),
-        Action::DeleteVolume(deletable) => (
-            deletable.ordinal(),
-            "deleting its volume",
-            volume(observed, performed.action),
-        ),
-    };
-    let name = observed.name(of);
-    match &performed.result {
-        Ok(Effect::Labelled { taken_from, .. }) if !taken_from.is_empty() => Some(instance(
-            of,
-            Reason::FieldTaken,
-            format!("{name}: the role label was taken back from {taken_from}"),
-        )),
-        Ok(Effect::Done | Effect::Started | Effect::Applied | Effect::Labelled { .. }) => {
-            reason.map(|(reason, note)| instance(of, reason, format!("{name}: {note}")))
-        }
-        Ok(Effect::Recorded(_) | Effect::AsWanted) => None,
-        Ok(Effect::Refused { gate, message }) => Some(instance(
-            of,
-            Reason::OrderRefused,
-            format!("{name} refused {text} ({gate}): {message}"),
-        )),
-        Ok(Effect::Failed(message)) => Some(instance(
-            of,
-            Reason::ActionFailed,
-            format!("{name}: {text} failed: {message}"),
-        )),
-        Err(error) => Some(instance(
-            of,
-            Reason::ActionFailed,
-            format!("{name}: {text}: {error}"),
-        )),
-    }
-}
-
-/// Nothing goes on before the record is written; that it changed meanwhile is no news.
-fn unrecorded(performed: &Performed<'_>) -> Option<Told> {
-    match &performed.result {
-        Ok(_) | Err(ActError::RecordConflict) => None,
-        Err(error) => Some(cluster(Reason::ActionFailed, error.to_string())),
-    }
-}
-
-fn led(observed: &Observed) -> String {
-    format!(
-        "Service {} did not lead to it a second after it had its label: Katazuke leads there too, \
-         until kube-controller-manager has followed",
-        manifests::names::primary_service(&observed.cluster)
-    )
-}
-
-/// Steps that are worth an event when they are done.
-fn ordered(observed: &Observed, of: Ordinal, directive: &Directive) -> Option<(Reason, String)> {
-    match directive {
-        Directive::Promote { k, .. } => Some((
-            Reason::PrimaryPromoted,
-            format!("is a source, {k} acknowledgements per commit"),
-        )),
-        Directive::Open { .. } => Some((Reason::PrimaryOpened, "takes writes".to_owned())),
-        Directive::OpenReads => Some((
-            Reason::ReadsLetThrough,
-            "takes reads before everything that it holds is on enough ackers: a row that is read now may vanish with it"
-                .to_owned(),
-        )),
-        Directive::FenceSelf => Some(killed(observed, of)),
-        Directive::Clone { .. } => Some((Reason::InstanceCloning, "a clone was begun".to_owned())),
-        Directive::Trim { epoch, kept: _ } => {
-            Some((Reason::TailTrimmed, trimmed(observed, of, *epoch)?))
-        }
-        Directive::Discard { epoch, kept: _ } => {
-            Some((Reason::TailArchived, discarded(observed, of, *epoch)))
-        }
-        Directive::DiscardRelayLogs { .. } => Some((
-            Reason::TailArchived,
-            "relay logs are reset; what of them nobody else has was archived first".to_owned(),
-        )),
-        Directive::DropArchive {
-            name,
-            gtids,
-            older_than_seconds,
-        } => Some((
-            Reason::TailDropped,
-            archived::expired(name, gtids, *older_than_seconds),
-        )),
-        Directive::Initialise
-        | Directive::Boot
-        | Directive::Resume
-        | Directive::RenewUuid
-        | Directive::Follow { .. }
-        | Directive::Admit { .. }
-        | Directive::Fence
-        | Directive::CatchUp
-        | Directive::SemiSync { .. }
-        | Directive::ServeReads
-        | Directive::CloseReads
-        | Directive::Freeze { .. }
-        | Directive::Stop
-        | Directive::EnsureApp
-        | Directive::Enforce => None,
-        Directive::PutBack { settings } => Some((
-            Reason::SettingPutBack,
-            put_back(observed, of, settings)?,
-        )),
-    }
-}
-
-/// Each with what was found, and what to set instead (V6: whoever changed it by
-/// hand learns where it is changed).
-fn put_back(observed: &Observed, of: Ordinal, settings: &[String]) -> Option<String> {
-    let drifted = observed.server(of)?.drift.iter();
-    let notes: Vec<String> = drifted
-        .filter(|drift| settings.contains(&drift.name))
-        .map(|drift| format!("{drift}, and was put back; {}", drift.instead()))
-        .collect();
-    Some(notes.join(". "))
-}
-
-/// What an instance was like in the pass before.
+/// The state of an instance that is compared between passes to emit events.
 #[expect(
     clippy::struct_excessive_bools,
-    reason = "each is a fact that is told when it changes"
+    reason = "independent flags, each with its own event"
 )]
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Former {
@@ -409,7 +266,7 @@ pub(super) struct Former {
     loses_volume: bool,
 }
 
-/// Changes of instances since the pass before.
+/// Returns the events for instance changes since the previous pass.
 pub(super) fn instances(
     observed: &Observed,
     reports: &[InstanceReport],
@@ -443,14 +300,14 @@ pub(super) fn instances(
             told.push(instance(
                 of,
                 Reason::ErrantUnproven,
-                format!("{name} has {gtids}: {}", report.message),
+                format!("{name} has errant transactions {gtids}. {}", report.message),
             ));
         }
         if was.cloning && !state.cloning && agent.is_some() && state.failure.is_none() {
             told.push(instance(
                 of,
                 Reason::InstanceCloned,
-                format!("{name} was cloned"),
+                format!("{name} finished cloning."),
             ));
         }
         if let Some(failure) = state
@@ -461,7 +318,7 @@ pub(super) fn instances(
             told.push(instance(
                 of,
                 Reason::JobFailed,
-                format!("{name}: {failure}"),
+                format!("A background job failed on {name}: {failure}"),
             ));
         }
         if let Some(trouble) = state
@@ -472,7 +329,7 @@ pub(super) fn instances(
             told.push(instance(
                 of,
                 Reason::InstanceTrouble,
-                format!("{name}: {trouble}"),
+                format!("Pod {name} is not running: {trouble}"),
             ));
         }
         told.extend(volumes::leaves(observed, of, &state, &was));

@@ -1,5 +1,4 @@
-//! A pass told to the world: status and events. Never decides
-//! what to tell: story and report do.
+//! Publishes the status and events of a pass, and limits the rate of status writes.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,11 +18,11 @@ use crate::context::{Findings, reference};
 use crate::events::{Happening, Reason};
 use crate::explain::Explanation;
 
-/// Sentences that change alone are written no oftener than this.
+/// The longest that a status write is deferred, for message-only changes or a change of primary.
 const WORDS: Duration = Duration::from_secs(2);
 
 impl Clustering {
-    pub(super) async fn report(
+    pub(crate) async fn report(
         &mut self,
         decided: &Decided,
         findings: &Findings,
@@ -44,12 +43,12 @@ impl Clustering {
         if self.is_new() && told.is_nothing() && !recorded {
             return Ok(());
         }
-        // The last agent may have been heard since this pass began; what is told is
-        // counted, too.
+        // The last agent may have connected during this pass, after metrics were skipped. Update
+        // them so that they match the status.
         self.measure(observed, judgement, findings);
         self.add_changes(decided, &base, &mut told.events);
         self.tell(&base, observed, &told.events);
-        // The next pass follows at once, on the new record: it reports.
+        // After an HA record update, the next pass runs immediately and writes the status.
         if recorded && told.switchover.is_none() && told.failover.is_none() {
             return Ok(());
         }
@@ -80,7 +79,7 @@ impl Clustering {
         Ok(())
     }
 
-    /// What is different from the last pass, as events; and the same in figures.
+    /// Adds events for changes since the previous pass and updates the instance metrics.
     fn add_changes(
         &mut self,
         decided: &Decided,
@@ -119,8 +118,8 @@ impl Clustering {
         self.measure_instances(observed, &reports);
     }
 
-    /// Annotations that are refused, each once: counted, and told by event. A leader
-    /// that has just begun goes by the words of the status.
+    /// Counts and reports each rejected annotation once. A new leader skips those already mentioned
+    /// in `status.why`.
     fn refused_annotations(
         &mut self,
         base: &MySQLCluster,
@@ -140,11 +139,11 @@ impl Clustering {
             self.count_refusal(one.asked.word(), annotation_gate(one.asked));
         }
         self.annotations_refused = refused;
-        new.iter().map(story::refused_consent).collect()
+        new.iter().map(story::rejected_annotation_event).collect()
     }
 
-    /// Nothing can be judged, and that is said like a situation.
-    pub(super) async fn tell_unreadable(&mut self, damage: &Unreadable) {
+    /// Reports an invalid HA record in the status and as an event.
+    pub(crate) async fn tell_unreadable(&mut self, damage: &Unreadable) {
         let Some(base) = self.latest() else { return };
         let former = base.status.clone().unwrap_or_default();
         let wanted = report::unreadable(&former, damage, &report::now());
@@ -157,13 +156,12 @@ impl Clustering {
         match report::write(&self.context.client, &base, &wanted).await {
             Ok(Some(written)) => self.written = Some(Arc::new(written)),
             Ok(None) => {}
-            Err(error) => tracing::warn!(%error, "the status was not written"),
+            Err(error) => tracing::warn!(%error, "failed to report the invalid HA record"),
         }
     }
 
-    /// Clients wait while the primary changes: its next step goes before the
-    /// status, for as long as a change takes when all goes well. Events and the
-    /// record tell of it meanwhile.
+    /// Whether to skip the status write to speed up a failover or switchover, for as long as one
+    /// normally takes. Events and the HA record show the progress in the meantime.
     fn is_hurried(&mut self, observed: &Observed, plan: &Plan, told: &Reported) -> bool {
         let changes = observed
             .record
@@ -195,8 +193,8 @@ impl Clustering {
         }
     }
 
-    /// For whoever asks what was made of the cluster.
-    pub(super) fn explain(&self, decided: &Decided, findings: &Findings) {
+    /// Stores the decision for `katazuke explain`.
+    pub(crate) fn explain(&self, decided: &Decided, findings: &Findings) {
         let explanation = Explanation {
             at: report::now().0,
             observed: decided.observed.clone(),
@@ -207,9 +205,9 @@ impl Clustering {
         self.context.explanations.note(&self.key, explanation);
     }
 
-    /// Metrics of a cluster that is no longer ours to watch.
-    pub(super) fn forget(&self) {
-        // They are by name: another resource of that name has its own already.
+    /// Removes the metrics and explanation of a cluster that this task no longer manages.
+    pub(crate) fn forget(&self) {
+        // Both are keyed by name, so a recreated cluster may already be using them.
         let heir = self.context.caches.clusters.get(&self.key, &self.key.name);
         let is_another = |uid: &String| *uid != self.uid;
         let heir = heir.and_then(|heir| heir.metadata.uid.clone());
@@ -222,7 +220,7 @@ impl Clustering {
 }
 
 /// The `gate` metric label for a refused annotation.
-pub(super) fn annotation_gate(asked: Asked) -> &'static str {
+pub(crate) fn annotation_gate(asked: Asked) -> &'static str {
     match asked {
         Asked::Consent(_) => "Consent",
         Asked::Fence => "Fence",

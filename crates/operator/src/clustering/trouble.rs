@@ -1,29 +1,25 @@
-//! Why a Pod does not run, in the words of the kubelet, the scheduler or whoever
-//! makes its volume, with names. Never decides what follows from it.
+//! Explains why a Pod is not running, using kubelet, scheduler and provisioner messages.
 
 use k8s_openapi::api::core::v1::{ContainerState, ContainerStatus, PersistentVolumeClaim, Pod};
 use kube::ResourceExt;
 
 use crate::resources::Quotes;
 
-/// Reasons of a waiting container that pass by themselves.
+/// Container waiting reasons that are part of a normal start.
 const PASSING: [&str; 2] = ["ContainerCreating", "PodInitializing"];
-/// Reason of a Pod that waits for its volume, or whose containers do not begin,
-/// while its own status says nothing.
+/// The reason used when a Pod is stuck but only events, not its status, show the cause.
 const NOT_BEGUN: &str = "NotBegun";
 
-/// What is the matter.
+/// The reason why a Pod is not running.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Trouble {
-    /// One word: `ImagePullBackOff`, `Unschedulable`, …
+    /// A Kubernetes reason such as `ImagePullBackOff` or `Unschedulable`.
     pub reason: String,
-    /// A sentence.
     pub sentence: String,
 }
 
-/// The first trouble, in the order in which a Pod starts: scheduling, init
-/// containers, containers. Where its status names none, what is quoted of it, or
-/// of a claim that it waits for.
+/// Returns the first problem in startup order: scheduling, init containers, containers. If the
+/// status shows none, falls back to events about the Pod or its unbound PVCs.
 pub(super) fn of<'a>(
     pod: &Pod,
     claims: impl Iterator<Item = &'a PersistentVolumeClaim>,
@@ -32,14 +28,14 @@ pub(super) fn of<'a>(
     let unbound = unbound(pod, claims, quotes);
     let Some(Trouble { reason, sentence }) = in_status(pod) else {
         let quoted = quotes.get(&pod.uid().unwrap_or_default());
-        let quoted = quoted.map(|quote| format!("its containers do not begin: {quote}"));
-        // A claim is bound before its Pod is on a node.
+        let quoted = quoted.map(|quote| format!("containers cannot start: {quote}"));
+        // A PVC is bound before its Pod is assigned to a node.
         let waits = unbound.into_iter().find(|claim| claim.is_quoted);
         let sentence = quoted.or_else(|| waits.map(|claim| claim.sentence))?;
         let reason = NOT_BEGUN.to_owned();
         return Some(Trouble { reason, sentence });
     };
-    // The scheduler says that a claim is not bound, but not which and why.
+    // The scheduler reports unbound PVCs without their names or the cause.
     let words = sentence.to_lowercase();
     let about_claims = ["persistentvolumeclaim", "storageclass"]
         .iter()
@@ -57,10 +53,10 @@ pub(super) fn of<'a>(
     })
 }
 
-/// A claim that a Pod waits for.
+/// A PVC that a Pod is waiting for.
 struct Unbound {
     sentence: String,
-    /// Somebody says why.
+    /// Whether an event gives the cause.
     is_quoted: bool,
 }
 
@@ -84,12 +80,12 @@ fn unbound<'a>(
         let class = claim.spec.as_ref();
         let class = class.and_then(|spec| spec.storage_class_name.as_deref());
         let class = class.map_or("without a storage class".to_owned(), |class| {
-            format!("of storage class {class}")
+            format!("with storage class {class}")
         });
         let quote = quotes.get(&claim.uid().unwrap_or_default());
         let why = quote.map_or(String::new(), |quote| format!(": {quote}"));
         Unbound {
-            sentence: format!("claim {} {class} is not bound{why}", claim.name_any()),
+            sentence: format!("PVC {} {class} is not bound{why}", claim.name_any()),
             is_quoted: quote.is_some(),
         }
     });
@@ -137,7 +133,7 @@ fn container(status: &ContainerStatus) -> Option<Trouble> {
             .last_state
             .as_ref()
             .and_then(|last| last.terminated.as_ref());
-        let ended = ended.map(|last| format!(" (it last ended with code {})", last.exit_code));
+        let ended = ended.map(|last| format!(" (last exit code {})", last.exit_code));
         return Some(Trouble {
             sentence: format!(
                 "container {}: {words}{}",
@@ -156,7 +152,7 @@ fn container(status: &ContainerStatus) -> Option<Trouble> {
         .unwrap_or_else(|| "Error".to_owned());
     Some(Trouble {
         sentence: format!(
-            "container {} ended with code {} ({reason})",
+            "container {} exited with code {} ({reason})",
             status.name, terminated.exit_code
         ),
         reason,
@@ -236,26 +232,26 @@ mod tests {
     fn a_claim_that_is_not_bound_is_named_with_its_class_and_why() {
         let condition = json!({"type": "PodScheduled", "status": "False", "message": "pod has unbound immediate PersistentVolumeClaims. not found"});
         let pod = mounts(&json!({"conditions": [condition]}));
-        let said = "not scheduled: pod has unbound immediate PersistentVolumeClaims. not found; \
-             claim data-shop-0-0 of storage class fast is not bound";
+        let said = "not scheduled: pod has unbound immediate PersistentVolumeClaims. not found; PVC \
+             data-shop-0-0 with storage class fast is not bound";
         assert_eq!(with_claims(&pod, &[]).as_deref(), Some(said));
         let why = ("data-shop-0-0", "quota of disks.example is used up");
         let said = format!("{said}: {}", why.1);
         assert_eq!(with_claims(&pod, &[why]), Some(said));
     }
 
-    /// The scheduler waits for a volume for minutes, and its Pod says nothing.
+    /// The scheduler can wait minutes for a volume without updating the Pod's status.
     #[test]
     fn a_pod_whose_status_is_silent_is_in_trouble_when_somebody_says_so() {
         let pod = mounts(&json!({"phase": "Pending"}));
         assert_eq!(with_claims(&pod, &[]), None);
         assert_eq!(
             with_claims(&pod, &[("data-shop-0-0", "no space left")]).as_deref(),
-            Some("claim data-shop-0-0 of storage class fast is not bound: no space left")
+            Some("PVC data-shop-0-0 with storage class fast is not bound: no space left")
         );
         assert_eq!(
             with_claims(&pod, &[("uid-of-pod", "Multi-Attach error")]).as_deref(),
-            Some("its containers do not begin: Multi-Attach error")
+            Some("containers cannot start: Multi-Attach error")
         );
     }
 
@@ -277,7 +273,7 @@ mod tests {
             said(&json!({"containerStatuses": [crashing]})),
             Some((
                 "CrashLoopBackOff".into(),
-                "container mysqld: back-off 10s (it last ended with code 1)".into()
+                "container mysqld: back-off 10s (last exit code 1)".into()
             ))
         );
     }

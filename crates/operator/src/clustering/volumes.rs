@@ -1,8 +1,8 @@
-//! What is done to a claim: marked as kept, used again, deleted. Each rests on a
-//! live read and goes to the very object that was read. A claim of somebody else
-//! is left alone; one that a Pod uses is never deleted.
+//! PVC actions: retain, reuse and delete.
+//!
+//! Each reads the PVC from the API server and writes with UID and resource version preconditions.
+//! PVCs of other clusters are not modified, and mounted PVCs are not deleted.
 
-use api::MySQLCluster;
 use gtid::GtidSet;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use katazuke_core::Deletable;
@@ -15,37 +15,22 @@ use serde_json::{Value, json};
 
 use super::act::{Effect, Stage, namespaced};
 use super::error::ActError;
+use super::pvc_usage::{ends_with, is_marked, is_of, uses};
 use super::report;
 use crate::resources::grow_to;
 
-/// Annotations of one object may have 256 KiB altogether (Kubernetes
-/// documentation, "Annotations"); a longer set is left out.
-pub(super) const GTIDS_BYTES_MAX: usize = 128 * 1024;
+/// Longer GTID sets are omitted, because Kubernetes limits an object's annotations to 256 KiB.
+pub(crate) const GTIDS_BYTES_MAX: usize = 128 * 1024;
 
-/// Whose volumes a resource goes on with: its own and, where its spec says so,
-/// those that a former one left.
-pub(crate) fn uids(cluster: &MySQLCluster) -> Vec<&str> {
-    let former = cluster.spec.adopt.as_ref();
-    let former = former.map(|adopt| adopt.cluster_uid.as_str());
-    let own = cluster.metadata.uid.as_deref();
-    own.into_iter().chain(former).collect()
-}
-
-/// Whether a claim is one of these.
-pub(crate) fn is_of(cluster: &MySQLCluster, claim: &PersistentVolumeClaim) -> bool {
-    let made_by = claim.labels().get(labels::CLUSTER_UID);
-    made_by.is_some_and(|uid| uids(cluster).contains(&uid.as_str()))
-}
-
-/// A claim by its place, with the uid that was observed.
-pub(super) struct Which<'a> {
+/// Identifies a PVC by ordinal, volume generation and observed UID.
+pub(crate) struct Which<'a> {
     pub ordinal: Ordinal,
     pub generation: u32,
     pub uid: &'a str,
 }
 
-/// A new claim is to hold what the primary's holds, however little the spec says by now.
-pub(super) async fn with_room(
+/// Makes a new PVC at least as large as the primary's, even if the spec now requests less.
+pub(crate) async fn with_room(
     stage: &Stage<'_>,
     mut claim: PersistentVolumeClaim,
 ) -> Result<PersistentVolumeClaim, kube::Error> {
@@ -61,8 +46,8 @@ pub(super) async fn with_room(
     Ok(claim)
 }
 
-/// Marks a volume that no instance uses any more.
-pub(super) async fn keep(
+/// Annotates an unused PVC as retained.
+pub(crate) async fn keep(
     stage: &Stage<'_>,
     which: &Which<'_>,
     gtids: Option<&GtidSet>,
@@ -85,8 +70,8 @@ pub(super) async fn keep(
     patch(stage, &claim, &marks).await
 }
 
-/// Takes the mark away.
-pub(super) async fn use_again(stage: &Stage<'_>, which: &Which<'_>) -> Result<Effect, ActError> {
+/// Removes the retention annotations.
+pub(crate) async fn use_again(stage: &Stage<'_>, which: &Which<'_>) -> Result<Effect, ActError> {
     let Some(claim) = live(stage, which).await? else {
         return Ok(Effect::AsWanted);
     };
@@ -103,8 +88,8 @@ pub(super) async fn use_again(stage: &Stage<'_>, which: &Which<'_>) -> Result<Ef
     patch(stage, &claim, &marks).await
 }
 
-/// What the record gave up, once no Pod is on it.
-pub(super) async fn delete(stage: &Stage<'_>, deletable: &Deletable) -> Result<Effect, ActError> {
+/// Deletes a PVC that is pending deletion in the HA record, unless a Pod mounts it.
+pub(crate) async fn delete(stage: &Stage<'_>, deletable: &Deletable) -> Result<Effect, ActError> {
     let which = Which {
         ordinal: deletable.ordinal(),
         generation: deletable.generation(),
@@ -119,9 +104,9 @@ pub(super) async fn delete(stage: &Stage<'_>, deletable: &Deletable) -> Result<E
     let reason = claim.annotations().get(labels::KEPT_BECAUSE);
     let reason = reason.map(|reason| KeptBecause::parse(reason));
     if matches!(reason, Some(KeptBecause::Other(_))) {
-        return Ok(Effect::AsWanted); // somebody wants to keep it after all
+        return Ok(Effect::AsWanted); // A user edited the annotation to keep the PVC.
     }
-    // Anybody's: it may be mounted to look at what is on it.
+    // Check every Pod in the namespace: a user may have mounted the PVC to inspect it.
     let pods: Api<Pod> = namespaced(stage);
     let pods = pods.list(&ListParams::default()).await;
     let pods = pods.map_err(ActError::Volume)?;
@@ -140,9 +125,9 @@ pub(super) async fn delete(stage: &Stage<'_>, deletable: &Deletable) -> Result<E
     }
 }
 
-/// A claim that somebody deleted goes with the last Pod that uses it. The plan knows of
-/// that only as far as the watch does, and a moment ago it may not have shown it.
-pub(super) async fn none_ends_unseen(
+/// Fails if the Pod's PVC is terminating but the snapshot did not show that. Deleting the Pod would
+/// then destroy data that the plan expects to survive.
+pub(crate) async fn none_ends_unseen(
     stage: &Stage<'_>,
     ordinal: Ordinal,
     pod: &Pod,
@@ -159,22 +144,8 @@ pub(super) async fn none_ends_unseen(
     }
 }
 
-/// A claim of this Pod that somebody deleted, as the API server has it now.
-pub(crate) async fn ends_with(
-    api: &Api<PersistentVolumeClaim>,
-    pod: &Pod,
-) -> Result<Option<String>, kube::Error> {
-    for name in claims(pod) {
-        let claim = api.get_opt(name).await?;
-        if claim.is_some_and(|claim| claim.metadata.deletion_timestamp.is_some()) {
-            return Ok(Some(name.to_owned()));
-        }
-    }
-    Ok(None)
-}
-
-/// The claim as it is now; `None`: it is gone. Another one of that name, or one
-/// that another resource made, is an error.
+/// Reads the PVC from the API server, or returns `None` if it does not exist. Fails if it was
+/// recreated or belongs to another cluster.
 async fn live(
     stage: &Stage<'_>,
     which: &Which<'_>,
@@ -199,8 +170,8 @@ async fn patch(
     written.map_err(ActError::Volume)
 }
 
-/// To the very object that was read. One that is gone needs none.
-pub(super) async fn annotate(
+/// Patches the annotations if the PVC is unchanged since it was read. A missing PVC is ignored.
+pub(crate) async fn annotate(
     api: &Api<PersistentVolumeClaim>,
     claim: &PersistentVolumeClaim,
     annotations: &Value,
@@ -222,26 +193,4 @@ pub(super) async fn annotate(
         Err(kube::Error::Api(status)) if status.code == 404 => Ok(Effect::AsWanted),
         Err(error) => Err(error),
     }
-}
-
-/// Whether it was left by an instance, or by a cluster that was deleted.
-pub(crate) fn is_marked(claim: &PersistentVolumeClaim) -> bool {
-    let mut marks = [labels::KEPT_SINCE, labels::RETAINED_SINCE].into_iter();
-    marks.any(|mark| claim.annotations().contains_key(mark))
-}
-
-/// Whether a Pod mounts a claim.
-pub(crate) fn uses(pod: &Pod, claim: &str) -> bool {
-    claims(pod).any(|name| name == claim)
-}
-
-/// The claims that a Pod mounts, by name.
-pub(super) fn claims(pod: &Pod) -> impl Iterator<Item = &str> {
-    let volumes = pod
-        .spec
-        .iter()
-        .flat_map(|spec| spec.volumes.iter().flatten());
-    volumes
-        .filter_map(|volume| volume.persistent_volume_claim.as_ref())
-        .map(|source| source.claim_name.as_str())
 }

@@ -1,6 +1,4 @@
-//! The clock of `core::waits`: since when what is named there has held, as this
-//! leader has seen it. Memory only: another leader counts anew. Never decides what
-//! a wait is good for.
+//! Supplies monotonic time to `katazuke_core::waits`. The timers restart on a leader change.
 
 use tokio::time::Instant;
 
@@ -8,28 +6,27 @@ use katazuke_core::Observed;
 use katazuke_core::observed::Waits;
 use katazuke_core::waits::Since;
 
-/// Core's counts, by this clock.
+/// Tracks how long each timed condition has held.
 #[derive(Debug)]
-pub(super) struct Clock {
+pub(crate) struct Clock {
     began: Instant,
     since: Since,
 }
 
 impl Clock {
-    pub(super) fn new(now: Instant) -> Self {
+    pub(crate) fn new(now: Instant) -> Self {
         Self {
             began: now,
             since: Since::default(),
         }
     }
 
-    /// Takes in a picture.
-    pub(super) fn count(&mut self, observed: &Observed, now: Instant) {
+    /// Starts and stops timers according to a snapshot.
+    pub(crate) fn count(&mut self, observed: &Observed, now: Instant) {
         self.since.count(observed, self.milliseconds(now));
     }
 
-    /// For how long, up to now.
-    pub(super) fn so_far(&self, now: Instant) -> Waits {
+    pub(crate) fn so_far(&self, now: Instant) -> Waits {
         self.since.so_far(self.milliseconds(now))
     }
 

@@ -1,5 +1,4 @@
-//! The conditions of a cluster as series, from the very status that is written: a
-//! rule and a reader of `kubectl get` cannot be told different things. Never judges.
+//! Exports conditions from the status being written, so that alerts agree with `kubectl get`.
 
 use std::collections::BTreeMap;
 
@@ -7,12 +6,12 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
 use super::{ClusterLabels, ConditionLabels, Metrics};
 
-/// What a condition can be, in Kubernetes' words.
+/// The possible values of a condition's `status`.
 const STATUSES: [&str; 3] = ["True", "False", "Unknown"];
 
 impl Metrics {
-    /// Three series for each condition, one of them 1, as kube-state-metrics has it:
-    /// a series that is 0 can be waited for, one that is missing cannot.
+    /// Sets three series per condition, one of them 1, like kube-state-metrics. Alert rules can
+    /// match a value of 0, but not a missing series.
     pub fn set_conditions(&self, cluster: &ClusterLabels, conditions: &[Condition]) {
         let mut series = BTreeMap::new();
         for condition in conditions {

@@ -1,18 +1,17 @@
-//! What series are told apart by. Never holds a text that was not quoted, unless it
-//! is a name of Kubernetes or a word of ours.
+//! Metric label sets. Values other than Kubernetes names and constants must be escaped.
 
 use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue, LabelValueEncoder};
 
-/// One cluster.
+/// Identifies a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, EncodeLabelSet)]
 pub struct ClusterLabels {
-    /// Namespace.
+    /// The MySQLCluster's namespace.
     pub namespace: String,
-    /// Name.
+    /// The MySQLCluster's name.
     pub cluster: String,
 }
 
-/// One condition with one status.
+/// Identifies a condition and one of its statuses.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, EncodeLabelSet)]
 pub struct ConditionLabels {
     /// `Ready`, `Available`, …
@@ -21,14 +20,14 @@ pub struct ConditionLabels {
     pub status: &'static str,
 }
 
-/// One instance.
+/// Identifies an instance.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, EncodeLabelSet)]
 pub struct InstanceLabels {
     /// `<cluster>-<ordinal>`.
     pub instance: String,
 }
 
-/// One instance in one role.
+/// Identifies an instance and its role.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, EncodeLabelSet)]
 pub struct RoleLabels {
     /// `<cluster>-<ordinal>`.
@@ -40,9 +39,9 @@ pub struct RoleLabels {
 /// Role of an instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RoleLabel {
-    /// Takes writes.
+    /// Accepts writes.
     Primary,
-    /// Takes reads.
+    /// Serves reads.
     Replica,
 }
 
@@ -56,7 +55,7 @@ impl EncodeLabelValue for RoleLabel {
     }
 }
 
-/// One step of a kind of transition.
+/// Identifies a transition step.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, EncodeLabelSet)]
 pub struct StepLabels {
     /// `Failover`, `Switchover` or `Reconfigure`.
@@ -65,12 +64,12 @@ pub struct StepLabels {
     pub step: String,
 }
 
-/// A refused order.
+/// Labels for a rejected command or annotation.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, EncodeLabelSet)]
 pub struct RefusalLabels {
-    /// Which act.
+    /// The command or annotation name.
     pub act: &'static str,
-    /// Which precondition held it back.
+    /// The check that failed.
     pub gate: &'static str,
 }
 
@@ -83,37 +82,37 @@ pub struct WriteLabels {
     pub resource: String,
 }
 
-/// One kind of order to an agent.
+/// Labels for command latency.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct ActLabels {
-    /// Which act.
+    /// The command name.
     pub act: &'static str,
 }
 
-/// An order to an agent.
+/// Labels for command outcomes.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct OrderLabels {
-    /// Which act.
+    /// The command name.
     pub act: &'static str,
     /// `done`, `started`, `refused`, `failed`, or `unreachable`.
     pub outcome: &'static str,
 }
 
-/// Errors of a step, by the variant's name.
+/// Labels for the error counter.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct ErrorLabels {
-    /// `clustering`, `act` or `resources`.
+    /// `lead`, `clustering`, `act` or `resources`.
     pub step: &'static str,
-    /// Variant of the step's error.
+    /// The kind of error.
     pub reason: &'static str,
 }
 
-/// A field that another manager holds.
+/// Labels for a field ownership conflict.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct ConflictLabels {
     /// Kind of the object.
     pub kind: &'static str,
-    /// The field, one that we write.
+    /// The path of the conflicting field.
     pub field: String,
     /// The other manager.
     pub manager: String,
@@ -121,8 +120,7 @@ pub struct ConflictLabels {
     pub decision: &'static str,
 }
 
-/// A text that somebody else chose, as it may stand in a label: the encoder writes
-/// it as it is, and one mark in it would spoil the whole page.
+/// Escapes a label value. The encoder does not, so one stray quote would break the whole scrape.
 pub(super) fn quoted(text: &str) -> String {
     text.replace('\\', "\\\\")
         .replace('"', "\\\"")

@@ -1,5 +1,4 @@
-//! Series that have labels beside those of their cluster. They are kept by cluster,
-//! so that all of one go at once; nobody has to remember what was exported.
+//! A metric family grouped by cluster, so that all series of a cluster can be removed at once.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -15,7 +14,7 @@ use super::ClusterLabels;
 
 type Series<L, M> = BTreeMap<ClusterLabels, BTreeMap<L, M>>;
 
-/// One family; cheap to clone.
+/// A metric family with the cluster labels and additional labels `L`. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct OfClusters<L, M> {
     name: &'static str,
@@ -35,14 +34,13 @@ impl<L: Ord, M: Clone> OfClusters<L, M> {
         }
     }
 
-    /// The series with these labels, made where there is none.
+    /// Returns the series with these labels, creating it if necessary.
     pub fn of(&self, cluster: &ClusterLabels, labels: L) -> M {
         let mut series = self.lock();
         let of = series.entry(cluster.clone()).or_default();
         of.entry(labels).or_insert_with(self.make).clone()
     }
 
-    /// The cluster is gone, or another one's to watch.
     pub(super) fn forget(&self, cluster: &ClusterLabels) {
         self.lock().remove(cluster);
     }
@@ -53,7 +51,7 @@ impl<L: Ord, M: Clone> OfClusters<L, M> {
 }
 
 impl<L: Ord> OfClusters<L, Gauge> {
-    /// All series of a cluster: one that is not among these goes.
+    /// Sets the given series of a cluster and removes its other series.
     pub fn set_all(&self, cluster: &ClusterLabels, values: BTreeMap<L, i64>) {
         let mut series = self.lock();
         let of = series.entry(cluster.clone()).or_default();
@@ -81,7 +79,7 @@ where
     }
 }
 
-/// The cluster's labels and then the others.
+/// Encodes the cluster labels followed by the additional labels.
 pub(super) struct Both<'a, L>(pub(super) &'a ClusterLabels, pub(super) &'a L);
 
 impl<L: EncodeLabelSet> EncodeLabelSet for Both<'_, L> {

@@ -1,6 +1,6 @@
-//! In which situation each cluster is, and how often and how long it was in each:
-//! one that was there for a millisecond can still be seen afterwards. The time goes
-//! on between two passes. Never judges.
+//! Exports each cluster's current situation, and the count and total duration of each situation.
+//!
+//! The counters capture situations too brief to be scraped. Durations also advance between passes.
 
 use std::collections::BTreeMap;
 use std::fmt::Error;
@@ -19,7 +19,7 @@ use tokio::time::Instant;
 use super::ClusterLabels;
 use super::of_clusters::Both;
 
-/// Of all clusters; cheap to clone.
+/// Situation metrics for all clusters. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub struct Situations(Arc<Mutex<BTreeMap<ClusterLabels, Past>>>);
 
@@ -27,7 +27,7 @@ pub struct Situations(Arc<Mutex<BTreeMap<ClusterLabels, Past>>>);
 struct Past {
     now: Situation,
     since: Instant,
-    /// Without what is going on since then.
+    /// Excludes the time elapsed after `since`.
     been: BTreeMap<Situation, Been>,
 }
 
@@ -38,7 +38,7 @@ struct Been {
 }
 
 impl Situations {
-    /// The cluster is in this one now, and may have been before.
+    /// Records the cluster's current situation, which may be unchanged.
     pub fn judged(&self, cluster: &ClusterLabels, situation: Situation, at: Instant) {
         let mut all = self.lock();
         let past = all.entry(cluster.clone()).or_insert_with(|| Past {
@@ -75,14 +75,14 @@ impl Past {
 impl Collector for Situations {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), Error> {
         let (all, at) = (self.lock(), Instant::now());
-        let help = "1 for the situation that a cluster is judged to be in";
+        let help = "1 for the current situation (phase) of a cluster";
         let mut family =
             encoder.encode_descriptor("cluster_situation", help, None, MetricType::Gauge)?;
         for (cluster, past) in all.iter() {
             let labels = [("situation", past.now.word())];
             ConstGauge::new(1_i64).encode(family.encode_family(&Both(cluster, &labels))?)?;
         }
-        let help = "How often a cluster came into a situation";
+        let help = "Number of times a cluster entered a situation";
         let mut family =
             encoder.encode_descriptor("cluster_situations", help, None, MetricType::Counter)?;
         for (cluster, past) in all.iter() {
@@ -92,7 +92,7 @@ impl Collector for Situations {
                 times.encode(family.encode_family(&Both(cluster, &labels))?)?;
             }
         }
-        let help = "How long a cluster was in a situation";
+        let help = "Total time a cluster spent in a situation";
         let unit = Some(&Unit::Seconds);
         let mut family =
             encoder.encode_descriptor("cluster_situation", help, unit, MetricType::Counter)?;

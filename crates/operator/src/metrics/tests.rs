@@ -1,5 +1,4 @@
-//! Every metric once, compared with the page in docs; and nothing of a cluster that
-//! is gone.
+//! Checks the metrics against docs/metrics.md and the baseline, and tests series removal.
 
 use std::collections::BTreeMap;
 
@@ -53,7 +52,7 @@ fn write_labels() -> WriteLabels {
     }
 }
 
-/// Writes are told for a minute, whatever became of their cluster.
+/// Uses another cluster's Pod, because write counts outlive their cluster by a minute.
 fn object() -> Object {
     Object {
         namespace: "db".into(),
@@ -75,7 +74,7 @@ const ERROR: ErrorLabels = ErrorLabels {
     reason: "RecordConflict",
 };
 
-/// A family without a series is not told, so every one gets one.
+/// Adds a series to every family, because empty families are not exported.
 fn fill(metrics: &Metrics) {
     let Metrics {
         registry: _,
@@ -141,7 +140,7 @@ fn fill(metrics: &Metrics) {
     metrics.conflict("Service", "spec.type", "helm", OnConflict::Yield);
 }
 
-/// `| name | type | labels |` of each family, as samples are named.
+/// Returns a `| name | type | labels |` row for each family, using the sample names.
 fn rows(text: &str) -> Vec<String> {
     let mut rows = BTreeMap::new();
     let (mut name, mut kind) = ("", "");

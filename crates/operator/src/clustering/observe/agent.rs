@@ -1,4 +1,4 @@
-//! What an agent says, in core's words.
+//! Converts an agent's state from wire types to core types.
 
 use gtid::GtidSet;
 use k8s_openapi::jiff::Timestamp;
@@ -13,8 +13,8 @@ use wire::instance_of;
 use super::{memory, ordinal};
 use crate::agents::Fresh;
 
-/// What an agent says is on its volume.
-pub(in super::super) fn received(cluster: &str, fresh: &Fresh) -> Option<GtidSet> {
+/// Returns the GTIDs that the agent reports on its volume.
+pub(crate) fn received(cluster: &str, fresh: &Fresh) -> Option<GtidSet> {
     agent(cluster, &[], fresh, 0).received()
 }
 
@@ -28,7 +28,7 @@ pub(super) fn agent(cluster: &str, uids: &[&str], fresh: &Fresh, now_seconds: u6
         volume: volume(&state.volume),
         mysqld: mysqld(cluster, &state.mysqld),
         terminating: state.terminating,
-        // Percentages tick: they are the agent's metrics.
+        // Progress changes constantly, so it is only exposed in the agent's metrics.
         job: state
             .job
             .as_ref()
@@ -52,16 +52,15 @@ pub(super) fn agent(cluster: &str, uids: &[&str], fresh: &Fresh, now_seconds: u6
 fn flush(flush: &wire::Flush) -> Flush {
     Flush {
         milliseconds: flush.milliseconds,
-        since: time(flush.since_seconds).map_or("a while ago".to_owned(), |at| at.to_string()),
+        since: time(flush.since_seconds).map_or("an unknown time".to_owned(), |at| at.to_string()),
     }
 }
 
-/// Of seconds since 1970.
 fn time(seconds: u64) -> Option<Timestamp> {
     Timestamp::from_second(i64::try_from(seconds).ok()?).ok()
 }
 
-/// One from the future has no age.
+/// Converts a rollback archive. Its age is unknown if its timestamp is in the future.
 fn archive(kept: &wire::Archive, now_seconds: u64) -> Archive {
     Archive {
         name: kept.name.clone(),
@@ -74,7 +73,7 @@ fn resumed_alone(alone: &wire::Alone) -> Option<String> {
     let stamp = alone.resumed?;
     let at = time(alone.resumed_at_seconds?)?;
     Some(format!(
-        "at {at} in epoch {}, under version {} of the record",
+        "at {at} (epoch {}, HA record version {})",
         stamp.epoch, stamp.version
     ))
 }
@@ -91,7 +90,7 @@ fn volume(volume: &wire::Volume) -> Volume {
         } => Volume::PartialClone,
         wire::Volume::Partial {
             what: what @ wire::JobKind::CatchUp,
-        } => Volume::Unreadable(format!("half of a {what}, which never empties a volume")),
+        } => Volume::Unreadable(format!("unexpected marker for an incomplete {what} job")),
         wire::Volume::Data { on_disk } => Volume::Data(OnDisk {
             uuid: on_disk.uuid,
             binlog: on_disk.binlog.clone(),
@@ -173,8 +172,8 @@ fn server(cluster: &str, server: &wire::Server) -> Server {
         outsiders: server.outsiders.clone(),
         app_ready: server.app_ready,
         open_to: server.open_to.as_ref().map(|open| {
-            // A name that is none of ours opens nothing to any of ours. One of a volume that
-            // was replaced does: whoever still runs there may acknowledge.
+            // Ignore names outside this cluster. Names from an older volume generation still count,
+            // because a server running on that volume could acknowledge.
             open.iter()
                 .filter_map(|peer| ordinal(cluster, instance_of(peer)))
                 .collect()
@@ -209,8 +208,8 @@ fn position(position: &wire::BinlogPosition) -> Position {
     }
 }
 
-/// `(9, 7, 4)` in `9.7.4-debug`; a part that is not a number counts as 0, the
-/// lowest, which an election prefers.
+/// Parses `9.7.4-debug` as `(9, 7, 4)`. A non-numeric part becomes 0; elections prefer the lowest
+/// version.
 fn version(text: &str) -> (u16, u16, u16) {
     let mut parts = text.split('.').map(|part| {
         let digits: String = part.chars().take_while(char::is_ascii_digit).collect();

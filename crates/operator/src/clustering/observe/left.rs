@@ -1,5 +1,6 @@
-//! Claims of this very cluster that no Pod uses and no instance is to be made
-//! on. Unknown while Pods or claims are: a Pod that was not seen may use one.
+//! Finds the cluster's PVCs that are neither mounted nor needed by an instance.
+//!
+//! The result is unknown until the Pod and PVC caches are synced, as an unseen Pod may mount one.
 
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use k8s_openapi::jiff::Timestamp;
@@ -8,7 +9,7 @@ use katazuke_core::record::Ordinal;
 use kube::ResourceExt;
 use manifests::{labels, names};
 
-use super::super::volumes::{is_of, uses};
+use super::super::pvc_usage::{is_of, uses};
 use super::{Sources, not_synced};
 
 pub(super) fn left(sources: &Sources<'_>, replicas: u32) -> Seen<Vec<LeftVolume>> {
@@ -35,8 +36,8 @@ pub(super) fn left(sources: &Sources<'_>, replicas: u32) -> Seen<Vec<LeftVolume>
     Seen::Present(left)
 }
 
-/// Of a claim that this very resource made, and that is not being deleted. A copy that
-/// somebody made of one has its labels and another name, and is theirs.
+/// Returns the ordinal and generation of a non-terminating PVC of this cluster. A user's copy has
+/// the same labels but a different name, and is ignored.
 fn place(sources: &Sources<'_>, claim: &PersistentVolumeClaim) -> Option<(Ordinal, u32)> {
     let number = |label: &str| claim.labels().get(label)?.parse::<u32>().ok();
     if !is_of(sources.cluster, claim) || claim.metadata.deletion_timestamp.is_some() {
@@ -47,7 +48,7 @@ fn place(sources: &Sources<'_>, claim: &PersistentVolumeClaim) -> Option<(Ordina
     (claim.name_any() == name).then_some((Ordinal(ordinal), generation))
 }
 
-/// An instance is, or will be, on it.
+/// Whether an instance uses this volume generation or is going to.
 fn is_wanted(sources: &Sources<'_>, replicas: u32, ordinal: Ordinal, generation: u32) -> bool {
     let record = &sources.record;
     let is_there = ordinal.0 < replicas
@@ -56,7 +57,7 @@ fn is_wanted(sources: &Sources<'_>, replicas: u32, ordinal: Ordinal, generation:
     is_there && generation == record.generation(ordinal)
 }
 
-/// The mark, where there is one.
+/// Parses the PVC's retention annotations, if any.
 fn kept(claim: &PersistentVolumeClaim, now_seconds: u64) -> Option<Keeping> {
     let annotation = |key: &str| claim.annotations().get(key).map(String::as_str);
     let since = annotation(labels::KEPT_SINCE)?;

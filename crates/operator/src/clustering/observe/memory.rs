@@ -1,5 +1,6 @@
-//! What an agent remembers of the record, in core's words. What cannot be read
-//! is not told: nothing may be rebuilt from half of it.
+//! Converts the topology that an agent has stored to core types.
+//!
+//! A partly invalid topology is ignored entirely, because the HA record may be rebuilt from it.
 
 use katazuke_core::alone::Told;
 use katazuke_core::observed::Memory;
@@ -8,8 +9,7 @@ use katazuke_core::record::Member;
 use super::super::record::read_told_acknowledge;
 use super::ordinal;
 
-/// `uids` are this resource's and, where it goes on with the volumes of a former
-/// one, that one's.
+/// Converts the stored topology if it belongs to one of `uids`: this cluster or the adopted one.
 pub(super) fn memory(cluster: &str, uids: &[&str], state: &wire::AgentState) -> Memory {
     let Some(remembered) = &state.told else {
         return Memory::Nothing;

@@ -1,4 +1,4 @@
-//! Where the Service in front of the primary leads, as it is written down.
+//! Reads the routing of the primary Service from its EndpointSlices.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,7 +10,8 @@ use manifests::names;
 use super::ordinal;
 use crate::endpoints::{is_of, is_ours};
 
-/// The instances that its clients come to; `None` where Kubernetes has written nothing down.
+/// Returns the instances that the Service routes to, or `None` if Kubernetes has not created an
+/// EndpointSlice for it.
 pub(super) fn writers_led_to(
     cluster: &str,
     slices: &BTreeMap<String, Arc<EndpointSlice>>,
@@ -45,7 +46,7 @@ mod tests {
 
     use super::*;
 
-    /// One endpoint of a slice of this Service.
+    /// Returns the routed ordinals for an EndpointSlice with one endpoint.
     fn led_to(service: &str, pod: &str, conditions: &serde_json::Value) -> Option<Vec<u32>> {
         let slice = json!({
             "metadata": {"name": "s", "labels": {"kubernetes.io/service-name": service}},

@@ -1,4 +1,4 @@
-//! Pictures of the mapping: JSON as it arrives, core's value as it leaves.
+//! Tests the conversion of Kubernetes and agent JSON to core types.
 
 use katazuke_core::observed::{Access, Keeping, KeptBecause, Memory, Mysqld, Volume};
 use katazuke_core::record::Generation;
@@ -247,7 +247,7 @@ fn an_archive_has_an_age_unless_its_time_is_not_known_or_is_still_to_come() {
     );
 }
 
-/// What instance 1 left when it was made anew; now is 1000 s after 1970.
+/// Observes the old PVC of the rebuilt instance 1 at Unix time 1000.
 fn left(name: &str, since: &str, why: &str) -> Option<Keeping> {
     let claim = serde_json::from_value(json!({"metadata": {
         "name": name,
@@ -297,7 +297,7 @@ fn a_copy_of_a_claim_under_another_name_is_nobodys_volume() {
     assert_eq!(left("copy-of-data-shop-1-0", since, ""), None);
 }
 
-/// An agent lives for months under newer operators.
+/// Old agents can run under a newer operator for months.
 #[test]
 fn a_volume_of_which_an_older_agent_says_nothing_is_not_taken_for_quick() {
     let said = |flush| {
@@ -355,7 +355,7 @@ fn what_an_agent_remembers_of_the_record_is_read_whole_and_only_of_this_resource
     assert_eq!(told("cluster-uid", "shop-0"), own);
     assert_eq!(told("former-uid", "shop-0"), own, "spec.adopt names it");
     assert_eq!(told("another-uid", "shop-0"), Memory::OfAnotherResource);
-    // A name that is none of ours: nothing is rebuilt from half of a record.
+    // One invalid instance name invalidates the whole topology.
     assert_eq!(told("cluster-uid", "shop"), Memory::Nothing);
     let older = fresh(state(&json!({"kind": "Starting"})));
     assert_eq!(agent("shop", UIDS, &older, 0).memory, Memory::Nothing);

@@ -1,12 +1,12 @@
-//! What an agent did by itself while no operator answered (section 12), told by
-//! the operator that returns. Pure.
+//! Events for autonomous agent actions, emitted once an operator reconnects (docs/clustering.md,
+//! section 12).
 
 use katazuke_core::record::Ordinal;
 
 use super::{Former, Told, instance};
 use crate::events::Reason;
 
-/// What went on while nobody was there to tell it.
+/// Reports that an agent resumed the primary without an operator.
 pub(super) fn resumed(of: Ordinal, name: &str, now: &Former, was: &Former) -> Option<Told> {
     let words = now
         .resumed_alone
@@ -16,7 +16,8 @@ pub(super) fn resumed(of: Ordinal, name: &str, now: &Former, was: &Former) -> Op
         of,
         Reason::PrimaryResumedAlone,
         format!(
-            "{name} was started and opened again by its agent {words}: no operator had answered it for 10 s, and enough ackers followed it"
+            "The agent restarted primary {name} and enabled writes {words}. No operator had \
+             been connected for 10 s, and enough semi-sync replicas were replicating from it."
         ),
     ))
 }
@@ -49,15 +50,16 @@ mod tests {
         let Some(katazuke_core::Seen::Present(agent)) = agent else {
             panic!("{observed:?}")
         };
-        agent.resumed_alone = Some("at noon in epoch 1, under version 4 of the record".into());
+        agent.resumed_alone = Some("at noon (epoch 1, HA record version 4)".into());
         let events = told(&observed, &mut former);
         assert_eq!(
             events,
             [instance(
                 Ordinal(0),
                 Reason::PrimaryResumedAlone,
-                "shop-0 was started and opened again by its agent at noon in epoch 1, under version 4 of the record: \
-                 no operator had answered it for 10 s, and enough ackers followed it"
+                "The agent restarted primary shop-0 and enabled writes at noon (epoch 1, HA \
+                 record version 4). No operator had been connected for 10 s, and enough \
+                 semi-sync replicas were replicating from it."
             )]
         );
         assert_eq!(told(&observed, &mut former), []);

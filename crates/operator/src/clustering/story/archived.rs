@@ -1,7 +1,7 @@
-//! What is told of archived tails: in the status, a bounded list that changes
-//! only when an archive comes or goes; in events, each one that came, with the
-//! command that reads it, and each one that went. Only words. An instance that
-//! does not answer is not taken for one without archives.
+//! Status entries and events for archives of rolled-back transactions.
+//!
+//! The status lists the newest archives and changes only when one is added or removed. An
+//! unreachable instance keeps its last known list.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,15 +16,13 @@ use super::{Told, instance};
 use crate::agents::Said;
 use crate::events::Reason;
 
-/// So many are in the status.
+/// The maximum number of archives per instance in the status.
 const LISTED_MAX: usize = 5;
-/// A longer set is cut short in status and events: the manifest has it whole.
+/// Longer GTID sets are truncated in status and events. The archive manifest has the full set.
 const GTIDS_BYTES_MAX: usize = 400;
 
-/// The archives of each instance that answers and has its volume.
-pub(in super::super) fn known(
-    said: &BTreeMap<Ordinal, Said>,
-) -> BTreeMap<Ordinal, Vec<wire::Archive>> {
+/// Returns the archives of each reachable instance with a readable volume.
+pub(crate) fn known(said: &BTreeMap<Ordinal, Said>) -> BTreeMap<Ordinal, Vec<wire::Archive>> {
     said.iter()
         .filter_map(|(of, said)| match said {
             Said::Silent { .. } => None,
@@ -38,17 +36,14 @@ pub(in super::super) fn known(
         .collect()
 }
 
-/// What the status said of an instance.
-pub(in super::super) fn former<'a>(
-    instances: &'a [InstanceStatus],
-    name: &str,
-) -> Option<&'a Archives> {
+/// Returns the archives that the status lists for an instance.
+pub(crate) fn former<'a>(instances: &'a [InstanceStatus], name: &str) -> Option<&'a Archives> {
     let instance = instances.iter().find(|instance| instance.name == name)?;
     instance.archives.as_ref()
 }
 
-/// What it should say now; what it said before where that is not known.
-pub(in super::super) fn status(
+/// Builds an instance's archive status, keeping the previous one if the archives are unknown.
+pub(crate) fn status(
     former: Option<&Archives>,
     kept: Option<&[wire::Archive]>,
 ) -> Option<Archives> {
@@ -95,26 +90,27 @@ fn short(gtids: &GtidSet) -> String {
     text
 }
 
-/// An archive that came or went, and is not in the status yet.
+/// The addition or removal of an archive that the status does not reflect yet.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(in super::super) struct Telling {
+pub(crate) struct Telling {
     of: Ordinal,
     name: String,
     came: bool,
 }
 
-/// Where it is told.
-pub(in super::super) struct Scene<'a> {
+/// The inputs for archive events.
+pub(crate) struct Scene<'a> {
     pub observed: &'a Observed,
     pub namespace: &'a str,
-    /// Seconds since 1970.
+    /// The current Unix time.
     pub now_seconds: u64,
-    /// As the status has them.
+    /// The instances in the stored status.
     pub former: &'a [InstanceStatus],
 }
 
-/// Each once: `told` is what this life has told since the status was written.
-pub(in super::super) fn changes(
+/// Returns events for added and removed archives. `reported` suppresses duplicates until the status
+/// is updated.
+pub(crate) fn changes(
     scene: &Scene<'_>,
     kept: &BTreeMap<Ordinal, Vec<wire::Archive>>,
     told: &mut BTreeSet<Telling>,
@@ -155,7 +151,7 @@ pub(in super::super) fn changes(
     events
 }
 
-/// An older one that moves up in a list that was full is not new.
+/// Whether the archive is new, as opposed to an older one moving up into the truncated list.
 fn is_new(before: Option<&Archives>, archive: &wire::Archive) -> bool {
     let Some(before) = before else { return true };
     if before.newest.iter().any(|known| known.name == archive.name) {
@@ -171,8 +167,8 @@ fn seconds(archive: &api::Archive) -> Option<u64> {
     u64::try_from(at.0.as_second()).ok()
 }
 
-/// Those that nobody ordered away: an order is told when it is done. On another
-/// volume than before there is nothing to miss: the former one is kept.
+/// Returns the archives that disappeared unexpectedly. Expired ones are reported with their
+/// `DropArchive` command. After a volume change, the archives are still on the retained PVC.
 fn gone<'a>(
     scene: &Scene<'_>,
     of: Ordinal,
@@ -202,49 +198,61 @@ fn gone<'a>(
 fn came(scene: &Scene<'_>, name: &str, archive: &wire::Archive) -> String {
     let (cluster, namespace) = (&scene.observed.cluster, scene.namespace);
     let what = match (archive.gtids.is_empty(), archive.reason) {
-        (true, _) => "the last logs of data that went, of which nothing was undone".to_owned(),
+        (true, _) => {
+            "the last logs of its deleted data (no transactions were rolled back)".to_owned()
+        }
         (false, wire::ArchiveReason::Trim) => {
-            format!("{}, cut off its binlog", short(&archive.gtids))
-        }
-        (false, wire::ArchiveReason::Reclone) => {
-            format!("{}, undone with all data", short(&archive.gtids))
-        }
-        (false, wire::ArchiveReason::Discard) => {
             format!(
-                "{}, which was in its relay logs alone",
+                "rolled-back transactions {} (binary log truncation)",
                 short(&archive.gtids)
             )
         }
-        (false, wire::ArchiveReason::Unknown) => short(&archive.gtids),
+        (false, wire::ArchiveReason::Reclone) => {
+            format!(
+                "rolled-back transactions {} (re-clone)",
+                short(&archive.gtids)
+            )
+        }
+        (false, wire::ArchiveReason::Discard) => {
+            format!(
+                "rolled-back transactions {} (found only in its relay logs)",
+                short(&archive.gtids)
+            )
+        }
+        (false, wire::ArchiveReason::Unknown) => {
+            format!("rolled-back transactions {}", short(&archive.gtids))
+        }
     };
     let how_long = match scene.observed.spec.keep_archive_seconds {
-        0 => "for ever".to_owned(),
+        0 => "indefinitely".to_owned(),
         seconds => format!("for {}", period(seconds)),
     };
     format!(
-        "{name} keeps {what}, in archive {} ({} bytes) {how_long}; read it with: \
-         kubectl katazuke tail show {cluster} {name} {} --namespace {namespace}",
+        "{name} saved {what} to archive {} ({} bytes), retained {how_long}. To inspect it, run: \
+         kubectl katazuke rolled-back show {cluster} {name} {} --namespace {namespace}",
         archive.name, archive.bytes, archive.name
     )
 }
 
 fn went(name: &str, archive: &api::Archive) -> String {
     format!(
-        "{name} does not list archive {} any more, which held {}: the instance is on another volume now, somebody dropped it by hand, or its manifest cannot be read",
+        "{name} no longer has archive {} of rolled-back transactions {}. The volume was \
+         replaced, the archive was deleted manually, or its manifest is unreadable.",
         archive.name, archive.gtids
     )
 }
 
-/// As told when the order was done.
+/// Returns the event message for a completed `DropArchive` command.
 pub(super) fn expired(name: &str, gtids: &GtidSet, older_than_seconds: u64) -> String {
     format!(
-        "archive {name}, which held {}, was dropped: it was kept for {} (spec.rebuild.keepArchiveFor)",
+        "Archive {name} of rolled-back transactions {} was deleted after {} \
+         (spec.rebuild.keepArchiveFor).",
         short(gtids),
         period(older_than_seconds)
     )
 }
 
-/// `30d`, `90m`.
+/// Formats a period in the largest exact unit, such as `30d` or `90m`.
 pub(super) fn period(seconds: u64) -> String {
     for (unit, length) in [('d', 86_400), ('h', 3_600), ('m', 60)] {
         if seconds.is_multiple_of(length) {

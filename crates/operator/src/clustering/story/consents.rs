@@ -1,4 +1,4 @@
-//! What became of what a human consented to.
+//! Events for applied approvals, rejected annotations and adoption.
 
 use katazuke_core::Observed;
 use katazuke_core::consent::{Asked, Refused};
@@ -7,7 +7,7 @@ use katazuke_core::record::Record;
 use super::{Told, cluster};
 use crate::events::Reason;
 
-/// Those that this write carried out.
+/// Reports the approvals that this HA record update consumed.
 pub(super) fn handled(before: &Record, after: &Record) -> Vec<Told> {
     let newly = after.handled_consents.iter();
     newly
@@ -15,19 +15,20 @@ pub(super) fn handled(before: &Record, after: &Record) -> Vec<Told> {
         .map(|handled| {
             cluster(
                 Reason::ConsentHandled,
-                format!("{handled}: dealt with; applying it again does nothing"),
+                format!("Approval \"{handled}\" was applied. Applying it again has no effect."),
             )
         })
         .collect()
 }
 
-/// A record that is rebuilt: by which consent, and with whom it goes on.
+/// Reports a rebuilt HA record, caused by an approval or by `spec.adopt`.
 pub(super) fn rebuilt(observed: &Observed, before: &Record, after: &Record) -> Vec<Told> {
     let mut told = handled(before, after);
     if told.is_empty() {
         let primary = after.primary_ordinal().map(|of| observed.name(of));
         let note = format!(
-            "goes on with the volumes that spec.adopt names: {} is primary, epoch {}, version {}",
+            "Adopted the volumes selected by spec.adopt. {} is the primary (epoch {}, HA record \
+             version {}).",
             primary.unwrap_or_default(),
             after.epoch,
             after.version
@@ -37,8 +38,8 @@ pub(super) fn rebuilt(observed: &Observed, before: &Record, after: &Record) -> V
     told
 }
 
-/// An annotation that does not name what is there.
-pub(in crate::clustering) fn refused(refused: &Refused) -> Told {
+/// Reports an annotation that is invalid or does not match the cluster's state.
+pub(crate) fn rejected_annotation_event(refused: &Refused) -> Told {
     let reason = match refused.asked {
         Asked::Consent(_) => Reason::ConsentRefused,
         Asked::Fence => Reason::FenceRefused,
@@ -48,8 +49,8 @@ pub(in crate::clustering) fn refused(refused: &Refused) -> Told {
     cluster(reason, refused.why.clone())
 }
 
-/// A record that was lost goes on (R4): what is different from the older copy
-/// happened long ago.
-pub(in crate::clustering) fn is_rebuilt(before: &Record, after: &Record) -> bool {
+/// Whether this update rebuilt a lost or outdated HA record (R4). Its differences from the old copy
+/// are past changes and must not be reported as new.
+pub(crate) fn is_rebuilt(before: &Record, after: &Record) -> bool {
     after.adopted.is_some() && before.adopted != after.adopted
 }

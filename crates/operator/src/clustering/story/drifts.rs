@@ -1,10 +1,11 @@
-//! Pictures of settings that were changed by hand, and what is told of them.
+//! Tests the event for reverted MySQL variables.
 
 use tokio::time::Instant;
 
 use katazuke_core::{judge, notation, plan};
 
 use super::*;
+use crate::clustering::act::{Effect, Performed};
 
 #[test]
 fn whoever_changed_a_setting_reads_where_it_is_changed() {
@@ -28,7 +29,9 @@ shop-1: running=b executed=a:1-10 reads from=a acks pos=2:500 role=replica drift
     let note = told.happening.note;
     assert!(
         note.starts_with(
-            "shop-1: sync_relay_log is 0, not 10000, and was put back; set spec.durability.acknowledge instead. sync_binlog is 0, not 1,"
+            "shop-1: Reverted a manual change (sync_relay_log is 0, not 10000). Set \
+             spec.durability.acknowledge instead. Reverted a manual change (sync_binlog is 0, \
+             not 1)."
         ),
         "{note}"
     );

@@ -1,5 +1,4 @@
-//! Instances that a person keeps out of service: when that begins to hold, and when
-//! it ends. By the status, where the leader that told it is gone. Pure.
+//! Events for the start and end of a manual fence.
 
 use std::collections::BTreeMap;
 
@@ -12,11 +11,11 @@ use super::{Former, Told, instance};
 use crate::clustering::ordinal;
 use crate::events::Reason;
 
-/// As `status.instances` has it.
-pub(in crate::clustering) const FENCED: &str = "Fenced";
+/// The situation of a manually fenced instance in `status.instances`.
+pub(crate) const FENCED: &str = "Fenced";
 
-/// What a leader that has just begun knows of the passes of others.
-pub(in crate::clustering) fn told_before(
+/// Restores the fenced instances from the status, so that a new leader does not repeat events.
+pub(crate) fn told_before(
     cluster: &str,
     instances: &[InstanceStatus],
 ) -> BTreeMap<Ordinal, Former> {
@@ -37,7 +36,7 @@ pub(in crate::clustering) fn told_before(
     fenced.filter_map(former).collect()
 }
 
-/// Once it is, it stays so until the person takes the word back.
+/// Whether the fence has taken effect. It then holds until the user lifts it.
 pub(super) fn is_fenced(observed: &Observed, report: &InstanceReport, was: &Former) -> bool {
     let wanted = observed.is_fenced_by_hand(report.ordinal);
     wanted && (was.fenced || report.situation == FENCED)
@@ -53,7 +52,7 @@ pub(super) fn changed(
         (false, true) => (Reason::InstanceFenced, report.message.as_str()),
         (true, false) => (
             Reason::InstanceUnfenced,
-            "fenced no more: it comes back as one that was away",
+            "The manual fence was removed. The instance will rejoin the cluster.",
         ),
         (false, false) | (true, true) => return None,
     };

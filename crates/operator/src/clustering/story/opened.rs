@@ -1,5 +1,4 @@
-//! What is told of a server that was killed by order: a former primary, or one that
-//! somebody let take writes and that had no business to. Only words.
+//! The event for `FenceSelf`, which kills a former primary or a replica that was made writable.
 
 use katazuke_core::Observed;
 use katazuke_core::record::Ordinal;
@@ -7,7 +6,8 @@ use katazuke_core::standing::{Standing, standing};
 
 use crate::events::Reason;
 
-/// V6: whoever opened it reads what to do instead.
+/// Returns the event reason and message. For a writable replica, the message explains what to do
+/// instead.
 pub(super) fn killed(observed: &Observed, of: Ordinal) -> (Reason, String) {
     let was_primary = observed.record.primary_ordinal() == Some(of);
     if let Standing::TakesWrites(why) = standing(observed, of)
@@ -15,6 +15,6 @@ pub(super) fn killed(observed: &Observed, of: Ordinal) -> (Reason, String) {
     {
         return (Reason::SettingPutBack, why);
     }
-    let note = "its mysqld is dead and stays so in this epoch";
+    let note = "The old primary was fenced: mysqld was killed and will not restart in this epoch.";
     (Reason::PrimaryFenced, note.to_owned())
 }

@@ -1,13 +1,13 @@
-//! Situations that are worth an event when they begin. Pure.
+//! Events for changes of the cluster's situation.
 
 use katazuke_core::{Judgement, Observed, Situation};
 
 use super::{Told, cluster};
 use crate::events::Reason;
 
-/// A situation that was not held before: by the word of the last pass, or, for
-/// a leader that has just begun, by that of the status.
-pub(in crate::clustering) fn situation(
+/// Returns the event for entering a situation. The previous situation comes from the last pass or,
+/// for a new leader, from the status.
+pub(crate) fn situation(
     former: Option<&str>,
     observed: &Observed,
     judgement: &Judgement,
@@ -42,8 +42,8 @@ pub(in crate::clustering) fn situation(
     Some(cluster(reason, judgement.why.clone()))
 }
 
-/// The first primary is started for the first time, as it has to be. What a lost
-/// record is rebuilt from has served before.
+/// Whether a newly bootstrapped primary is starting for the first time. An adopted primary has
+/// served before.
 fn is_first_start(former: Option<&str>, observed: &Observed) -> bool {
     former == Some(Situation::Bootstrapping.word()) && observed.record.adopted.is_none()
 }

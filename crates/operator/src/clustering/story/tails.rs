@@ -1,10 +1,11 @@
-//! Pictures of tails that are undone, and what is told of them.
+//! Tests the events for rolled-back transactions.
 
 use tokio::time::Instant;
 
 use katazuke_core::{judge, notation, plan};
 
 use super::*;
+use crate::clustering::act::{Effect, Performed};
 
 const CLUSTER: &str =
     "record: v=10 e=3 primary=1/b k=1 ackers=2/c watermark=a:1-11 deposed=a/2/a:1-11/strict
@@ -12,7 +13,7 @@ shop-1: running=b executed=a:1-11,b:1-5 k=1 end=1:100 writes role=primary
 shop-2: running=c executed=a:1-11,b:1-5 reads from=b acks pos=1:100 role=replica
 shop-0: ";
 
-/// What is told when the first thing that is planned was begun.
+/// Returns the event emitted when the first planned action starts.
 fn told(shop_0: &str) -> Option<(Reason, String)> {
     let observed = notation::observed(&format!("{CLUSTER}{shop_0}")).unwrap();
     let katazuke_core::Plan::Do(actions) = plan(&observed, &judge(&observed)) else {
@@ -34,7 +35,9 @@ fn a_trim_names_what_goes_and_where_it_is_kept_once() {
     assert_eq!(reason, Reason::TailTrimmed);
     let a = "aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa";
     assert!(
-        note.starts_with(&format!("shop-0: {a}:12-13, which nobody")),
+        note.starts_with(&format!(
+            "shop-0: Rolling back unacknowledged transactions {a}:12-13 "
+        )),
         "{note}"
     );
     assert!(note.contains(&format!("katazuke/archive/{a}-2")), "{note}");

@@ -1,12 +1,12 @@
-//! What is told of a tail that is undone: what goes, where it is kept, and why
-//! the data has to go with it. Only words.
+//! Event messages for rolling back transactions by binlog truncation or re-cloning.
 
 use katazuke_core::Observed;
 use katazuke_core::observed::Agent;
 use katazuke_core::record::Ordinal;
 use katazuke_core::standing::{Standing, standing};
 
-/// The whole story, told once: an order that goes on with it finds no tail.
+/// Describes a binlog truncation. A command that resumes one finds no errant transactions, so it is
+/// reported only once.
 pub(super) fn trimmed(observed: &Observed, of: Ordinal, epoch: u64) -> Option<String> {
     let Standing::ToTrim { errant, .. } = standing(observed, of) else {
         return None;
@@ -14,20 +14,21 @@ pub(super) fn trimmed(observed: &Observed, of: Ordinal, epoch: u64) -> Option<St
     let server = observed.agent(of).and_then(Agent::addressee)?;
     (!errant.is_empty()).then(|| {
         format!(
-            "{errant}, which nobody got an OK for, is cut off its binlog and kept in {}/{server}-{epoch}; \
-             it returns with its data, as another server",
+            "Rolling back unacknowledged transactions {errant} by truncating the binary log. \
+             They are saved in {}/{server}-{epoch}. The instance keeps its other data and \
+             rejoins with a new server UUID.",
             wire::layout::ARCHIVE_DIR
         )
     })
 }
 
 pub(super) fn discarded(observed: &Observed, of: Ordinal, epoch: u64) -> String {
-    let undone = "that nobody got an OK for are archived and undone with all data";
+    let undone = "are being saved to a file and rolled back by re-cloning the instance";
     let Standing::ToDiscard { errant, why, .. } = standing(observed, of) else {
-        return format!("transactions of epoch {epoch} {undone}");
+        return format!("Unacknowledged transactions of epoch {epoch} {undone}.");
     };
     match errant.is_empty() {
-        true => format!("transactions of epoch {epoch} {undone}: {why}"),
-        false => format!("transactions {errant} of epoch {epoch} {undone}: {why}"),
+        true => format!("Unacknowledged transactions of epoch {epoch} {undone}: {why}"),
+        false => format!("Unacknowledged transactions {errant} of epoch {epoch} {undone}: {why}"),
     }
 }

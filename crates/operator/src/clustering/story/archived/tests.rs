@@ -1,4 +1,4 @@
-//! Archives come and go; what the status and the events say of them.
+//! Tests the status and events for added and removed rollback archives.
 
 use super::*;
 
@@ -23,7 +23,7 @@ fn archive(number: u64, at: u64) -> wire::Archive {
     }
 }
 
-/// What is told when shop-0 says this and the status says that, and the status then.
+/// Runs one pass for shop-0 and returns the events and the new archive status.
 fn pass(
     former: Option<&Archives>,
     kept: Option<Vec<wire::Archive>>,
@@ -71,14 +71,15 @@ fn a_new_archive_is_told_once_with_its_transactions_and_the_command_that_reads_i
         [(
             Reason::TailKept,
             format!(
-                "shop-0 keeps {A}:12, cut off its binlog, in archive {A}-12 (100 bytes) for 1d; read it with: \
-                 kubectl katazuke tail show shop shop-0 {A}-12 --namespace db"
+                "shop-0 saved rolled-back transactions {A}:12 (binary log truncation) to \
+                 archive {A}-12 (100 bytes), retained for 1d. To inspect it, run: kubectl \
+                 katazuke rolled-back show shop shop-0 {A}-12 --namespace db"
             )
         )]
     );
-    // The status could not be written: it is not told again by this life.
+    // If the status write fails, the same leader does not repeat the event.
     assert_eq!(pass(None, kept.clone(), told).0, []);
-    // It was, and another life tells nothing.
+    // Once the status is written, a new leader does not repeat it either.
     let (events, again) = pass(status.as_ref(), kept, &mut BTreeSet::new());
     assert_eq!((events, &again), (Vec::new(), &status));
     let status = status.unwrap();
@@ -123,7 +124,7 @@ fn the_list_is_bounded_and_what_moves_up_in_it_is_not_new() {
     fewer.remove(8);
     let (events, _) = pass(status.as_ref(), Some(fewer), told);
     assert_eq!(reasons(&events), [Reason::TailDropped]);
-    assert!(events[0].1.contains("by hand"), "{}", events[0].1);
+    assert!(events[0].1.contains("deleted manually"), "{}", events[0].1);
 
     let mut more = all;
     more.push(archive(10, NOW));
@@ -141,7 +142,8 @@ fn one_that_was_due_was_told_with_its_order() {
     assert_eq!(
         expired("x", &gtids, 86_400),
         format!(
-            "archive x, which held {A}:1, was dropped: it was kept for 1d (spec.rebuild.keepArchiveFor)"
+            "Archive x of rolled-back transactions {A}:1 was deleted after 1d \
+             (spec.rebuild.keepArchiveFor)."
         )
     );
     assert_eq!(
