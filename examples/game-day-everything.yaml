@@ -1,9 +1,8 @@
-# The whole catalogue, one drill after another: some twenty minutes of a cluster that
-# nobody needs meanwhile. examples/game-day.yaml is one for every week.
+# Runs every scenario in sequence. This disrupts the cluster for about 20 minutes. See
+# examples/game-day.yaml for a shorter, weekly game day.
 #
-# What hits the operator hits every cluster that it looks after: those drills are refused
-# until whoever runs it names this one in KATAZUKE_OPERATOR_FAULTS
-# (docs/game-days-install.md).
+# Operator faults affect every cluster. Those drills are refused unless the operator's
+# KATAZUKE_OPERATOR_FAULTS lists this cluster (docs/game-days-install.md).
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: GameDay
 metadata:

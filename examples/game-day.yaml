@@ -1,11 +1,11 @@
-# Breaks the cluster of examples/shop.yaml every Tuesday at ten, and reports.
+# Injects faults into the cluster from examples/shop.yaml every Tuesday at 10:00.
 #
-# Nothing happens before three people have allowed it: docs/game-days-install.md.
+# The operator, cluster and namespace must all allow game days: docs/game-days-install.md.
 #
 #   kubectl apply -f examples/game-day.yaml
-#   kubectl katazuke gameday run weekly --namespace db      # at once
-#   kubectl katazuke gameday report weekly --namespace db   # what came of the last run
-#   kubectl katazuke gameday stop weekly --namespace db     # enough
+#   kubectl katazuke gameday run weekly --namespace db      # run now
+#   kubectl katazuke gameday report weekly --namespace db   # show the last report
+#   kubectl katazuke gameday stop weekly --namespace db     # stop the run
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: GameDay
 metadata:
@@ -13,7 +13,7 @@ metadata:
   namespace: db
 spec:
   schedule: "0 10 * * 2"
-  timeZone: Asia/Tokyo    # yours; without it UTC
+  timeZone: Asia/Tokyo    # defaults to UTC
   window: 2h
   run:
     cluster: shop

@@ -1,14 +1,14 @@
-# A small cluster to try things with: a primary and two replicas.
+# A small test cluster with a primary and two replicas.
 #
 #   kubectl create namespace db
 #   kubectl apply -f examples/shop.yaml
 #   kubectl -n db get mysqlcluster shop --watch
 #
-# Deleting it deletes its data too (deletion.policy). For data that matters,
-# leave that line out: volumes are then retained.
+# Warning: deleting this cluster also deletes its data. Remove deletion.policy to retain the
+# PVCs.
 #
-# The image is the one of the local cluster (cargo xtask demo); elsewhere write
-# `image: mysql:9.7`.
+# The image exists only in the local test cluster (cargo xtask demo). Elsewhere, use `image:
+# mysql:9.7`.
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata:

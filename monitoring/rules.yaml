@@ -1,21 +1,20 @@
-# Alerts of Katazuke, for Prometheus 2.42 or later. Each one asks a person to do
-# something, and has a page in docs/runbooks; what Katazuke mends by itself is no
-# alert until it takes too long. "critical" is for a pager, "warning" for a working day.
+# Katazuke alerts, for Prometheus 2.42 or later. Each needs human action and has a runbook
+# in docs/runbooks. Automatic recovery alerts only if it takes too long. Page on "critical";
+# handle "warning" during working hours.
 #
-# What is known of a cluster is exported by the operator that leads. The other one
-# has no such series, and after a change of leader both may have them for a moment:
-# hence "max by (namespace, cluster)". A leader that dies takes its series with it:
-# hence "last_over_time", so that its death does not look as if all were well again.
+# Only the leading operator exports cluster metrics. "max by (namespace, cluster)" removes
+# duplicates during a leader change. "last_over_time" keeps alerts from resolving when the
+# leader crashes and its series disappear.
 groups:
 - name: katazuke-clusters
   rules:
-  # Somebody wants it so. A forgotten pause has an alert of its own.
+  # Intentional downtime. KatazukePauseForgotten covers long pauses.
   - record: katazuke:cluster_planned
     expr: |
       max by (namespace, cluster) (
         last_over_time(katazuke_cluster_situation{situation=~"Deleting|Offline|Paused"}[90s])
       )
-  # The conditions that are False, of clusters for which nobody planned that.
+  # False conditions, excluding intentional downtime.
   - record: katazuke:cluster_condition_false
     expr: |
       max by (namespace, cluster, condition) (
@@ -23,9 +22,8 @@ groups:
       ) == 1
       unless on (namespace, cluster) katazuke:cluster_planned
 
-  # An operator that does not hear a primary cannot say whether it takes writes: the
-  # condition is Unknown then. Its agent, which Prometheus asks itself, can: otherwise
-  # one broken link of the operator would page for every cluster.
+  # Available is Unknown while the operator cannot reach the primary. The agent's own metric
+  # decides then, so that an operator network failure does not page for every cluster.
   - alert: KatazukeWritesUnavailable
     expr: |
       (
@@ -47,12 +45,12 @@ groups:
       severity: critical
     annotations:
       summary: >-
-        MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} takes no writes
+        MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} is not accepting writes
         {{- with printf "katazuke_cluster_situation{namespace='%s',cluster='%s'}" $labels.namespace $labels.cluster | query }} ({{ . | first | label "situation" }}){{ end }}
       description: >-
-        Katazuke fails over, or starts the primary again, within seconds where it can prove that no
-        acknowledged write is lost. It has not managed for two minutes. status.why says what it waits
-        for: usually instances, nodes or room on volumes that you have to bring back.
+        Writes have been unavailable for two minutes, and Katazuke has not been able to fail over
+        or restart the primary safely. Check status.why, then restore the instances, nodes or disk
+        space it names.
       runbook: docs/runbooks/KatazukeWritesUnavailable.md
 
   - alert: KatazukeDecisionNeeded
@@ -65,15 +63,15 @@ groups:
       severity: critical
     annotations:
       summary: >-
-        MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} takes no writes, and a person has to decide
+        MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} is not accepting writes and needs manual recovery
         {{- with printf "katazuke_cluster_situation{namespace='%s',cluster='%s'}" $labels.namespace $labels.cluster | query }} ({{ . | first | label "situation" }}){{ end }}
       description: >-
-        Nobody can prove which writes were acknowledged, or who has them. Katazuke does nothing
-        destructive and goes on by itself when the instances come back that status.why names. Bring
-        them back; give data up only where that is impossible, with the command that stands there.
+        Automatic recovery could lose acknowledged writes. Restore the instances named in
+        status.why and recovery resumes. Use the command in status.why only if that is impossible,
+        because it can permanently lose data.
       runbook: docs/runbooks/KatazukeDecisionNeeded.md
 
-  # All instances hold the same data, so one alert for the fullest of them.
+  # All instances hold the same data, so alert once, for the fullest volume.
   - alert: KatazukeDiskNearlyFull
     expr: min by (namespace, cluster) (katazuke_agent_disk_free_bytes / katazuke_agent_disk_total_bytes) < 0.05
     for: 5m
@@ -81,10 +79,10 @@ groups:
       severity: critical
     annotations:
       summary: >-
-        A volume of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} has {{ $value | humanizePercentage }} left
+        A volume of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} has {{ $value | humanizePercentage }} free space
       description: >-
-        A primary without room hands over to an instance that has some. Once none has any, writes stop.
-        Enlarge the volumes of all instances now.
+        A primary with a full disk switches over to an instance with free space. Writes stop when
+        all volumes are full. Increase spec.storage.size now.
       runbook: docs/runbooks/KatazukeDiskNearlyFull.md
 
   - alert: KatazukeDiskFilling
@@ -94,9 +92,10 @@ groups:
       severity: warning
     annotations:
       summary: >-
-        A volume of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} has {{ $value | humanizePercentage }} left
+        A volume of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} has {{ $value | humanizePercentage }} free space
       description: >-
-        Katazuke deletes nothing to make room. Enlarge the volumes of all instances, or delete data.
+        Katazuke does not free disk space automatically. Increase spec.storage.size or delete
+        unneeded data.
       runbook: docs/runbooks/KatazukeDiskFilling.md
 
   - alert: KatazukeNotDurable
@@ -108,13 +107,14 @@ groups:
       severity: warning
     annotations:
       summary: >-
-        Writes to MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} are on fewer servers than they should be
+        MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} is running with reduced durability
       description: >-
-        An acknowledged write can be lost with one server more than the spec allows for. Katazuke asks for
-        more acknowledgements as soon as enough instances are back. Bring back those that status.why names.
+        Commits are copied to fewer replicas than the spec requires, so fewer failures can lose
+        them. Restore the instances named in status.why. Katazuke then raises the required
+        acknowledgements.
       runbook: docs/runbooks/KatazukeNotDurable.md
 
-  # Of a cluster with one instance, which waits for no acknowledgement, nobody expects it.
+  # Excludes single-instance clusters, which require no acknowledgements.
   - alert: KatazukeFailoverImpossible
     expr: |
       katazuke:cluster_condition_false{condition="FailoverPossible"}
@@ -125,10 +125,10 @@ groups:
       severity: warning
     annotations:
       summary: >-
-        MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} could not fail over if its primary died now
+        MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} cannot fail over automatically
       description: >-
-        Too few replicas answer to prove what was acknowledged. Katazuke takes them in again when they are
-        back. Bring them back before the primary needs them.
+        Too few semi-sync replicas are reachable for a lossless failover, so a primary failure
+        would stop writes. Restore the replicas; they rejoin automatically.
       runbook: docs/runbooks/KatazukeFailoverImpossible.md
 
   - alert: KatazukeClusterUnhealthy
@@ -143,8 +143,8 @@ groups:
         MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} has not been Healthy for an hour
         {{- with printf "katazuke_cluster_situation{namespace='%s',cluster='%s'}" $labels.namespace $labels.cluster | query }} ({{ . | first | label "situation" }}){{ end }}
       description: >-
-        Katazuke attaches, repairs or clones an instance that is not what it should be, usually within
-        minutes. Something holds it back; status.why and status.instances name it.
+        Automatic recovery usually takes minutes but has not completed. Check status.why and
+        status.instances for the cause.
       runbook: docs/runbooks/KatazukeClusterUnhealthy.md
 
   - alert: KatazukeErrantTransactions
@@ -154,10 +154,11 @@ groups:
       severity: warning
     annotations:
       summary: >-
-        {{ $labels.instance }} of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} has {{ $value }} transactions that its primary has not
+        {{ $labels.instance }} of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} has {{ $value }} errant transactions
       description: >-
-        Katazuke undoes such transactions where it can prove that nobody was told they are safe. Here it
-        cannot, keeps the instance out of the cluster, and keeps its volume. Read them, then decide.
+        The primary lacks these transactions, and they may have been acknowledged to clients. The
+        instance stays out of service and its volume is retained. Inspect the transactions, then
+        decide whether to discard them.
       runbook: docs/runbooks/KatazukeErrantTransactions.md
 
   - alert: KatazukeReplicationLag
@@ -169,14 +170,14 @@ groups:
       severity: warning
     annotations:
       summary: >-
-        {{ $labels.instance }} of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} is {{ $value | humanizeDuration }} behind
+        {{ $labels.instance }} of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} has a replication lag of {{ $value | humanizeDuration }}
       description: >-
-        Nothing is lost: it has received what it has not applied. But its readers see old data, and a
-        failover to it would take as long as it needs to catch up. Look for a long transaction or a slow disk.
+        The replica has received transactions that it has not applied. Its reads are stale, and a
+        failover to it must wait until it catches up. Check for a long transaction or a slow disk.
       runbook: docs/runbooks/KatazukeReplicationLag.md
 
-  # One that hangs grows until it is over, so no scrape misses it. Where nothing can be
-  # written at all, or nobody can, KatazukeWritesUnavailable pages.
+  # The metric keeps growing while an fsync hangs, so scrapes do not miss it.
+  # KatazukeWritesUnavailable covers a complete write outage.
   - alert: KatazukeDiskSlow
     expr: |
       max by (namespace, cluster, instance) (katazuke_agent_disk_flush_seconds) > 0.1
@@ -186,14 +187,13 @@ groups:
       severity: warning
     annotations:
       summary: >-
-        The volume of {{ $labels.instance }} of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} takes {{ $value | humanizeDuration }} to make a write durable
+        {{ $labels.instance }} of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} has an fsync latency of {{ $value | humanizeDuration }}
       description: >-
-        Every commit waits for the volume of the primary, and Katazuke does not fail over for that. Find out
-        who else uses the disk, or hand over to an instance whose volume is quick.
+        A slow disk on the primary delays every commit and does not trigger a failover. Check for
+        competing I/O, or switch over to an instance with a faster disk.
       runbook: docs/runbooks/KatazukeDiskSlow.md
 
-  # From the lowest epoch of the hour, not from an hour ago: a cluster that was made
-  # anew under the same name begins at 0.
+  # Uses the hour's lowest epoch, because a recreated cluster restarts at epoch 0.
   - alert: KatazukePrimaryChangesOften
     expr: |
       max by (namespace, cluster) (katazuke_cluster_epoch)
@@ -204,12 +204,12 @@ groups:
       summary: >-
         The primary of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} changed {{ $value }} times within an hour
       description: >-
-        Each change takes writes away for a moment, too short for another alert. Katazuke fails over as
-        often as it must. Find out what keeps killing the primaries.
+        Each change causes write downtime that is too short for other alerts. Failovers are not
+        rate-limited. Check the cluster's Events for the cause.
       runbook: docs/runbooks/KatazukePrimaryChangesOften.md
 
-  # Available is Unknown where status.ha is too old or cannot be read, and where nobody
-  # hears the primary, which has an alert of its own.
+  # Available is Unknown if status.ha is stale or invalid, or if the primary is unreachable.
+  # KatazukePrimaryUnclear covers the last case.
   - alert: KatazukeRecordUnusable
     expr: |
       max by (namespace, cluster) (
@@ -222,10 +222,11 @@ groups:
       severity: warning
     annotations:
       summary: >-
-        Katazuke does nothing for MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }}: its status is damaged or too old
+        The HA record (status.ha) of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} is invalid or stale
       description: >-
-        The database runs on as it was, without failover. Somebody restored or edited the status of the
-        resource. status.why has the command to go on, or says what is missing for it.
+        MySQL keeps running, but automatic failover is off. The resource's status was probably
+        edited or restored from a backup. Check status.why for the recovery command or its
+        prerequisites.
       runbook: docs/runbooks/KatazukeRecordUnusable.md
 
   - alert: KatazukeNotReconciled
@@ -235,10 +236,10 @@ groups:
       severity: warning
     annotations:
       summary: >-
-        The spec of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} cannot be brought about ({{ $labels.condition }} is False)
+        The spec of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} cannot be applied ({{ $labels.condition }} is False)
       description: >-
-        The cluster runs on as it was before. Katazuke tries again by itself. The message of the condition
-        names the field, the object or the missing Secret that you have to correct.
+        The cluster keeps its previous configuration while the operator retries. Correct the
+        field, object or missing Secret named in the condition's message.
       runbook: docs/runbooks/KatazukeNotReconciled.md
 
   - alert: KatazukeObjectFoughtOver
@@ -248,14 +249,15 @@ groups:
       severity: warning
     annotations:
       summary: >-
-        Somebody changes an object of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} again and again
+        Another client keeps modifying an object of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }}
       description: >-
-        Katazuke puts it right a few times a minute at most and never stops the other side. The condition
-        ReconcileUnstable names the object, the field and who else writes it. Stop one of the two.
+        The operator reverts the change at most a few times a minute. The condition
+        ReconcileUnstable names the object, field and field manager. Stop the other client or make
+        the spec match its value.
       runbook: docs/runbooks/KatazukeObjectFoughtOver.md
 
-  # Certificates of instances live for 90 days and are renewed 30 days before their end.
-  # The authority that signs them lives for ten years and is never renewed unasked.
+  # Instance certificates are valid for 90 days and renewed 30 days before expiry. The CA is
+  # valid for ten years and is not renewed automatically.
   - alert: KatazukeCertificateEnding
     expr: |
       min by (namespace, cluster) (
@@ -266,11 +268,11 @@ groups:
       severity: warning
     annotations:
       summary: >-
-        A certificate of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} ends in {{ $value | humanizeDuration }}
+        A certificate of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} expires in {{ $value | humanizeDuration }}
       description: >-
-        Katazuke renews those of instances a month before their end, and this one it has not: the condition
-        Reconciled says why. The authority that signs them it leaves to you. After the end the operator does
-        not hear the instances, and their replicas cannot connect.
+        After expiry, the operator cannot reach the instances and replicas cannot connect. For an
+        instance certificate, check the condition Reconciled to see why renewal failed. The CA
+        must be renewed manually.
       runbook: docs/runbooks/KatazukeCertificateEnding.md
 
   - alert: KatazukeConnectionsExhausted
@@ -282,13 +284,14 @@ groups:
       severity: warning
     annotations:
       summary: >-
-        {{ $value | humanizePercentage }} of the connections to {{ $labels.instance }} of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} are taken
+        {{ $labels.instance }} of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} is using {{ $value | humanizePercentage }} of max_connections
       description: >-
-        Soon applications are refused. Katazuke has a connection of its own and notices nothing. Find who
-        holds them, or raise max_connections in spec.config.
+        New application connections may soon be rejected. The agent uses a reserved connection, so
+        cluster status does not show this. Find the clients that hold the connections, or raise
+        max_connections in spec.config.
       runbook: docs/runbooks/KatazukeConnectionsExhausted.md
 
-  # Which run is the last one is in docs/metrics.md: what was found stands until it is shown again.
+  # A failure counts until its drills pass again. See docs/metrics.md.
   - alert: KatazukeGameDayFailed
     expr: |
       max by (namespace, cluster, verdict) (
@@ -298,10 +301,10 @@ groups:
       severity: warning
     annotations:
       summary: >-
-        The last game day of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} ended as {{ $labels.verdict }}
+        The last game day of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} ended with verdict {{ $labels.verdict }}
       description: >-
-        Its report says what was not as expected, or why nothing was shown, and how to have it again. The
-        alert ends with the next run that passes with the same drills, or when the run is deleted.
+        Read the run's report for the cause and the command to reproduce it. The alert resolves
+        when a run with the same drills passes or this run is deleted.
       runbook: docs/runbooks/KatazukeGameDayFailed.md
 
   - alert: KatazukePauseForgotten
@@ -313,23 +316,23 @@ groups:
       summary: >-
         MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} has been paused for eight hours
       description: >-
-        While spec.paused is true nothing fails over, and a loss of writes, copies or instances fires no
-        alert. Set it to false when the work is done.
+        While spec.paused is true, automatic failover is off and availability, durability and
+        health alerts are suppressed. Set it to false when maintenance is complete.
       runbook: docs/runbooks/KatazukePauseForgotten.md
 
 - name: katazuke-operator
   rules:
-  # One alert, however many clusters there are.
+  # One alert for all clusters.
   - alert: KatazukeOperatorNotLeading
     expr: absent(katazuke_leading == 1)
     for: 3m
     labels:
       severity: critical
     annotations:
-      summary: No operator of Katazuke leads, or Prometheus cannot reach it
+      summary: The Katazuke operator has no leader, or Prometheus cannot reach it
       description: >-
-        All MySQL clusters run on as they are, but none fails over, and nobody would tell that one takes no writes.
-        A dead leader is replaced within seconds: look at the Pods in katazuke-system and at the API server.
+        MySQL keeps running, but without a leader there is no automatic failover or alerting on
+        write outages. Check the Pods in katazuke-system and the API server.
       runbook: docs/runbooks/KatazukeOperatorNotLeading.md
 
   - alert: KatazukePrimaryUnclear
@@ -339,10 +342,10 @@ groups:
       severity: warning
     annotations:
       summary: >-
-        The operator of Katazuke does not hear the primaries of {{ $value }} MySQL clusters
+        The Katazuke operator cannot reach the primaries of {{ $value }} MySQL clusters
       description: >-
-        Silence proves nothing, so nothing is done and these clusters have no failover. Look at the network
-        between katazuke-system and them.
+        The operator cannot confirm that these primaries have failed, so it does not fail over.
+        Check the network between katazuke-system and the instance Pods.
       runbook: docs/runbooks/KatazukePrimaryUnclear.md
 
   - alert: KatazukeApiRefuses
@@ -355,10 +358,10 @@ groups:
       severity: warning
     annotations:
       summary: >-
-        The API server has refused the operator of Katazuke something for a quarter of an hour ({{ $labels.reason }})
+        Kubernetes API requests from the Katazuke operator have been failing for 15 minutes ({{ $labels.reason }})
       description: >-
-        The operator tries again by itself. What status says of a cluster may be old, and a failover may
-        not be possible. Its log has the answer of the API server.
+        Cluster status may be stale and failover may be blocked while the operator retries. Check
+        the operator's log for the API server's error.
       runbook: docs/runbooks/KatazukeApiRefuses.md
 
   - alert: KatazukePanicked
@@ -366,14 +369,14 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: A task of the operator of Katazuke panicked
+      summary: A task in the Katazuke operator panicked
       description: >-
-        This is a bug. The task of that cluster was started again and goes on from what the API server
-        knows; no other cluster was touched. Report it with the log.
+        The affected cluster's task restarted from its stored state. Other clusters were not
+        affected. Report this bug with the operator's log.
       runbook: docs/runbooks/KatazukePanicked.md
 
-  # A controller that is gone tells of no run, and of none that it missed: that clusters wait
-  # for game days is told by their operator.
+  # A controller that is down cannot report missed runs, so also check the operator's
+  # GameDaysAllowed condition.
   - alert: KatazukeGameDaysNotRun
     expr: |
       count(
@@ -388,13 +391,13 @@ groups:
       severity: warning
     annotations:
       summary: >-
-        Game days of {{ $value }} MySQL clusters do not run
+        Game days are not running for {{ $value }} MySQL clusters
       description: >-
-        Their controller does not run, Prometheus cannot reach it, or it made no run when the schedule asked for
-        one. Until they run again nobody knows whether a failover would go well.
+        The game day controller is down, cannot be scraped or missed a scheduled run, so failover
+        is not being tested. Check its Pod and the GameDay status.
       runbook: docs/runbooks/KatazukeGameDaysNotRun.md
 
-  # Disks, lag and certificates are told by the agents alone.
+  # Only agents export disk, lag and instance certificate metrics.
   - alert: KatazukeInstancesNotScraped
     expr: |
       count(
@@ -406,8 +409,8 @@ groups:
       severity: warning
     annotations:
       summary: >-
-        Prometheus has no metrics of {{ $value }} MySQL instances that serve
+        Prometheus is not scraping {{ $value }} serving MySQL instances
       description: >-
-        The instances are well, but alerts of their disks, their lag and their certificates cannot fire. Look
-        at the targets of Prometheus: a missing PodMonitor or a NetworkPolicy is the usual cause.
+        Disk, replication lag and certificate alerts cannot fire for these instances. Check the
+        Prometheus targets. The usual cause is a missing PodMonitor or a NetworkPolicy.
       runbook: docs/runbooks/KatazukeInstancesNotScraped.md

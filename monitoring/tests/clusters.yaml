@@ -1,10 +1,10 @@
-# Each cluster is named after its story; a test says which alerts fire and, by that,
-# that no other does. Times are the real ones. Run by `cargo xtask test --tier alerts`.
+# Each cluster is named after its scenario. A test lists all alerts that should fire, using
+# the production durations. Run with `cargo xtask test --tier alerts`.
 rule_files: [../rules.yaml]
 evaluation_interval: 1m
 
 tests:
-- name: no writes for two minutes page, and nothing that is short, planned or not known
+- name: a two-minute write outage pages, unless it is planned or unconfirmed
   interval: 1m
   input_series:
   - {series: 'katazuke_cluster_condition{namespace="db",cluster="down",condition="Available",status="False"}', values: '0x4 1x9 0x9'}
@@ -14,16 +14,16 @@ tests:
   - {series: 'katazuke_cluster_situation{namespace="db",cluster="offline",situation="Offline"}', values: '1x23'}
   - {series: 'katazuke_cluster_condition{namespace="db",cluster="paused",condition="Available",status="False"}', values: '1x23'}
   - {series: 'katazuke_cluster_situation{namespace="db",cluster="paused",situation="Paused"}', values: '1x23'}
-  # It is given a moment to open after its pause.
+  # A cluster gets time to enable writes after a pause.
   - {series: 'katazuke_cluster_condition{namespace="db",cluster="resumed",condition="Available",status="False"}', values: '1x7 0x15'}
   - {series: 'katazuke_cluster_situation{namespace="db",cluster="resumed",situation="Paused"}', values: '1x4 stale'}
   - {series: 'katazuke_cluster_condition{namespace="db",cluster="new",condition="Available",status="False"}', values: '1x23'}
   - {series: 'katazuke_cluster_situation{namespace="db",cluster="new",situation="Bootstrapping"}', values: '1x23'}
-  # Only the operator does not hear its primary, which is open for writes.
+  # The primary is writable but unreachable from the operator.
   - {series: 'katazuke_cluster_condition{namespace="db",cluster="not-heard",condition="Available",status="Unknown"}', values: '1x7 0x15'}
   - {series: 'katazuke_cluster_situation{namespace="db",cluster="not-heard",situation="PrimaryUnclear"}', values: '1x7 stale'}
   - {series: 'katazuke_agent_mysqld_read_only{namespace="db",cluster="not-heard",instance="shop-0"}', values: '0x23'}
-  # The same, and nobody is open for writes.
+  # The primary is unreachable and no instance is writable.
   - {series: 'katazuke_cluster_condition{namespace="db",cluster="silent",condition="Available",status="Unknown"}', values: '_x10 1x4 0x8'}
   - {series: 'katazuke_cluster_situation{namespace="db",cluster="silent",situation="PrimaryUnclear"}', values: '_x10 1x4 stale'}
   - {series: 'katazuke_agent_mysqld_read_only{namespace="db",cluster="silent",instance="shop-1"}', values: '1x23'}
@@ -45,14 +45,14 @@ tests:
     exp_alerts:
     - exp_labels: {severity: critical, namespace: db, cluster: down, condition: Available}
       exp_annotations:
-        summary: MySQL cluster db/down takes no writes (WritesWaiting)
+        summary: MySQL cluster db/down is not accepting writes (WritesWaiting)
         description: >-
-          Katazuke fails over, or starts the primary again, within seconds where it can prove that no
-          acknowledged write is lost. It has not managed for two minutes. status.why says what it waits
-          for: usually instances, nodes or room on volumes that you have to bring back.
+          Writes have been unavailable for two minutes, and Katazuke has not been able to fail over
+          or restart the primary safely. Check status.why, then restore the instances, nodes or disk
+          space it names.
         runbook: docs/runbooks/KatazukeWritesUnavailable.md
 
-- name: the death of the operator is no recovery of a cluster, and its successor says the same
+- name: an alert keeps firing across an operator leader change
   interval: 30s
   input_series:
   - {series: 'katazuke_cluster_condition{namespace="db",cluster="down",condition="Available",status="False",pod="a"}', values: '1x9 stale'}
@@ -66,7 +66,7 @@ tests:
   - {expr: *firing, eval_time: 6m, exp_samples: *down}
   - {expr: *firing, eval_time: 7m, exp_samples: *down}
 
-- name: a decision pages after a minute, under a name of its own alone
+- name: manual recovery pages after one minute, with a single alert
   interval: 1m
   input_series:
   - {series: 'katazuke_cluster_condition{namespace="db",cluster="lost",condition="Available",status="False"}', values: '1x9 0x9'}
@@ -82,7 +82,7 @@ tests:
   - {expr: *firing, eval_time: 9m, exp_samples: *lost}
   - {expr: *firing, eval_time: 10m}
 
-- name: a volume that fills is a ticket, and a page before there is no room
+- name: low disk space warns, then pages
   interval: 1m
   input_series:
   - {series: 'katazuke_agent_disk_total_bytes{namespace="db",cluster="fills",instance="fills-0"}', values: '100x60'}
@@ -107,7 +107,7 @@ tests:
     - {labels: '{alertname="KatazukeDiskNearlyFull",namespace="db",cluster="fills"}', value: 1}
   - {expr: *firing, eval_time: 40m}
 
-- name: fewer copies than wanted, no failover, and an hour of not being Healthy are tickets
+- name: reduced durability, impossible failover and an unhealthy hour warn
   interval: 1m
   input_series:
   - {series: 'katazuke_cluster_condition{namespace="db",cluster="short",condition="Durable",status="False"}', values: '1x19 0x60'}
@@ -134,7 +134,7 @@ tests:
     exp_samples: [{labels: '{alertname="KatazukeClusterUnhealthy",namespace="db",cluster="replica-gone"}', value: 1}]
   - {expr: *firing, eval_time: 66m}
 
-- name: transactions that stay errant and a replica that stays behind are named by instance
+- name: persistent errant transactions and lag warn per instance
   interval: 1m
   input_series:
   - {series: 'katazuke_cluster_errant_transactions{namespace="db",cluster="shop",instance="shop-1"}', values: '2x19 0x20'}
@@ -156,7 +156,7 @@ tests:
     - {labels: '{alertname="KatazukeReplicationLag",namespace="db",cluster="shop",instance="shop-2"}', value: 1}
   - {expr: *firing, eval_time: 20m}
 
-- name: a volume that stays slow is a ticket, named by instance, and one that is slow for a backup is none
+- name: sustained fsync latency warns per instance, a temporary spike does not
   interval: 1m
   input_series:
   - {series: 'katazuke_agent_disk_flush_seconds{namespace="db",cluster="shop",instance="shop-0"}', values: '0.002x4 0.2x19 0.002x20'}
@@ -172,7 +172,7 @@ tests:
     exp_samples: [{labels: '{alertname="KatazukeDiskSlow",namespace="db",cluster="shop",instance="shop-0"}', value: 1}]
   - {expr: *firing, eval_time: 26m}
 
-- name: five changes of the primary within an hour are a ticket; a cluster that was made anew has none
+- name: five primary changes in an hour warn, a recreated cluster does not
   interval: 1m
   input_series:
   - {series: 'katazuke_cluster_epoch{namespace="db",cluster="flaps",pod="a"}', values: '3x9 4x4 5x4 6x4 stale'}
@@ -187,7 +187,7 @@ tests:
     exp_samples: [{labels: '{alertname="KatazukePrimaryChangesOften",namespace="db",cluster="flaps"}', value: 1}]
   - {expr: *firing, eval_time: 70m}
 
-- name: a record that cannot be used, a spec that cannot be brought about and a fight are tickets
+- name: an unusable HA record, an unapplied spec and an update loop warn
   interval: 1m
   input_series:
   - {series: 'katazuke_cluster_situation{namespace="db",cluster="restored",situation="StatusBehind"}', values: '1x9 stale'}
@@ -195,7 +195,7 @@ tests:
   - {series: 'katazuke_cluster_condition{namespace="db",cluster="refused",condition="Reconciled",status="False"}', values: '1x19 0x20'}
   - {series: 'katazuke_cluster_condition{namespace="db",cluster="no-secret",condition="ReferencesResolved",status="False"}', values: '1x19 0x20'}
   - {series: 'katazuke_cluster_condition{namespace="db",cluster="fought-over",condition="ReconcileUnstable",status="True"}', values: '1x12 0x30'}
-  # Left to another manager, and nobody writes any more.
+  # The operator yielded the field, so there is no update loop.
   - {series: 'katazuke_cluster_condition{namespace="db",cluster="yielded",condition="FieldConflict",status="True"}', values: '1x40'}
   - {series: 'katazuke_cluster_condition{namespace="db",cluster="yielded",condition="ReconcileUnstable",status="False"}', values: '1x40'}
   - {series: 'katazuke_leading', values: '1x40'}
@@ -216,9 +216,9 @@ tests:
     - {labels: '{alertname="KatazukeNotReconciled",namespace="db",cluster="no-secret"}', value: 1}
   - {expr: *firing, eval_time: 20m}
 
-- name: a certificate that was not renewed in time is a ticket
+- name: an expiring certificate warns
   interval: 1m
-  # Time begins at 0 here: 13 days, and 15 days.
+  # Test time starts at 0, so these expire in 13 and 15 days.
   input_series:
   - {series: 'katazuke_agent_certificate_expiry_time_seconds{namespace="db",cluster="not-renewed",instance="shop-0"}', values: '1123200x70 7776000x20'}
   - {series: 'katazuke_agent_certificate_expiry_time_seconds{namespace="db",cluster="renewed-late",instance="shop-0"}', values: '1296000x90'}
@@ -233,7 +233,7 @@ tests:
     - {labels: '{alertname="KatazukeCertificateEnding",namespace="db",cluster="old"}', value: 1}
   - {expr: *firing, eval_time: 71m}
 
-- name: a pause is forgotten after eight hours, whoever leads meanwhile
+- name: an eight-hour pause warns, even across leader changes
   interval: 5m
   input_series:
   - {series: 'katazuke_cluster_situation{namespace="db",cluster="forgotten",situation="Paused",pod="a"}', values: '1x50 stale'}
@@ -247,7 +247,7 @@ tests:
     exp_samples: [{labels: '{alertname="KatazukePauseForgotten",namespace="db",cluster="forgotten"}', value: 1}]
   - {expr: *firing, eval_time: 530m}
 
-- name: a game day that did not pass is a ticket until the next one does
+- name: a failed game day warns until a run passes
   interval: 1m
   input_series:
   - {series: 'katazuke_gameday_last_verdict{namespace="db",cluster="shop",verdict="Fail"}', values: '_x5 1x4 stale'}
@@ -263,7 +263,7 @@ tests:
     - {labels: '{alertname="KatazukeGameDayFailed",namespace="db",cluster="shop"}', value: 1}
   - {expr: *firing, eval_time: 15m}
 
-- name: a server that nearly has no connection left is a ticket, named by instance
+- name: nearly exhausted connections warn per instance
   interval: 1m
   input_series:
   - {series: 'mysql_global_status_threads_connected{namespace="db",cluster="shop",instance="shop-0"}', values: '91x9 20x9'}

@@ -1,9 +1,9 @@
-# As clusters.yaml, for what concerns the operator and not one cluster.
+# Tests of the operator-wide alerts. See clusters.yaml for the conventions.
 rule_files: [../rules.yaml]
 evaluation_interval: 1m
 
 tests:
-- name: nobody who leads pages, one leader of two operators does not
+- name: a missing leader pages, a leader with a standby does not
   interval: 1m
   input_series:
   - {series: 'katazuke_leading{pod="a"}', values: '1x9 0x9 stale'}
@@ -15,11 +15,11 @@ tests:
     eval_time: 13m
     exp_samples: &nobody [{labels: '{alertname="KatazukeOperatorNotLeading"}', value: 1}]
   - {expr: *firing, eval_time: 15m}
-  # Both are gone, and with them all that they told.
+  # Both operators are down and their series have disappeared.
   - {expr: *firing, eval_time: 25m, exp_samples: *nobody}
   - {expr: *firing, eval_time: 30m}
 
-- name: an operator that is cut off is one ticket for all clusters
+- name: a partitioned operator raises one warning for all clusters
   interval: 1m
   input_series:
   - {series: 'katazuke_cluster_situation{namespace="db",cluster="one",situation="PrimaryUnclear"}', values: '1x65 stale'}
@@ -36,7 +36,7 @@ tests:
   - {expr: *firing, eval_time: 65m, exp_samples: *deaf}
   - {expr: *firing, eval_time: 66m}
 
-- name: refusals of the API server are a ticket when they go on, and expected ones never
+- name: persistent API errors warn, expected errors do not
   interval: 1m
   input_series:
   - {series: 'katazuke_errors_total{step="clustering",reason="WriteStatus"}', values: '0+3x20 60x30'}
@@ -48,7 +48,7 @@ tests:
   - {expr: *firing, eval_time: 16m, exp_samples: [{labels: '{alertname="KatazukeApiRefuses",reason="WriteStatus"}', value: 1}]}
   - {expr: *firing, eval_time: 26m}
 
-- name: a panic is a ticket at once, for an hour
+- name: a panic warns immediately, for one hour
   interval: 1m
   input_series:
   - {series: 'katazuke_panics_total{pod="a"}', values: '0x9 1x90'}
@@ -59,7 +59,7 @@ tests:
   - {expr: *firing, eval_time: 10m, exp_samples: [{labels: '{alertname="KatazukePanicked"}', value: 1}]}
   - {expr: *firing, eval_time: 71m}
 
-- name: instances that serve and are not scraped are one ticket
+- name: unscraped serving instances raise one warning
   interval: 1m
   input_series:
   - {series: 'katazuke_cluster_role{namespace="db",cluster="shop",instance="shop-0",role="Primary"}', values: '1x40'}
@@ -72,7 +72,7 @@ tests:
   - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="KatazukeInstancesNotScraped"}', value: 1}]}
   - {expr: *firing, eval_time: 21m}
 
-- name: game days that nobody runs, or that were missed, are one ticket until they run
+- name: a missing game day controller or missed runs raise one warning
   interval: 1m
   input_series:
   - {series: 'katazuke_cluster_condition{namespace="db",cluster="one",condition="GameDaysAllowed",status="True"}', values: '1x90'}

@@ -1,5 +1,4 @@
-//! The CustomResourceDefinition: what the types say, plus rules and bounds.
-//! Never edited by hand where it is written to a file.
+//! Builds the CRDs from the Rust types, the CEL validation rules and the size limits.
 
 use crate::game_day::{GameDay, GameDayRun};
 use crate::rules::{self, BOUNDS, Bound, Rule};
@@ -12,9 +11,9 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
 use kube::CustomResourceExt;
 use serde_json::{Value, json};
 
-/// The definition of [`MySQLCluster`] as it is installed.
+/// Returns the [`MySQLCluster`] CRD as installed.
 ///
-/// Use this one and not `MySQLCluster::crd()`, which knows no rules.
+/// Use this instead of `MySQLCluster::crd()`, which has no validation rules.
 pub fn crd() -> CustomResourceDefinition {
     let unseen = json!({
         "observedGeneration": 0,
@@ -25,8 +24,7 @@ pub fn crd() -> CustomResourceDefinition {
     define(MySQLCluster::crd(), BOUNDS, &rules::all(), &unseen)
 }
 
-/// The definitions of [`GameDay`] and [`GameDayRun`], which are installed only
-/// where game days are.
+/// Returns the optional [`GameDay`] and [`GameDayRun`] CRDs.
 pub fn game_day_crds() -> [CustomResourceDefinition; 2] {
     let bounds = game_day_rules::BOUNDS;
     let game_day = json!({
@@ -46,7 +44,7 @@ pub fn game_day_crds() -> [CustomResourceDefinition; 2] {
     ]
 }
 
-/// What the types say, with what they cannot. A status that is missing is `unseen`.
+/// Adds size limits, validation rules and a default status to a derived CRD.
 fn define(
     mut crd: CustomResourceDefinition,
     bounds: &[Bound],
@@ -71,9 +69,8 @@ fn define(
     crd
 }
 
-/// A resource without a status says so itself, while no operator does: a status
-/// that is missing is taken for a success by kstatus, and with it by GitOps tools
-/// (sigs.k8s.io/cli-utils, pkg/kstatus/README.md).
+/// Sets the status that a resource has before its first reconciliation. kstatus, and therefore
+/// GitOps tools, treat a missing status as success (sigs.k8s.io/cli-utils, pkg/kstatus/README.md).
 fn say_unseen(schema: &mut JSONSchemaProps, unseen: &Value) {
     let status = schema
         .properties
@@ -94,12 +91,16 @@ fn never_judged(why: &str) -> Value {
     })
 }
 
-const UNSEEN: &str = "no operator has looked at this resource yet; if this stays, see whether Katazuke runs and watches this namespace: kubectl get deployments,pods --all-namespaces -l app.kubernetes.io/name=katazuke";
+const UNSEEN: &str = "The operator has not reconciled this resource yet. If this persists, check that it is \
+     running and watches this namespace: kubectl get deployments,pods --all-namespaces -l \
+     app.kubernetes.io/name=katazuke";
 
-const NO_CONTROLLER: &str = "no game-day controller has looked at this resource yet; if this stays, see whether one runs: kubectl get deployments,pods --all-namespaces -l app.kubernetes.io/component=gameday";
+const NO_CONTROLLER: &str = "The game day controller has not reconciled this resource yet. If this persists, check that \
+     it is running: kubectl get deployments,pods --all-namespaces -l \
+     app.kubernetes.io/component=gameday";
 
-/// Nulls are then pruned and defaulted by the API server, so that no rule
-/// meets one; integers keep to the formats that Kubernetes knows.
+/// Clears `nullable`, so that the API server prunes and defaults nulls before it evaluates rules,
+/// and replaces integer formats that Kubernetes does not support.
 fn tidy(schema: &mut JSONSchemaProps) {
     schema.nullable = None;
     schema.format = match schema.format.take().as_deref() {
@@ -133,8 +134,8 @@ fn every(schema: &mut JSONSchemaProps, edit: &impl Fn(&mut JSONSchemaProps)) {
     }
 }
 
-/// The schema at a place such as `spec.config.*`, where `*` stands for the values of
-/// a map or the items of a list. A test asks for every place that is named in the rules.
+/// Returns the schema at a path such as `spec.config.*`, where `*` selects map values or list
+/// items. A test checks that every path used by a rule exists.
 fn at<'s>(schema: &'s mut JSONSchemaProps, place: &str) -> Option<&'s mut JSONSchemaProps> {
     place
         .split('.')
@@ -200,7 +201,7 @@ mod tests {
         version.schema.unwrap().open_api_v3_schema.unwrap()
     }
 
-    /// Each schema with the rules and bounds that it has to hold.
+    /// Each schema with its expected rules and size limits.
     fn all() -> Vec<(JSONSchemaProps, Vec<Rule>, Vec<Bound>)> {
         let [day, run] = game_day_crds();
         let bounds = game_day_rules::BOUNDS.to_vec();

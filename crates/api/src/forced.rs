@@ -1,18 +1,15 @@
-//! The settings of mysqld that Katazuke decides, and the recognition of every
-//! way to write them. One list for the CRD's rule and for `manifests`: a
-//! setting is never forced in one place and free in the other.
+//! The mysqld settings that Katazuke manages. The CRD rules and `manifests` share this list.
 //!
-//! mysqld takes hyphens for underscores and strips the prefixes loose, skip,
-//! disable, enable and maximum, one after the other; plugins also listen to
-//! their options with the prefix plugin. Letters of the wrong case are refused
-//! by mysqld, and by us too, before it fails to start.
+//! A setting has many spellings: mysqld treats hyphens as underscores and repeatedly strips the
+//! prefixes loose, skip, disable, enable and maximum. Plugin options also accept the prefix plugin.
+//! Matching ignores case, so a wrong-case name is rejected before it stops mysqld from starting.
 
-/// A setting that a user cannot choose.
+/// A setting that is not allowed in `spec.config`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Forced {
-    /// Its name with underscores; a `*` at the end stands for any ending.
+    /// The name, with underscores. A trailing `*` matches any suffix.
     pub name: &'static str,
-    /// Why, as the end of "Katazuke sets it itself: …".
+    /// Completes the message "managed by Katazuke …".
     pub reason: &'static str,
 }
 
@@ -20,23 +17,20 @@ const fn row(name: &'static str, reason: &'static str) -> Forced {
     Forced { name, reason }
 }
 
-const ACKED: &str = "an acknowledged write would not survive a crash otherwise";
-const REPLICATION: &str = "a replica could not become the primary otherwise";
-const SEMI_SYNC: &str = "who acknowledges, and how many, is decided with the record of the cluster";
-const START: &str =
-    "an instance must not serve or acknowledge before it was compared with the others";
-const SAME_DATA: &str = "every instance must hold the same data";
-const FILES: &str = "the agent locks, measures and trims the files where it put them";
-const ACCESS: &str =
-    "clients, replicas and the agent must find the instance where they look for it";
-const IDENTITY: &str = "acknowledgements are counted by it";
-const PLUGINS: &str = "the plugins that replication rests on are loaded from here";
-const SEEN: &str =
-    "who is locked out of replication is proved to be gone by what performance_schema shows";
-const NO_START: &str = "mysqld would end instead of serving";
-const OTHER: &str = "another source of settings would escape these rules";
+const ACKED: &str = "for crash safety";
+const REPLICATION: &str = "so replicas can be promoted";
+const SEMI_SYNC: &str = "for lossless failover";
+const START: &str = "for safe startup";
+const SAME_DATA: &str = "to keep replicas consistent";
+const FILES: &str = "because the agent accesses mysqld's files";
+const ACCESS: &str = "to keep instances reachable";
+const IDENTITY: &str = "to count acknowledgements correctly";
+const PLUGINS: &str = "to load the replication plugins";
+const SEEN: &str = "to verify that fenced replicas have disconnected";
+const NO_START: &str = "because mysqld would exit";
+const OTHER: &str = "because it could bypass validation";
 
-/// Every forced setting (docs/clustering, section 15).
+/// All managed settings (docs/clustering.md, section 15).
 pub const FORCED_SETTINGS: &[Forced] = &[
     // plugins
     row("plugin_load", PLUGINS),
@@ -47,26 +41,29 @@ pub const FORCED_SETTINGS: &[Forced] = &[
     row("clone", PLUGINS),
     row(
         "clone_valid_donor_list",
-        "the donor of a clone is chosen when it is needed",
+        "to select the donor for each clone",
     ),
-    row("group_replication*", "Katazuke replicates in its own way"),
-    // what an acknowledged write rests on
+    row(
+        "group_replication*",
+        "because it uses semi-sync replication",
+    ),
+    // durability
     row("sync_binlog", ACKED),
     row("innodb_flush_log_at_trx_commit", ACKED),
     row("innodb_doublewrite", ACKED),
     row("innodb_flush_method", ACKED),
     row("binlog_error_action", ACKED),
     row("binlog_order_commits", ACKED),
-    row("sync_relay_log", "it follows durability.acknowledge"),
+    row("sync_relay_log", "through spec.durability.acknowledge"),
     row(
         "relay_log_recovery",
-        "relay logs are the only second copy of an acknowledged write",
+        "because relay logs may hold the only replica copy of a commit",
     ),
+    row("relay_log_purge", "to purge relay logs once applied"),
     row(
-        "relay_log_purge",
-        "relay logs are purged when they are applied, neither before nor never",
+        "disabled_storage_engines",
+        "because only InnoDB is crash-safe",
     ),
-    row("disabled_storage_engines", "only InnoDB is crash-safe"),
     row("performance_schema", SEEN),
     row("performance_schema_max_thread_*", SEEN),
     // replication
@@ -79,11 +76,11 @@ pub const FORCED_SETTINGS: &[Forced] = &[
     row("binlog_format", REPLICATION),
     row(
         "binlog_transaction_compression",
-        "replicas would flush several times as often otherwise",
+        "to limit fsyncs on replicas",
     ),
     row(
         "binlog_encryption",
-        "the agent reads the binlogs and relay logs to tell what an instance holds",
+        "because the agent reads binary and relay logs",
     ),
     row("relay_log", FILES),
     row("relay_log_index", FILES),
@@ -91,11 +88,11 @@ pub const FORCED_SETTINGS: &[Forced] = &[
     row("slave_preserve_commit_order", SAME_DATA),
     row(
         "replication_sender_observe_commit_only",
-        "replication could stop for good otherwise",
+        "because replication could stall",
     ),
     row(
         "replica_allow_higher_version_source",
-        "a failover in the middle of an upgrade needs it",
+        "for failover during upgrades",
     ),
     row("replicate_*", SAME_DATA),
     row("binlog_do_db", SAME_DATA),
@@ -106,7 +103,7 @@ pub const FORCED_SETTINGS: &[Forced] = &[
     row("slave_exec_mode", SAME_DATA),
     row("init_replica", SAME_DATA),
     row("init_slave", SAME_DATA),
-    // the start gate
+    // startup: no clients or acknowledgements until the instance's GTIDs have been checked
     row("skip_replica_start", START),
     row("skip_slave_start", START),
     row("super_read_only", START),
@@ -114,7 +111,7 @@ pub const FORCED_SETTINGS: &[Forced] = &[
     row("innodb_read_only", START),
     row(
         "innodb_force_recovery",
-        "a damaged instance is cloned anew from another",
+        "because corrupt instances are re-cloned",
     ),
     row("help", NO_START),
     row("validate_config", NO_START),
@@ -126,8 +123,8 @@ pub const FORCED_SETTINGS: &[Forced] = &[
     row("upgrade", START),
     row("initialize", START),
     row("initialize_insecure", START),
-    row("daemonize", "mysqld is the agent's child"),
-    // identity, places, access
+    row("daemonize", "because the agent supervises mysqld"),
+    // identity, paths and network access
     row("server_id", IDENTITY),
     row("server_id_bits", IDENTITY),
     row("datadir", FILES),
@@ -136,16 +133,10 @@ pub const FORCED_SETTINGS: &[Forced] = &[
     row("chroot", FILES),
     row("user", FILES),
     row("pid_file", FILES),
-    row(
-        "secure_file_priv",
-        "SQL must not read or write the files of the Pod",
-    ),
+    row("secure_file_priv", "to block file access from SQL"),
     row("report_*", ACCESS),
-    row("log_error", "the log belongs to the Pod's log"),
-    row(
-        "slow_query_log_file",
-        "the agent reads it where it put it, for the Pod's log",
-    ),
+    row("log_error", "for Pod logging"),
+    row("slow_query_log_file", "for Pod logging"),
     row("innodb_data_home_dir", FILES),
     row("innodb_log_group_home_dir", FILES),
     row("innodb_undo_directory", FILES),
@@ -155,20 +146,14 @@ pub const FORCED_SETTINGS: &[Forced] = &[
     row("port", ACCESS),
     row("bind_address", ACCESS),
     row("skip_networking", ACCESS),
-    row(
-        "admin_*",
-        "the agent must get in when all connections are taken",
-    ),
+    row("admin_*", "to reserve a connection for the agent"),
     row(
         "create_admin_listener_thread",
-        "the agent must get in when all connections are taken",
+        "to reserve a connection for the agent",
     ),
-    row(
-        "mysqlx*",
-        "clients are served on one port, where they can be seen and drained",
-    ),
-    row("ssl", "replication and the agents rest on certificates"),
-    row("ssl_*", "certificates are made and renewed by Katazuke"),
+    row("mysqlx*", "to monitor and drain clients on one port"),
+    row("ssl", "because replication requires TLS"),
+    row("ssl_*", "because it issues the certificates"),
     // other sources of settings
     row("persisted_globals_load", OTHER),
     row("defaults_*", OTHER),
@@ -177,17 +162,17 @@ pub const FORCED_SETTINGS: &[Forced] = &[
     row("set_variable", OTHER),
 ];
 
-/// What mysqld, or one of its plugins, strips from the front of an option.
+/// Option prefixes that mysqld or its plugins strip.
 const PREFIXES: [&str; 6] = [
     "loose_", "skip_", "disable_", "enable_", "maximum_", "plugin_",
 ];
 
-/// The forced setting that this key of `spec.config` would change, however it
-/// is written.
+/// Returns the managed setting that a `spec.config` key refers to, in any spelling.
 ///
 /// ```
-/// assert_eq!(api::forced("loose-Sync-Binlog").map(|row| row.name), Some("sync_binlog"));
-/// assert_eq!(api::forced("max_connections"), None);
+/// let setting = api::managed_setting("loose-Sync-Binlog");
+/// assert_eq!(setting.map(|setting| setting.name), Some("sync_binlog"));
+/// assert_eq!(api::managed_setting("max_connections"), None);
 /// ```
 pub fn forced(key: &str) -> Option<&'static Forced> {
     let name = normal(key);
@@ -213,8 +198,8 @@ fn without_prefixes(name: &str) -> &str {
 }
 
 impl Forced {
-    /// The same recognition as a regular expression on a key in lower case with
-    /// underscores, for the CRD's rule.
+    /// Returns the equivalent regular expression for the CEL rule. It expects a lowercase key with
+    /// underscores.
     pub(crate) fn pattern(&self) -> String {
         let prefixes = PREFIXES
             .map(|prefix| prefix.trim_end_matches('_'))

@@ -1,6 +1,4 @@
-//! A game day and its runs: failure as a scheduled, reported, ordinary thing.
-//! Every doc comment is what `kubectl explain` prints. Never holds a scenario that
-//! nobody can inject, and never a default that breaks anything by itself.
+//! The GameDay and GameDayRun specs. Doc comments become CRD descriptions.
 
 #![allow(
     clippy::duplicated_attributes,
@@ -14,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::game_day_status::{GameDayRunStatus, GameDayStatus};
 
-/// When to break what, and what is expected to come of it.
+/// The schedule and drills of a game day.
 #[derive(CustomResource, Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[kube(
     group = "mysql.katazuke.dev",
@@ -26,164 +24,165 @@ use crate::game_day_status::{GameDayRunStatus, GameDayStatus};
     namespaced,
     status = "GameDayStatus",
     derive = "PartialEq",
-    doc = "Breaks a MySQLCluster on purpose, on a schedule, and reports what came of it. Off unless the operator, the cluster and the namespace all allow it.",
+    doc = "Injects faults into a MySQLCluster on a schedule and reports the results. The \
+         operator, the cluster and the namespace must all allow it.",
     printcolumn(
         name = "Cluster",
         type_ = "string",
         json_path = ".spec.run.cluster",
-        description = "The cluster that is broken"
+        description = "The target cluster"
     ),
     printcolumn(
         name = "Next",
         type_ = "string",
         json_path = ".status.nextRun",
-        description = "When the next run begins"
+        description = "Start time of the next run"
     ),
     printcolumn(
         name = "Last",
         type_ = "string",
         json_path = ".status.lastRun.verdict",
-        description = "What came of the last run"
+        description = "Result of the last run"
     ),
     printcolumn(
         name = "Why",
         type_ = "string",
         json_path = ".status.why",
-        description = "What it waits for",
+        description = "Status message",
         priority = 1
     )
 )]
 #[serde(rename_all = "camelCase")]
 pub struct GameDaySpec {
-    /// When to run, as five fields of cron: minute, hour, day of the month, month, day of the week; 0 10 * * 2 is every Tuesday at ten. Without it, it runs when somebody makes a run: kubectl katazuke gameday run.
+    /// Five-field cron schedule, such as 0 10 * * 2. If unset, start runs with kubectl katazuke gameday run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub schedule: Option<String>,
-    /// The time zone of schedule, by its name in the IANA database, such as Asia/Tokyo.
-    #[serde(default = "time_zone")]
+    /// IANA time zone of the schedule, such as Asia/Tokyo.
+    #[serde(default = "default_time_zone")]
     pub time_zone: String,
-    /// How long after its scheduled moment, or after somebody made it by hand, a run may begin and break things: a number and s, m, h or d, such as 2h. What is broken at its end is undone, and the run is aborted.
-    #[serde(default = "window")]
+    /// Time allowed for a run after its scheduled time or manual creation (s, m, h or d). On expiry, faults are reverted and the run is aborted.
+    #[serde(default = "default_window")]
     pub window: String,
-    /// Begin no run by schedule. A run that is under way goes on: set stop in it to end it.
+    /// Suspends scheduling. An active run continues unless you set its spec.stop.
     #[serde(default)]
     pub suspend: bool,
-    /// Chooses among several replicas. Without it each run has another one, and says which. With it every run hits the same ones.
+    /// Seed for selecting target replicas. If unset, each run gets its own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seed: Option<i64>,
-    /// How many finished runs are kept with their reports.
+    /// Number of finished runs and reports to keep.
     #[serde(default)]
     pub history_limit: HistoryLimit,
-    /// What each run does.
+    /// Template for each run.
     pub run: RunTemplate,
 }
 
-fn time_zone() -> String {
+fn default_time_zone() -> String {
     "UTC".to_owned()
 }
 
-fn window() -> String {
+fn default_window() -> String {
     "1h".to_owned()
 }
 
-/// How many finished runs are kept.
+/// Number of finished runs to keep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct HistoryLimit {
-    /// Of those that passed; older ones are deleted.
-    #[serde(default = "passed")]
+    /// Limit for passed runs.
+    #[serde(default = "default_passed")]
     pub passed: i32,
-    /// Of those that ended as Fail or Invalid, and as many of those that were refused or aborted.
-    #[serde(default = "others")]
+    /// Limit for Fail and Invalid runs and, separately, for Refused and Aborted runs.
+    #[serde(default = "default_others")]
     pub others: i32,
 }
 
-const fn passed() -> i32 {
+const fn default_passed() -> i32 {
     10
 }
 
-const fn others() -> i32 {
+const fn default_others() -> i32 {
     20
 }
 
 impl Default for HistoryLimit {
     fn default() -> Self {
         Self {
-            passed: passed(),
-            others: others(),
+            passed: default_passed(),
+            others: default_others(),
         }
     }
 }
 
-/// What a run does, and when it keeps its hands off.
+/// The drills and safety limits of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RunTemplate {
-    /// The name of the MySQLCluster, in this namespace.
+    /// Target MySQLCluster in this namespace.
     pub cluster: String,
-    /// Automatic: a run begins by itself. Manual: it waits until somebody sets approved in it.
+    /// With Manual, a run waits for its spec.approved.
     #[serde(default)]
     pub approval: Approval,
-    /// For how long the cluster must have been Healthy, with writes going through, before each drill: a number and s, m or h.
-    #[serde(default = "steady_for")]
+    /// How long the cluster must be Healthy and writable before each drill (s, m or h).
+    #[serde(default = "default_steady_for")]
     pub steady_for: String,
-    /// When no write has gone through for so long, everything is undone and the run is aborted: a number and s, m or h.
-    #[serde(default = "writes_unavailable_for")]
+    /// Write downtime after which faults are reverted and the run is aborted (s, m or h).
+    #[serde(default = "default_writes_unavailable_for")]
     pub abort_after_writes_unavailable_for: String,
-    /// What is broken, one drill after another, in this order.
+    /// Drills to run, in order.
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
     pub drills: Vec<Drill>,
 }
 
-fn steady_for() -> String {
+fn default_steady_for() -> String {
     "1m".to_owned()
 }
 
-fn writes_unavailable_for() -> String {
+fn default_writes_unavailable_for() -> String {
     "5m".to_owned()
 }
 
-/// Who lets a run begin.
+/// Whether a run needs approval.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Approval {
-    /// Nobody has to.
+    /// The run starts without approval.
     #[default]
     Automatic,
-    /// A human.
+    /// The run waits for `spec.approved`.
     Manual,
 }
 
-/// One thing that is broken, and what is expected to come of it.
+/// A fault scenario and its expected outcome.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Drill {
-    /// Its name, by which the report speaks of it and a single drill is repeated.
+    /// Name used in reports and to repeat the drill.
     pub name: String,
-    /// What is broken. docs/game-days.md tells of each what it does, what it needs and how it is undone.
+    /// Fault to inject. See docs/game-days.md.
     pub scenario: Scenario,
-    /// Whom it hits: the Primary, or one Replica; without it, the Primary. Not for RestartEveryServer, nor for what hits the operator; CutReplication always hits the Primary.
+    /// Target instance, Primary by default. Not for RestartEveryServer or operator faults. CutReplication always targets the primary.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub target: Option<Target>,
-    /// Only for RestartEveryServer: who goes first.
+    /// Restart order for RestartEveryServer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub order: Option<RestartOrder>,
-    /// Only for CrashOperator: where the operator ends.
+    /// Crash point for CrashOperator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<CrashPoint>,
-    /// How long a fault lasts that does not end at once: a number and s or m, such as 90s. 30 minutes at most for FreezeMysqld, SlowMysqld, FillVolume, SilenceAgent, CutReplication and ChangeSettings; 2 minutes for FailApi, SlowApi and ConflictApi, for every cluster needs the operator.
+    /// Fault duration (s or m). At most 30m for FreezeMysqld, SlowMysqld, FillVolume, SilenceAgent, CutReplication and ChangeSettings; 2m for FailApi, SlowApi and ConflictApi.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lasts: Option<String>,
-    /// Only for FillVolume: how full the volume gets, in percent; without it, as full as it can.
+    /// Target disk usage for FillVolume. Defaults to full.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fill_percent: Option<i32>,
-    /// What is expected; what is left out is as the catalogue says for the scenario. That no acknowledged write is lost is always expected.
+    /// Expected outcome; defaults depend on the scenario. Losing an acknowledged write always fails.
     #[serde(default)]
     pub hypothesis: Hypothesis,
 }
 
-/// What can be broken.
+/// The fault that a drill injects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Scenario {
-    /// Every instance gets another Pod.
+    /// Every instance Pod is recreated.
     RestartEveryServer,
     /// One Pod is deleted.
     DeletePod,
@@ -193,41 +192,41 @@ pub enum Scenario {
     KillMysqld,
     /// One mysqld is shut down.
     StopMysqld,
-    /// One mysqld is stopped and goes on later.
+    /// One mysqld is temporarily suspended.
     FreezeMysqld,
-    /// One mysqld stands still for most of the time.
+    /// One mysqld is throttled.
     SlowMysqld,
-    /// One volume is filled up and emptied later.
+    /// One volume is temporarily filled.
     FillVolume,
-    /// One agent answers nobody for a while.
+    /// One agent temporarily stops responding.
     SilenceAgent,
-    /// Nobody replicates from the primary for a while.
+    /// Replication from the primary is temporarily blocked.
     CutReplication,
-    /// Settings of one mysqld are changed by hand.
+    /// Managed settings of one mysqld are changed at runtime.
     ChangeSettings,
-    /// The API server refuses the operator for a while.
+    /// The operator's API requests fail.
     FailApi,
-    /// The API server answers the operator late for a while.
+    /// The operator's API requests are delayed.
     SlowApi,
-    /// Whatever the operator writes was changed by somebody else, for a while.
+    /// The operator's API writes fail with conflicts.
     ConflictApi,
-    /// The operator ends in the middle of its work.
+    /// The operator crashes during reconciliation.
     CrashOperator,
-    /// The operator loses its lease to another.
+    /// The operator loses its leader election Lease.
     LoseLease,
 }
 
-/// Whom a drill hits.
+/// The instance that a drill targets.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Target {
-    /// The instance that takes writes.
+    /// The current primary.
     #[default]
     Primary,
-    /// One that follows it; the seed says which.
+    /// A replica, selected by the seed.
     Replica,
 }
 
-/// Who is restarted first.
+/// The order in which instances restart.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum RestartOrder {
     /// One after another, the primary last.
@@ -235,43 +234,43 @@ pub enum RestartOrder {
     ReplicasFirst,
     /// One after another, the primary first.
     PrimaryFirst,
-    /// All of them together.
+    /// All instances simultaneously.
     AllAtOnce,
 }
 
-/// Where the operator ends.
+/// The point at which the operator crashes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum CrashPoint {
-    /// Instead of its next write.
+    /// Before its next API write.
     BeforeWrite,
-    /// When its next write is done, and before it hears so.
+    /// After its next API write, before it processes the response.
     #[default]
     AfterWrite,
 }
 
-/// What is expected to come of a drill.
+/// The expected outcome of a drill.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Hypothesis {
-    /// What becomes of the primary: Changes, Stays, or Either.
+    /// Whether the primary should change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub primary: Option<PrimaryAfterwards>,
-    /// The longest time in which no write goes through: a number and s or m, such as 30s.
+    /// Maximum continuous write downtime, such as 30s.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub writes_unavailable_at_most: Option<String>,
-    /// When the cluster is Healthy again, counted from the end of the fault: a number and s or m, such as 5m.
+    /// Maximum time to become Healthy after the fault ends, such as 5m.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recovered_within: Option<String>,
 }
 
-/// What becomes of the primary.
+/// Whether a drill is expected to change the primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum PrimaryAfterwards {
-    /// Another instance takes its place.
+    /// Another instance is promoted.
     Changes,
-    /// It is the same.
+    /// The primary does not change.
     Stays,
-    /// One or the other.
+    /// Both outcomes are acceptable.
     Either,
 }
 
@@ -292,19 +291,19 @@ pub enum PrimaryAfterwards {
         name = "Cluster",
         type_ = "string",
         json_path = ".spec.run.cluster",
-        description = "The cluster that is broken"
+        description = "The target cluster"
     ),
     printcolumn(
         name = "Phase",
         type_ = "string",
         json_path = ".status.phase",
-        description = "What it is doing"
+        description = "Current phase of the run"
     ),
     printcolumn(
         name = "Verdict",
         type_ = "string",
         json_path = ".status.verdict",
-        description = "What came of it"
+        description = "Result of the run"
     ),
     printcolumn(
         name = "Age",
@@ -315,33 +314,33 @@ pub enum PrimaryAfterwards {
         name = "Why",
         type_ = "string",
         json_path = ".status.why",
-        description = "What it waits for, or why it ended as it did",
+        description = "Status message",
         priority = 1
     )
 )]
 #[serde(rename_all = "camelCase")]
 pub struct GameDayRunSpec {
-    /// The name of the GameDay that it is a run of.
+    /// Name of the parent GameDay.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub game_day: Option<String>,
-    /// Chooses among several replicas. The same seed in the same cluster hits the same ones.
+    /// Seed for reproducible selection of target replicas.
     #[serde(default)]
     pub seed: i64,
-    /// When the window ends that it has: it begins no later, and what is broken then is undone. Without it, it begins within an hour, or when somebody approves it, and takes as long as it takes.
+    /// Deadline for starting the run and reverting its faults. If unset, the run starts within an hour, or on approval, and has no time limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end_by: Option<Time>,
-    /// Set it to true to let a run begin whose approval is Manual.
+    /// Approves a run whose approval is Manual.
     #[serde(default)]
     pub approved: bool,
-    /// Set it to true to end the run: what is broken is undone, and the report is kept.
+    /// Stops the run, reverts its faults and keeps the report.
     #[serde(default)]
     pub stop: bool,
-    /// What it does: a copy of what the GameDay said when the run was made.
+    /// Copy of the GameDay's template at creation.
     pub run: RunTemplate,
 }
 
 impl GameDayRunSpec {
-    /// Its approval is Manual, and nobody has given it yet.
+    /// Whether the run still needs manual approval.
     #[must_use]
     pub fn waits_for_approval(&self) -> bool {
         self.run.approval == Approval::Manual && !self.approved

@@ -1,6 +1,6 @@
-//! What is reported of game days. The status of a run is also its memory: what is
-//! about to be broken stands here before it is. Never holds what changes with every
-//! write.
+//! The GameDay and GameDayRun statuses. A run's status is also the controller's persistent state:
+//! each fault is recorded before it is injected. Values that change with every database write do
+//! not belong here.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use schemars::JsonSchema;
@@ -8,117 +8,117 @@ use serde::{Deserialize, Serialize};
 
 use crate::game_day::Scenario;
 
-/// When it runs next, and what came of the last run.
+/// The observed state of a GameDay.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct GameDayStatus {
-    /// The generation of the spec that this status is about.
+    /// Spec generation that this status reflects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// Ready: whether its schedule can be kept, and a run that began now would not be refused.
+    /// Ready: the schedule is valid and a run would be allowed now.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]
     pub conditions: Vec<Condition>,
-    /// What it waits for, or what is wrong with it, in a sentence.
+    /// Status message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
-    /// When the next run begins.
+    /// Start time of the next run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_run: Option<Time>,
-    /// The run that was made last.
+    /// The most recent run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_run: Option<LastRun>,
-    /// The last moment for which no run was made before its window was over: the controller of game days was away, or was refused it.
+    /// Last scheduled time missed because the controller was down or could not create the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_missed: Option<Time>,
 }
 
-/// The run that was made last.
+/// The most recent run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LastRun {
-    /// The name of the GameDayRun.
+    /// GameDayRun name.
     pub name: String,
-    /// What came of it; absent while it is under way.
+    /// Result, once finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verdict: Option<Verdict>,
 }
 
-/// How far a run is, what came of it, and everything that it broke.
+/// The progress, faults and results of a run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct GameDayRunStatus {
-    /// What it is doing.
+    /// Current phase.
     #[serde(default)]
     pub phase: Phase,
-    /// What it waits for, or why it ended as it did, in a sentence.
+    /// Status message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
-    /// Pass: all was as expected. Fail: something was not. Aborted: it was ended before its end. Invalid: a fault did not bite, so that nothing was shown. Refused: nothing was broken, because a guard said no.
+    /// Result. Fail: an expectation was not met. Aborted: stopped early. Invalid: a fault had no effect. Refused: a safety check prevented the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verdict: Option<Verdict>,
-    /// When it began, after everything that it had to wait for.
+    /// Start time, after any waiting.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started_at: Option<Time>,
-    /// When its verdict was final.
+    /// Completion time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<Time>,
-    /// Since when the cluster is Healthy with writes going through; absent while it is not.
+    /// When the cluster became Healthy and writable, if it still is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub steady_since: Option<Time>,
-    /// Since when it is not, though it had recovered from the last drill; absent while it is.
+    /// When the cluster degraded again after recovering from the last drill, if still degraded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unsteady_since: Option<Time>,
-    /// The drills that have begun, in their order.
+    /// Started drills, in order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
     pub drills: Vec<DrillRecord>,
-    /// What became of the writes of the whole run; absent until they were compared.
+    /// Write statistics for the run, once verified.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub writes: Option<Writes>,
-    /// What must hold in every run, and whether it did.
+    /// Results of the checks common to all runs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
     pub invariants: Vec<Invariant>,
-    /// What a person should look at.
+    /// Issues to review.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<Finding>,
 }
 
-/// What a run is doing.
+/// The phase of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Phase {
-    /// No controller has looked at it yet.
+    /// Not reconciled yet.
     #[default]
     Unseen,
-    /// It waits for somebody to approve it, or for another run to end.
+    /// Waiting for approval or for another run to finish.
     Waiting,
-    /// It waits for the cluster to be steady, before the next drill.
+    /// Waiting for the cluster to stabilize before the next drill.
     Steadying,
-    /// It breaks something, and has not seen that it is broken.
+    /// Injecting a fault that has not taken effect yet.
     Injecting,
-    /// It watches the cluster recover.
+    /// Waiting for the cluster to recover.
     Recovering,
-    /// It undoes what it broke.
+    /// Reverting faults.
     Undoing,
-    /// It compares what was acknowledged with what is there.
+    /// Comparing acknowledged writes with the stored rows.
     Verifying,
-    /// It is over.
+    /// The verdict is final.
     Finished,
 }
 
-/// What came of a run, or of a drill.
+/// The result of a run or drill.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Verdict {
-    /// All was as expected.
+    /// All expectations were met.
     Pass,
-    /// Something was not as expected.
+    /// An expectation was not met.
     Fail,
-    /// It was ended before its end.
+    /// Stopped early.
     Aborted,
-    /// The fault did not bite, so that nothing was shown.
+    /// Inconclusive, because the fault had no effect.
     Invalid,
-    /// Nothing was broken, because a guard said no.
+    /// A safety check prevented fault injection.
     Refused,
 }
 
@@ -126,109 +126,109 @@ pub enum Verdict {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DrillRecord {
-    /// Its name in the spec.
+    /// Drill name.
     pub name: String,
-    /// What was broken.
+    /// Fault scenario.
     pub scenario: Scenario,
-    /// Every fault, in the order in which they were injected.
+    /// Faults, in injection order.
     pub faults: Vec<FaultRecord>,
-    /// The primary when it began.
+    /// Primary before the drill.
     pub primary_before: String,
-    /// The epoch when it began.
+    /// Epoch before the drill.
     pub epoch_before: u64,
-    /// The generation of the cluster's spec when it began.
+    /// Cluster spec generation before the drill.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub generation_before: Option<i64>,
-    /// When the cluster was first seen to be anything but Healthy after the fault.
+    /// When the cluster was first observed unhealthy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detected_at: Option<Time>,
-    /// When a change of the primary was first seen to be decided.
+    /// When a failover or switchover was first observed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub decided_at: Option<Time>,
-    /// When another primary was first seen.
+    /// When a new primary was first observed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub promoted_at: Option<Time>,
-    /// When a write first went through after the longest time in which none did.
+    /// When the longest write downtime ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_write_at: Option<Time>,
-    /// When the cluster was Healthy again, and stayed so.
+    /// When the cluster became stably Healthy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub healthy_at: Option<Time>,
-    /// The primary when it ended.
+    /// Primary after the drill.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub primary_after: Option<String>,
-    /// What became of the writes between its beginning and its end.
+    /// Write statistics for the drill.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub writes: Option<Writes>,
-    /// What came of it; absent while it is under way.
+    /// Result, once finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verdict: Option<Verdict>,
-    /// Why, in a sentence.
+    /// Reason for the verdict.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
 }
 
-/// One thing that was broken. It is here before it is injected.
+/// A fault, recorded before it is injected.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FaultRecord {
-    /// The instance, or operator.
+    /// Target instance name, or operator.
     pub instance: String,
-    /// The uid of the Pod, or the life of mysqld or of the operator, that is meant; no other one is hit.
+    /// Pod UID or process identity of the exact target.
     pub hits: String,
-    /// When it was decided.
+    /// When the fault was planned.
     pub planned_at: Time,
-    /// When it was seen to bite.
+    /// When the fault was observed to take effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub injected_at: Option<Time>,
-    /// When it was seen to be over.
+    /// When the fault was observed to end.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub undone_at: Option<Time>,
 }
 
-/// What became of writes.
+/// Statistics of the test workload's writes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Writes {
-    /// Those that were tried.
+    /// Attempted writes.
     pub attempted: u64,
-    /// Those that the server said OK to.
+    /// Writes that returned success.
     pub acknowledged: u64,
-    /// Those of which nobody can say, from the answer alone, whether they are there.
+    /// Writes with an unknown outcome.
     pub unknown: u64,
-    /// The longest time in which none went through, in milliseconds.
+    /// Longest write downtime.
     pub unavailable_milliseconds: u64,
-    /// Those that the server said OK to and that are not there; absent until they were compared.
+    /// Acknowledged writes found missing, once verified.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost: Option<u64>,
 }
 
-/// Something that must hold in every run.
+/// A check that every run must pass.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Invariant {
-    /// Its name.
+    /// Invariant name.
     pub name: String,
-    /// Whether it held; absent where nobody could tell.
+    /// Whether it held; absent if unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub holds: Option<bool>,
-    /// What was compared, with numbers.
+    /// Details of the check.
     pub why: String,
-    /// When the first write was answered that shows that it does not hold, where that is known.
+    /// Response time of the first violating write, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<Time>,
 }
 
-/// Something that a person should look at.
+/// An issue to review.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Finding {
-    /// What was found, in a sentence.
+    /// Description of the issue.
     pub text: String,
-    /// The drill in which it was found.
+    /// Drill that found it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drill: Option<String>,
-    /// The command that does the same again.
+    /// Command to reproduce it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repeat: Option<String>,
 }

@@ -1,61 +1,60 @@
-//! The durable record of a cluster's clustering, `status.ha` (docs/clustering,
-//! section 2). Plain strings and numbers: what they mean, and every rule about
-//! them, is core's. Never written except by compare-and-swap.
+//! The stored form of the HA record, `status.ha` (docs/clustering.md, section 2). The core crate
+//! interprets it. It must only be updated by compare-and-swap.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::spec::Acknowledge;
 
-/// The durable record. Every change raises version; a change of the primary also raises epoch.
+/// The replication topology on which failover decisions are based.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct HaRecord {
-    /// Rises with every change of this record. Orders to instances carry it, and an instance refuses a lower one than it has seen.
+    /// Record revision. Agents reject commands from older revisions.
     pub version: u64,
-    /// Rises with every change of the primary.
+    /// Increases with every change of primary.
     pub epoch: u64,
     /// The primary.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub primary: Option<PrimaryRecord>,
-    /// How many replicas must acknowledge a transaction before the client gets its OK.
+    /// Replica acknowledgements required per commit.
     pub k: u32,
-    /// What an acknowledgement is worth, as the servers enforce it at least.
+    /// Minimum durability level in effect.
     pub acknowledge: Acknowledge,
-    /// What the servers are told to enforce, while that is not seen of every acker yet; gone when it is what acknowledge says.
+    /// Durability level being rolled out, until all semi-sync replicas confirm it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub enforce: Option<Acknowledge>,
-    /// The only replicas that may acknowledge.
+    /// Semi-sync replicas: the only ones allowed to acknowledge.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ackers: Vec<Acker>,
-    /// Transactions that every future primary must hold.
+    /// GTID set that every future primary must contain.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub watermark: String,
-    /// A change that was begun and not finished.
+    /// Topology change in progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transition: Option<TransitionRecord>,
-    /// Former primaries that may hold more than was kept of them.
+    /// Former primaries that may have transactions their successor lacks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub deposed: Vec<DeposedRecord>,
-    /// Which instance makes the first data. Gone when it is made.
+    /// Instance that is initializing the cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bootstrap: Option<BootstrapRecord>,
-    /// The generation of each instance's volume; without an entry it is 0.
+    /// Volume generation of each instance; 0 if unlisted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub volumes: Vec<VolumeRecord>,
-    /// Volumes that are to be deleted, until they are.
+    /// PVCs pending deletion.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub given_up: Vec<GivenUpRecord>,
-    /// The last switchover requests that were dealt with, done or refused, the newest at the end, so that applying one again repeats nothing: the id, and the target where one was named.
+    /// Recent completed or rejected switchover requests, oldest first. Prevents repeating them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub handled_requests: Vec<String>,
-    /// The last consent of each kind that was carried out, as its annotation said it, so that applying it again repeats nothing.
+    /// Last executed approval annotation of each kind. Prevents repeating it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub handled_consents: Vec<String>,
-    /// The version at which this record was rebuilt from what the agents know, by the annotation adopt or by spec.adopt; gone when the primary has heard of it and enough ackers hold everything. No failover is provable before.
+    /// Version at which adoption reconstructed this record. Blocks failover until the primary has received it and enough semi-sync replicas have caught up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub adopted: Option<u64>,
-    /// The epoch of which the primary's agent said that writes may have got their OK without acknowledgements; gone when enough ackers hold everything. As long as it is the present one only that primary can go on.
+    /// Epoch whose commits may have succeeded without acknowledgements. While current, it blocks failover until enough semi-sync replicas have caught up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_strict: Option<u64>,
 }
@@ -64,71 +63,71 @@ pub struct HaRecord {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PrimaryRecord {
-    /// The number in its name.
+    /// Instance ordinal.
     pub ordinal: u32,
-    /// Its server_uuid.
+    /// MySQL server_uuid.
     pub uuid: String,
-    /// Boot of its kernel and of its Pod when it became primary. Information only.
+    /// Node boot and Pod identity at promotion. Informational.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub incarnation: String,
 }
 
-/// A replica that may acknowledge.
+/// A semi-sync replica.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Acker {
-    /// The number in its name.
+    /// Instance ordinal.
     pub ordinal: u32,
-    /// Its server_uuid.
+    /// MySQL server_uuid.
     pub uuid: String,
-    /// Boot of its kernel and of its Pod when it was admitted. When it changed, what the replica acknowledged before may be gone.
+    /// Node boot and Pod identity on joining. After a change, the replica may have lost acknowledged transactions.
     pub incarnation: String,
 }
 
-/// A change that was begun.
+/// A topology change in progress.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TransitionRecord {
-    /// Names this one change; an answer under another id does not count.
+    /// Transition ID. Responses with another ID are ignored.
     pub id: String,
-    /// What kind of change.
+    /// Type of change.
     pub kind: TransitionKind,
-    /// How far it has come.
+    /// Current step.
     pub step: TransitionStep,
-    /// The version of this record that began this step; facts count from there on.
+    /// Record version that started this step. Older observations are ignored.
     pub since: u64,
-    /// The ordinal of the primary that it leaves.
+    /// Ordinal of the old primary.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<u32>,
-    /// The ordinal of the primary that it goes to, once chosen.
+    /// Ordinal of the new primary, once chosen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<u32>,
-    /// The ordinals that lose the right to acknowledge.
+    /// Ordinals being removed from semi-sync.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub out: Vec<u32>,
 }
 
-/// What kind of change is under way.
+/// The type of a topology change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum TransitionKind {
-    /// The primary failed and another one takes over.
+    /// An unplanned change of primary.
     Failover,
-    /// The primary hands over while it lives.
+    /// A planned change of primary.
     Switchover,
-    /// The set of ackers or their number changes.
+    /// A change of the semi-sync replicas or the required acknowledgements.
     Reconfigure,
 }
 
-/// How far a change has come.
+/// The current step of a topology change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum TransitionStep {
-    /// Ackers are stopped so that the old primary can acknowledge nothing more.
+    /// Semi-sync replicas are disconnected so that the old primary cannot complete commits.
     Fencing,
     /// The old primary is made read-only.
     Demoting,
-    /// The new primary is opened.
+    /// The new primary is made writable.
     Promoting,
-    /// Ackers that leave are fenced.
+    /// Replicas being removed from semi-sync are fenced.
     Removing,
 }
 
@@ -136,30 +135,29 @@ pub enum TransitionStep {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DeposedRecord {
-    /// Its server_uuid.
+    /// MySQL server_uuid.
     pub uuid: String,
-    /// The epoch in which it was the primary.
+    /// Epoch in which it was primary.
     pub epoch: u64,
-    /// The transactions that its successor had when it took over.
+    /// Its successor's GTID set at promotion.
     pub kept: String,
-    /// Whether anything beyond that is proved to have been acknowledged to nobody.
+    /// Whether transactions outside kept are known to be unacknowledged.
     pub strict: bool,
-    /// Whether an instance left that could not be asked about this epoch any more: then
-    /// that is proved by this server itself alone, if it returns.
+    /// An instance was removed before confirming this epoch, so only the former primary can confirm strict.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unasked: bool,
-    /// Why it was deposed.
+    /// Why it was replaced.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub why: String,
 }
 
-/// Which instance makes the first data.
+/// The instance that initializes the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct BootstrapRecord {
-    /// The number in its name.
+    /// Instance ordinal.
     pub ordinal: u32,
-    /// The uid of its volume claim.
+    /// UID of the PVC.
     pub volume: String,
 }
 
@@ -167,20 +165,20 @@ pub struct BootstrapRecord {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct VolumeRecord {
-    /// The number in the instance's name.
+    /// Instance ordinal.
     pub ordinal: u32,
-    /// Rises each time the instance is made anew on a fresh volume.
+    /// Increases when the instance gets a new PVC.
     pub generation: u32,
 }
 
-/// A volume that is to be deleted: its instance left, and the primary holds everything that is on it; or it was replaced, and kept for long enough.
+/// A PVC pending deletion: its instance was removed and the primary has all its transactions, or it was replaced and its retention has expired.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct GivenUpRecord {
-    /// The number in the name of the instance that was on it.
+    /// Instance ordinal.
     pub ordinal: u32,
-    /// Its generation.
+    /// Volume generation.
     pub generation: u32,
-    /// The uid of its volume claim.
+    /// UID of the PVC.
     pub volume: String,
 }

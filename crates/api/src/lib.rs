@@ -1,10 +1,8 @@
-//! The custom resources of Katazuke: types, defaults, and the rules by which an
-//! API server refuses a wrong one with a sentence that says what to write.
+//! Katazuke's custom resources: types, defaults and CEL validation rules.
 //!
-//! Deliberately lenient where the rules are strict: a resource that an older
-//! version let in must still be readable, or nobody would be told about any
-//! other. What is built on is checked again by `manifests::validate`.
-//! Never holds a client, and never depends on how clusters are run.
+//! The types accept more than the rules do. A resource admitted by an older version must still
+//! deserialize, or it would break the watch for all resources. `manifests::validate` checks a spec
+//! again before objects are built from it.
 
 mod crd;
 mod display;

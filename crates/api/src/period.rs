@@ -1,7 +1,7 @@
-//! Lengths of time as the resources have them. Never guesses a unit.
+//! Parses the duration fields of the custom resources.
 
-/// The seconds in a number and `s`, `m`, `h` or `d`, such as `30d`, as the rules of the
-/// resources let them in; `None` where it is none.
+/// Converts a duration such as `30d` to seconds. Like the CRD rules, it accepts up to five digits
+/// followed by `s`, `m`, `h` or `d`, and returns `None` otherwise.
 pub fn period_seconds(text: &str) -> Option<u64> {
     let (number, seconds) = [('s', 1), ('m', 60), ('h', 3_600), ('d', 86_400)]
         .into_iter()

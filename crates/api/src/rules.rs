@@ -1,18 +1,17 @@
-//! The rules that an API server checks, each with the sentence that a user
-//! reads. A sentence says what to write instead; it never says only "invalid".
+//! CEL validation rules for MySQLCluster. Each message tells the user which values are valid.
 //!
-//! A rule's cost grows with the sizes that [`BOUNDS`] allow: a string or map
-//! that a rule reads never goes without a bound.
+//! The API server estimates a rule's cost from the size of its input, so every string or map that a
+//! rule reads needs an entry in [`SIZE_LIMITS`].
 
 use crate::forced::{FORCED_SETTINGS, Forced};
 
-/// One rule of the CRD.
+/// A CRD validation rule.
 pub(crate) struct Rule {
-    /// The place in the schema, with dots.
+    /// Dot-separated schema path.
     pub(crate) at: &'static str,
-    /// CEL; true is good.
+    /// CEL expression that is true for valid values.
     pub(crate) cel: String,
-    /// What to write instead.
+    /// Error message for invalid values.
     pub(crate) message: String,
 }
 
@@ -24,15 +23,14 @@ pub(crate) fn rule(at: &'static str, cel: &str, message: &'static str) -> Rule {
     }
 }
 
-/// A limit on a size. `*` in the place stands for the values of a map or the items
-/// of a list.
+/// A size limit at a schema path. `*` selects map values or list items.
 #[derive(Clone, Copy)]
 pub(crate) enum Bound {
-    /// Most keys of a map.
+    /// Maximum number of map keys.
     Properties(&'static str, i64),
-    /// Longest string.
+    /// Maximum string length.
     Length(&'static str, i64),
-    /// Most items of a list.
+    /// Maximum number of list items.
     Items(&'static str, i64),
 }
 
@@ -67,26 +65,27 @@ pub(crate) const BOUNDS: &[Bound] = &[
     Bound::Length("spec.rebuild.keepArchiveFor", 16),
 ];
 
-/// Every rule, in the order of the spec.
+/// Returns all rules, in the order of the spec fields.
 pub(crate) fn all() -> Vec<Rule> {
     let mut rules = vec![
         name(),
         rule(
             "spec.replicas",
             "self >= 1 && self <= 9",
-            "write 1 to 9; to stop every instance and keep the data, write offline: true",
+            "must be between 1 and 9; to stop all instances, set offline: true",
         ),
-        // Between two specs, so that a single instance that was made with Fsynced stays editable.
+        // A transition rule, so that a single instance created with Fsynced stays editable.
         rule(
             "spec",
             "self.replicas > 1 || oldSelf.replicas == 1 || self.durability.acknowledge != 'Fsynced'",
-            "durability.acknowledge: Fsynced needs a replica that acknowledges: keep replicas at 2 or more, or write acknowledge: Received in the same change",
+            "durability.acknowledge: Fsynced requires a replica; keep replicas at 2 or more, or \
+             set acknowledge: Received in the same update",
         ),
     ];
     rules.push(rule(
         "spec.image",
         r"self.matches(r'^\S+$')",
-        "name an image that holds mysqld 8.4 or 9.7, such as mysql:9.7",
+        "must be a MySQL 8.4 or 9.7 image, such as mysql:9.7",
     ));
     rules.extend(storage());
     rules.extend(resources());
@@ -109,23 +108,25 @@ fn name() -> Rule {
     rule(
         "",
         "size(self.metadata.name) <= 40 && self.metadata.name.matches(r'^[a-z]([a-z0-9-]*[a-z0-9])?$')",
-        "metadata.name: write at most 40 lower-case letters, digits and hyphens, beginning with a letter, so that every name made from it is a DNS label",
+        "metadata.name: must have at most 40 lowercase letters, digits and hyphens, start with \
+         a letter and not end with a hyphen",
     )
 }
 
-/// A size may be smaller than before: whoever wrote one that Kubernetes refuses has to get
-/// back. No volume shrinks for it.
+/// The size may decrease, so that a user can revert an expansion that Kubernetes rejected. Existing
+/// volumes do not shrink.
 fn storage() -> [Rule; 2] {
     [
         rule(
             "spec.storage.size",
             "isQuantity(string(self)) && quantity(string(self)).isGreaterThan(quantity('0'))",
-            "write a size above 0, such as 20Gi",
+            "must be a positive size, such as 20Gi",
         ),
         rule(
             "spec.storage",
             "has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)",
-            "storageClassName cannot be changed: write the old one back; to move to another class, load the data into a new cluster",
+            "storageClassName cannot be changed; to use another class, migrate the data to a \
+             new cluster",
         ),
     ]
 }
@@ -136,22 +137,22 @@ fn resources() -> [Rule; 3] {
         rule(
             "spec.resources.requests",
             quantities,
-            "write amounts such as cpu: \"1\" or memory: 2Gi",
+            "must be quantities, such as cpu: \"1\" or memory: 2Gi",
         ),
         rule(
             "spec.resources.limits",
             quantities,
-            "write amounts such as cpu: \"2\" or memory: 2Gi",
+            "must be quantities, such as cpu: \"2\" or memory: 2Gi",
         ),
         rule(
             "spec.resources",
             "!has(self.requests) || !has(self.limits) || self.requests.all(name, !(name in self.limits) || !isQuantity(string(self.requests[name])) || !isQuantity(string(self.limits[name])) || quantity(string(self.requests[name])).compareTo(quantity(string(self.limits[name]))) <= 0)",
-            "a request cannot be above the limit of the same resource: lower it or raise the limit",
+            "requests must not exceed limits",
         ),
     ]
 }
 
-/// Names of settings as mysqld has them, structured and component ones too.
+/// Matches mysqld option names, including structured and component variables.
 const SETTING: &str = "^[A-Za-z][A-Za-z0-9_.-]{0,127}$";
 
 fn config() -> [Rule; 2] {
@@ -159,25 +160,26 @@ fn config() -> [Rule; 2] {
         rule(
             "spec.config",
             &format!("self.all(key, key.matches(r'{SETTING}'))"),
-            "a key is the name of one mysqld setting: letters, digits, '_', '-' and '.', such as max_connections",
+            "keys must be mysqld option names (letters, digits, '_', '-', '.'), such as \
+             max_connections",
         ),
         rule(
             "spec.config",
             r"self.all(key, !self[key].matches(r'[\x00-\x08\x0a-\x1f\x7f]'))",
-            "write the value as one line, without control characters",
+            "values must be a single line without control characters",
         ),
     ]
 }
 
-/// One rule per setting and not one for all: a message that names the culprit
-/// by an expression is estimated far above the API server's budget.
+/// Each setting has its own rule. A single rule that names the offending key in a message
+/// expression exceeds the API server's CEL cost budget.
 fn forced_setting(row: &Forced) -> Rule {
     let pattern = row.pattern();
     let Forced { name, reason } = row;
     Rule {
         at: "spec.config",
         cel: format!("self.all(key, !key.lowerAscii().replace('-', '_').matches(r'{pattern}'))"),
-        message: format!("remove {name}: Katazuke sets it itself: {reason}"),
+        message: format!("remove {name}: managed by Katazuke {reason}"),
     }
 }
 
@@ -195,22 +197,24 @@ fn pod_template() -> Vec<Rule> {
     rules.push(rule(
         "spec.podTemplate.runAsUser",
         "self > 0 && self < 2147483648",
-        "write a user id above 0, such as 999: the Pods keep to the restricted security profile",
+        "must be a non-root user ID, such as 999",
     ));
     rules.push(rule(
         "spec.podTemplate.fsGroup",
         "self > 0 && self < 2147483648",
-        "write a group id above 0, such as 999: the Pods keep to the restricted security profile",
+        "must be a non-root group ID, such as 999",
     ));
     rules
 }
 
 const LABELS: &str = "self.all(key, !format.qualifiedName().validate(key).hasValue() && !format.labelValue().validate(self[key]).hasValue())";
-const LABELS_SENTENCE: &str = "write labels such as team: payments: a key of letters, digits, '-', '_' and '.', with or without a domain and '/', and a value of at most 63 of them";
+const LABELS_SENTENCE: &str = "must be valid Kubernetes labels, such as team: payments";
 const LABELS_FREE: &str = "self.all(key, !key.startsWith('mysql.katazuke.dev/') && !key.startsWith('app.kubernetes.io/'))";
-const LABELS_FREE_SENTENCE: &str = "choose another label: those of mysql.katazuke.dev and app.kubernetes.io are set by Katazuke, which finds its objects by them";
+const LABELS_FREE_SENTENCE: &str =
+    "must not use the reserved prefixes mysql.katazuke.dev/ and app.kubernetes.io/";
 const ANNOTATIONS: &str = "self.all(key, !format.qualifiedName().validate(key.lowerAscii()).hasValue() && !key.startsWith('mysql.katazuke.dev/'))";
-const ANNOTATIONS_SENTENCE: &str = "write annotations such as example.com/owner: payments; those of mysql.katazuke.dev are set by Katazuke";
+const ANNOTATIONS_SENTENCE: &str = "must have valid annotation keys, such as example.com/owner, without the reserved prefix \
+     mysql.katazuke.dev/";
 
 fn service(labels: &'static str, annotations: &'static str) -> [Rule; 3] {
     [
@@ -226,33 +230,34 @@ fn behaviour() -> [Rule; 6] {
         rule(
             "spec.adopt.clusterUid",
             "self.matches(r'^[0-9A-Za-z-]+$')",
-            "write the label mysql.katazuke.dev/cluster-uid of the volume claims",
+            "must match the PVC label mysql.katazuke.dev/cluster-uid",
         ),
-        // Between two specs: whoever adopts does it from the first day.
+        // A transition rule: it is not evaluated on creation.
         rule(
             "spec",
             "!has(self.adopt) || (has(oldSelf.adopt) && self.adopt == oldSelf.adopt)",
-            "adopt is for a resource that is made anew: leave it as it was, or leave it out",
+            "adopt can only be set at creation; leave it unchanged or remove it",
         ),
         rule(
             "spec.rebuild.keepOldVolumeFor",
             period,
-            "write a number and s, m, h or d, such as 24h",
+            "must be a duration in s, m, h or d, such as 24h",
         ),
         rule(
             "spec.rebuild.keepArchiveFor",
             period,
-            "write a number and s, m, h or d, such as 30d; 0d keeps them for ever",
+            "must be a duration in s, m, h or d, such as 30d; 0d means forever",
         ),
         rule(
             "spec.failover.silenceSeconds",
             "self >= 1 && self <= 300",
-            "write 1 to 300 seconds; 5 is usual",
+            "must be between 1 and 300 seconds",
         ),
         rule(
             "spec.gameDays.blastClassMax",
             "self >= 1 && self <= 3",
-            "write 1 for one replica, 2 for the primary as well, or 3 for several instances; to allow no game day, remove gameDays",
+            "must be 1 (one replica), 2 (also the primary) or 3 (several instances); to \
+             disallow game days, remove gameDays",
         ),
     ]
 }

@@ -1,9 +1,6 @@
-//! Good and bad game days and runs of them, each a file in `game_days/`.
+//! Validates the GameDay and GameDayRun cases in `game_days/`.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test stops where its picture is wrong"
-)]
+#![allow(clippy::unwrap_used, reason = "a failed step ends the test")]
 
 mod table;
 
@@ -32,7 +29,7 @@ fn a_good_game_day_is_accepted_and_a_bad_one_is_told_what_to_write() {
     }
 }
 
-/// What both say of a template is shown with game days.
+/// The GameDay cases cover the template rules that both kinds share.
 #[test]
 fn every_rule_refuses_something_in_the_table() {
     let [days, mut runs] = kinds().map(|(schema, cases)| table::never_said(&schema, &cases));

@@ -1,10 +1,7 @@
-//! Good and bad specs of a MySQLCluster, each a file in `specs/`. The same table is
-//! run against a real API server by the tests of that tier.
+//! Validates the MySQLCluster cases in `specs/`. The end-to-end tests apply the same cases to a
+//! real API server.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test stops where its picture is wrong"
-)]
+#![allow(clippy::unwrap_used, reason = "a failed step ends the test")]
 
 mod table;
 
@@ -28,12 +25,11 @@ fn a_good_spec_is_accepted_and_a_bad_one_is_told_what_to_write() {
 #[test]
 fn every_rule_refuses_something_in_the_table() {
     let mut unseen = table::never_said(&schema(), &cases());
-    // One for each forced setting.
+    // Skip the rules generated for each managed setting.
     unseen.retain(|message| !message.starts_with("remove "));
     assert_eq!(unseen, Vec::<String>::new());
 }
 
-/// The rule in the CRD and the function are two ways to say one list.
 #[test]
 fn the_rules_and_the_function_agree_on_what_is_forced() {
     let schema = schema();
@@ -60,7 +56,7 @@ fn the_rules_and_the_function_agree_on_what_is_forced() {
     assert!(forced > 20, "{forced}");
 }
 
-/// Also those that are refused: what an older version let in must stay readable.
+/// Includes invalid specs, which an older version may have admitted.
 #[test]
 fn every_spec_in_the_table_can_be_read() {
     for case in cases() {

@@ -1,13 +1,12 @@
-//! What was wrong with a text, and where. Never holds the text itself: it may
-//! be long, and it ends up in events.
+//! Parse errors. They omit the input, which can be too long for an Event.
 
-/// A text that is not what it should be.
+/// A syntax error and its position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("at byte {position}: expected {expected}")]
 pub struct ParseError {
     /// Offset in bytes from the start of the text.
     pub position: usize,
-    /// What should have stood there.
+    /// The expected token.
     pub expected: Expected,
 }
 
@@ -23,14 +22,14 @@ pub enum Expected {
     /// A tag or the start of an interval.
     #[error("a tag or a transaction number")]
     TagOrNumber,
-    /// A tag of legal length and letters.
+    /// A tag with a valid length and characters.
     #[error("a tag of at most 32 letters, digits or underscores that does not begin with a digit")]
     Tag,
     /// A transaction number in range.
     #[error("a transaction number between 1 and 9223372036854775806")]
     Number,
-    /// What a tag is for: the one before has none.
-    #[error("a transaction number of the tag before")]
+    /// A transaction number for the preceding tag.
+    #[error("a transaction number after the tag")]
     NumberOfTag,
     /// The end of an interval that is not before its start.
     #[error("an interval that does not end before it starts")]
@@ -38,7 +37,7 @@ pub enum Expected {
     /// A comma or the end of the text.
     #[error("a comma or the end of the text")]
     CommaOrEnd,
-    /// Nothing more.
+    /// The end of the input.
     #[error("the end of the text")]
     End,
 }

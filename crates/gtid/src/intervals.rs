@@ -1,11 +1,10 @@
-//! Arithmetic on the transaction numbers of one server and tag. Never sees a
-//! uuid, and never adds to a number without looking at the end of the range.
+//! Interval arithmetic on the transaction numbers of one server UUID and tag.
 
 use std::fmt;
 
 /// The first transaction's number.
 pub const NUMBER_MIN: u64 = 1;
-/// The last number that MySQL gives out: 2^63 − 2.
+/// The highest transaction number that MySQL assigns: 2^63 − 2.
 pub const NUMBER_MAX: u64 = (1 << 63) - 2;
 
 /// Transaction numbers from `first` to `last`, both included.
@@ -45,7 +44,7 @@ impl fmt::Display for Interval {
     }
 }
 
-/// Sorted intervals with a gap between every two of them: one form per set.
+/// Sorted, non-adjacent intervals: the canonical form of a set of numbers.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct Intervals(Vec<Interval>);
 
@@ -78,7 +77,7 @@ impl Intervals {
     }
 
     pub(crate) fn insert(&mut self, new: Interval) {
-        // The common case, a transaction after the last one, moves nothing.
+        // Appending, the common case, shifts no elements.
         let from = self.0.partition_point(|old| old.last + 1 < new.first);
         let to = self.0.partition_point(|old| old.first <= new.last + 1);
         let mut grown = new;

@@ -1,8 +1,7 @@
 //! Sets of MySQL's global transaction identifiers (GTIDs), with tags.
 //!
-//! Every decision about which server holds which transaction rests on this
-//! crate, so it must work when no server answers: it never asks one, never
-//! panics on any text, and never treats a set that it could not read as empty.
+//! Failover decisions depend on this crate, so it works without a MySQL server. Malformed
+//! input returns an error instead of causing a panic or yielding an empty set.
 //!
 //! ```
 //! use gtid::GtidSet;

@@ -1,9 +1,8 @@
-//! Reads GTID texts as the server does: any case, white space and line ends
-//! between the parts, empty items between commas.
+//! Parses GTIDs like MySQL: case-insensitively, allowing whitespace between tokens and empty items
+//! between commas.
 //!
-//! Texts that the server takes for nothing are refused here, because nothing is
-//! what a decision would then rest on: a uuid or a tag without numbers and an
-//! interval that ends before it starts.
+//! Unlike MySQL, it rejects reversed intervals and a UUID or tag without numbers. Treating those as
+//! empty could lead to a wrong failover decision.
 
 use crate::error::{Expected, ParseError};
 use crate::intervals::{Interval, Intervals, NUMBER_MAX, NUMBER_MIN};
@@ -54,7 +53,7 @@ impl<'t> Parser<'t> {
         }
     }
 
-    /// The longest run of bytes that fit; ASCII, hence a whole piece of text.
+    /// Consumes matching bytes. Predicates match only ASCII, so the slice is valid UTF-8.
     fn run(&mut self, fits: fn(u8) -> bool) -> &'t str {
         let start = self.position;
         while self.peek().is_some_and(fits) {
@@ -66,7 +65,7 @@ impl<'t> Parser<'t> {
     pub(crate) fn uuid(&mut self) -> Result<Uuid, ParseError> {
         let start = self.position;
         let end = self.text.len().min(start.saturating_add(TEXT_LENGTH));
-        // A cut inside a character means that the text is no uuid anyway.
+        // If the slice splits a multi-byte character, the input is not a UUID.
         let text = self.text.get(start..end).ok_or(Expected::Uuid.at(start))?;
         let uuid = text.parse().map_err(|error| moved(error, start))?;
         self.position = end;
@@ -135,7 +134,7 @@ impl<'t> Parser<'t> {
             .collect())
     }
 
-    /// `uuid:1-3:5:blue:1-2`: a tag holds for the intervals after it.
+    /// Parses `uuid:1-3:5:blue:1-2`. A tag applies to the intervals after it.
     fn item(&mut self, into: &mut BTreeMap<Source, Vec<Interval>>) -> Result<(), ParseError> {
         let uuid = self.uuid()?;
         let mut tag = None;

@@ -1,5 +1,4 @@
-//! The algebra of GTID sets. Never keeps a source without a number, so that
-//! equal sets are equal values.
+//! GTID set operations. Empty entries are removed, so equal sets have equal representations.
 
 use crate::error::ParseError;
 use crate::intervals::{Interval, Intervals};
@@ -12,30 +11,29 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-/// A set of transactions.
+/// A set of transactions, partially ordered by inclusion.
 ///
-/// Its order is that of inclusion: `a < b` says that `b` holds everything in
-/// `a` and more, and two sets that each hold something of their own have no
-/// order (`partial_cmp` is `None`).
+/// `a < b` means that `a` is a proper subset of `b`. `partial_cmp` returns `None` if neither set
+/// contains the other.
 #[derive(Clone, PartialEq, Eq, Hash, Default)]
 pub struct GtidSet {
     sources: BTreeMap<(Uuid, Option<Tag>), Intervals>,
 }
 
 impl GtidSet {
-    /// The set of no transactions.
+    /// Creates an empty set.
     pub const fn new() -> Self {
         Self {
             sources: BTreeMap::new(),
         }
     }
 
-    /// Whether there is no transaction in it.
+    /// Whether the set is empty.
     pub fn is_empty(&self) -> bool {
         self.sources.is_empty()
     }
 
-    /// How many transactions it holds.
+    /// Returns the number of transactions.
     pub fn count(&self) -> u128 {
         self.sources.values().map(Intervals::count).sum()
     }
@@ -73,7 +71,7 @@ impl GtidSet {
             .insert(interval);
     }
 
-    /// What is in either.
+    /// Returns the transactions in either set.
     #[must_use]
     pub fn union(&self, other: &Self) -> Self {
         let mut union = self.clone();
@@ -84,7 +82,7 @@ impl GtidSet {
         union
     }
 
-    /// What is in this set but not in `other`.
+    /// Returns the transactions in this set but not in `other`.
     #[must_use]
     pub fn subtract(&self, other: &Self) -> Self {
         self.derive(|source, own| match other.sources.get(source) {
@@ -93,7 +91,7 @@ impl GtidSet {
         })
     }
 
-    /// What is in both.
+    /// Returns the transactions in both sets.
     #[must_use]
     pub fn intersect(&self, other: &Self) -> Self {
         self.derive(|source, own| match other.sources.get(source) {
@@ -102,7 +100,7 @@ impl GtidSet {
         })
     }
 
-    /// The transactions that this server wrote first, whatever their tag.
+    /// Returns the transactions that originated on `uuid`, with any tag.
     #[must_use]
     pub fn only(&self, uuid: Uuid) -> Self {
         self.derive(|source, own| {
@@ -114,12 +112,12 @@ impl GtidSet {
         })
     }
 
-    /// Whether a transaction in it has a tag.
+    /// Whether any transaction has a tag.
     pub fn has_tags(&self) -> bool {
         self.sources.keys().any(|(_, tag)| tag.is_some())
     }
 
-    /// The servers whose transactions it holds, each once, in order.
+    /// Returns the distinct server UUIDs, in order.
     pub fn uuids(&self) -> impl Iterator<Item = Uuid> {
         let mut before = None;
         self.sources.keys().filter_map(move |(uuid, _)| {

@@ -1,10 +1,10 @@
-//! The tag of a GTID (MySQL 8.3 and later). Never longer than the server takes.
+//! GTID tags (MySQL 8.3 and later).
 
 use crate::error::{Expected, ParseError};
 use std::fmt;
 use std::str::FromStr;
 
-/// Most letters that a tag may have.
+/// MySQL's limit on the length of a tag.
 const LENGTH_MAX: usize = 32;
 
 /// A tag: at most 32 of `a-z 0-9 _`, not beginning with a digit.
@@ -26,7 +26,7 @@ impl Tag {
     }
 }
 
-/// Upper case is accepted and lowered, as the server does.
+/// Converts to lowercase, as MySQL does.
 impl FromStr for Tag {
     type Err = ParseError;
 

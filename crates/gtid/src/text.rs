@@ -1,5 +1,4 @@
-//! Serialisation: each type is its text. Never any other form, so that a
-//! record can be read by a human and pasted into a client.
+//! Serde support. Values use MySQL's text form, so they can be pasted into a client.
 
 use crate::{Gtid, GtidSet, Tag, Uuid};
 use serde::de::{Error, Visitor};

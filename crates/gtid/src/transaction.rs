@@ -1,5 +1,4 @@
-//! One transaction's identifier. Never stands for a transaction without a
-//! number (`AUTOMATIC`, `ANONYMOUS`): those have no identity to compare.
+//! A single GTID. `AUTOMATIC` and `ANONYMOUS` are unsupported because they identify no transaction.
 
 use crate::error::{Expected, ParseError};
 use crate::intervals::{NUMBER_MAX, NUMBER_MIN};
@@ -25,17 +24,17 @@ impl Gtid {
             .then_some(Self { uuid, tag, number })
     }
 
-    /// The server that wrote the transaction first.
+    /// The server on which the transaction originated.
     pub fn uuid(&self) -> Uuid {
         self.uuid
     }
 
-    /// Its tag, if it was given one.
+    /// The tag, if any.
     pub fn tag(&self) -> Option<&Tag> {
         self.tag.as_ref()
     }
 
-    /// Its number among that server's transactions with that tag.
+    /// The sequence number within the UUID and tag.
     pub fn number(&self) -> u64 {
         self.number
     }

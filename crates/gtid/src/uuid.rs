@@ -1,16 +1,16 @@
-//! The identity of a server. Never generated here: a server makes its own.
+//! MySQL server UUIDs.
 
 use crate::error::{Expected, ParseError};
 use std::fmt;
 use std::str::FromStr;
 
-/// A server's uuid, ordered as its text is.
+/// A server UUID. It sorts like its text form.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Uuid([u8; 16]);
 
 /// Length of the hyphenated form.
 pub(crate) const TEXT_LENGTH: usize = 36;
-/// Where the hyphens stand in it.
+/// Offsets of the hyphens.
 const HYPHENS: [usize; 4] = [8, 13, 18, 23];
 
 impl Uuid {

@@ -1,10 +1,6 @@
-//! The laws of the set algebra, against the plainest model there is: a set of
-//! (server, tag, number).
+//! Property tests of the set operations against a `BTreeSet` of (server, tag, number).
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test stops where its picture is wrong"
-)]
+#![allow(clippy::unwrap_used, reason = "a failed step ends the test")]
 
 use gtid::{Gtid, GtidSet, NUMBER_MAX, Tag, Uuid};
 use proptest::prelude::*;
@@ -13,7 +9,7 @@ use std::collections::BTreeSet;
 
 type Model = BTreeSet<(u8, Option<u8>, u64)>;
 
-/// Few servers, tags and numbers, at both ends of the range, so that sets meet.
+/// Uses few servers, tags and numbers, at both ends of the range, so that sets overlap.
 fn models() -> impl Strategy<Value = Model> {
     let number = prop_oneof![1..=10_u64, NUMBER_MAX - 9..=NUMBER_MAX];
     let tag = prop_oneof![2 => Just(None), 1 => (0..2_u8).prop_map(Some)];
@@ -117,7 +113,7 @@ proptest! {
     }
 }
 
-/// A random test that never meets the interesting cases proves nothing.
+/// Checks that the generator produces the cases that the properties need.
 #[test]
 fn the_models_meet_every_kind_of_relation() {
     use proptest::strategy::ValueTree;

@@ -1,9 +1,6 @@
-//! Texts as MySQL writes and reads them, and texts that must be refused.
+//! Parsing and formatting of valid and invalid GTID strings.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test stops where its picture is wrong"
-)]
+#![allow(clippy::unwrap_used, reason = "a failed step ends the test")]
 
 use gtid::{Expected, Gtid, GtidSet, Interval, NUMBER_MAX, ParseError, Tag, Uuid};
 

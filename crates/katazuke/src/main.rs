@@ -1,4 +1,4 @@
-//! The one server program: which part of Katazuke this process is. No logic.
+//! The server binary. Dispatches each subcommand to the crate that implements it.
 
 use std::{path::PathBuf, process::ExitCode};
 
@@ -7,34 +7,32 @@ use clap::{Parser, Subcommand};
 #[derive(Parser)]
 #[command(name = "katazuke", version, about = "A Kubernetes operator for MySQL")]
 enum Command {
-    /// Look after the MySQLCluster resources of a Kubernetes cluster.
+    /// Run the operator, which manages MySQLCluster resources.
     Operator(Box<operator::Options>),
-    /// What the operator of this Pod sees of a cluster and makes of it: for people,
-    /// by kubectl exec.
+    /// Show a cluster's observed state and planned actions (run in the operator Pod).
     Explain(operator::explain::Question),
-    /// What the operator or agent of this Pod logs, and how to have it log more for
-    /// a while: for people, by kubectl exec.
+    /// Show or temporarily change the log level (run in an operator or instance Pod).
     LogLevel(logs::Question),
-    /// The parent of mysqld, in its container.
+    /// Run the mysqld supervisor or its tools.
     #[command(subcommand)]
     Agent(Agent),
-    /// Break clusters on purpose, on a schedule, and report what came of it.
+    /// Run the game day controller, which injects scheduled faults and reports the results.
     Gameday(Box<gameday_controller::Options>),
-    /// Write to any MySQL endpoint while you break it, and find what was lost.
+    /// Write to a MySQL endpoint during a failure test and check for lost writes.
     Verify(Box<verify::Options>),
 }
 
 #[derive(Subcommand)]
 enum Agent {
-    /// Be the parent of mysqld.
+    /// Run the agent, which supervises mysqld.
     Run(Box<agent::Options>),
-    /// What was archived before it was undone: for people, by kubectl exec.
+    /// Access saved rolled-back transactions (run in an instance Pod).
     Archive(agent::ArchiveCommand),
-    /// MySQL's client as the application: for people, by kubectl exec.
+    /// Start the mysql client, by default as the application user (run in an instance Pod).
     Mysql(agent::ClientCommand),
-    /// Copy this program, for an init container.
+    /// Copy this binary to a shared volume (used by the init container).
     Install {
-        /// Directory, or file name.
+        /// Destination directory or file.
         destination: PathBuf,
     },
 }

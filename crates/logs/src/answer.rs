@@ -1,5 +1,4 @@
-//! What a process of this Pod answers to a person's question by HTTP, for programs
-//! that are run by kubectl exec: printed as it is, or as an error. Never asks twice.
+//! A minimal HTTP client, without retries, for subcommands that query a process in the same Pod.
 
 use std::process::ExitCode;
 
@@ -9,13 +8,13 @@ use hyper::body::Bytes;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 
-/// How it was answered, and in which words.
+/// The status and body of a response.
 pub type Answer = (StatusCode, String);
 
-/// Why there is no answer.
+/// A connection or protocol error.
 pub type Failure = Box<dyn std::error::Error + Send + Sync>;
 
-/// Waits for an answer and prints it; what is no success goes to standard error.
+/// Waits for a response and prints its body. Errors go to standard error.
 pub fn print_answer(answer: impl Future<Output = Result<Answer, String>>) -> ExitCode {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -39,7 +38,7 @@ pub fn print_answer(answer: impl Future<Output = Result<Answer, String>>) -> Exi
     }
 }
 
-/// Sends one request over a stream that nobody else uses.
+/// Sends one request over a dedicated connection.
 pub async fn send(
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
     request: Request<Full<Bytes>>,

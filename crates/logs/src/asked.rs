@@ -1,5 +1,4 @@
-//! `katazuke log-level`: asks the process of this Pod what it logs, or tells it. For
-//! people, by kubectl exec. Never changes anything by itself.
+//! `katazuke log-level`: shows or changes the log filter of the process in the same Pod.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -16,33 +15,30 @@ use crate::answer::{Answer, Failure, print_answer, send};
 use crate::filter::Filter;
 use crate::served::{Change, LOOPBACK, PATH};
 
-/// It answers at once, or something is wrong with it.
 const BOUND: Duration = Duration::from_secs(5);
 
-/// What is asked.
+/// Arguments of `katazuke log-level`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Question {
-    /// What to log for a while, such as `info,operator=debug`; without it, what is
-    /// logged now is printed.
+    /// Temporary log filter, such as `info,operator=debug`. Omit it to print the current filter.
     #[arg(conflicts_with = "reset")]
     filter: Option<Filter>,
-    /// For how long: a number and s, m or h, at most 24h.
-    #[arg(long = "for", value_name = "TIME", default_value = "15m", value_parser = seconds, requires = "filter")]
+    /// How long the filter applies, in s, m or h (at most 24h).
+    #[arg(long = "for", value_name = "TIME", default_value = "15m", value_parser = parse_seconds, requires = "filter")]
     seconds: u64,
-    /// Log as usual again.
+    /// Restore the startup filter.
     #[arg(long)]
     reset: bool,
-    /// Where the agent of this Pod answers; without such a socket, the operator is
-    /// asked.
+    /// The agent's socket. If it does not exist, --address is used.
     #[arg(long, default_value = layout::LOG_SOCKET)]
     socket: PathBuf,
-    /// Where the operator of this Pod answers.
+    /// The operator's local address.
     #[arg(long, default_value = LOOPBACK)]
     address: SocketAddr,
 }
 
-fn seconds(text: &str) -> Result<u64, String> {
-    let wrong = || format!("`{text}` is no time: give a number and s, m or h, such as 15m");
+fn parse_seconds(text: &str) -> Result<u64, String> {
+    let wrong = || format!("invalid duration `{text}`: use a number and s, m or h, such as 15m");
     let unit = text.chars().next_back().ok_or_else(wrong)?;
     let seconds = match unit {
         's' => 1,
@@ -57,7 +53,7 @@ fn seconds(text: &str) -> Result<u64, String> {
     number.checked_mul(seconds).ok_or_else(wrong)
 }
 
-/// Asks, and prints the answer.
+/// Runs `katazuke log-level` and prints the response.
 pub fn ask(question: &Question) -> ExitCode {
     print_answer(bounded(question))
 }
@@ -73,8 +69,8 @@ async fn bounded(question: &Question) -> Result<Answer, String> {
     let seconds = BOUND.as_secs();
     tokio::time::timeout(BOUND, answer(question))
         .await
-        .map_err(|_| format!("no answer from {place} within {seconds} s"))?
-        .map_err(|error| format!("no answer from {place}: {error}"))
+        .map_err(|_| format!("request to {place} timed out after {seconds} s"))?
+        .map_err(|error| format!("request to {place} failed: {error}"))
 }
 
 async fn answer(question: &Question) -> Result<Answer, Failure> {
@@ -141,7 +137,7 @@ mod tests {
         let (level, _guard) = level();
         let directory = tempfile::tempdir().unwrap();
         let socket = directory.path().join("log.sock");
-        // A former life's.
+        // A stale socket from a previous process.
         std::fs::write(&socket, "").unwrap();
         let serving = serve_on_socket(&socket, level);
         let asking = async {
@@ -177,7 +173,10 @@ mod tests {
         let asked = bounded(&question(None, no_socket, address)).await;
         assert_eq!(asked.unwrap(), (StatusCode::OK, "info\n".to_owned()));
         for (body, sentence) in [
-            (r#"{"filter":"loud","seconds":9}"#, "`loud` is no directive"),
+            (
+                r#"{"filter":"loud","seconds":9}"#,
+                "invalid directive `loud`",
+            ),
             (r#"{"filter":"debug","seconds":0}"#, "at least 1 second"),
         ] {
             let request = Request::put(PATH)
@@ -194,12 +193,14 @@ mod tests {
 
     #[test]
     fn times_are_read() {
-        assert_eq!(seconds("90s"), Ok(90));
-        assert_eq!(seconds("15m"), Ok(900));
-        assert_eq!(seconds("2h"), Ok(7200));
+        assert_eq!(parse_seconds("90s"), Ok(90));
+        assert_eq!(parse_seconds("15m"), Ok(900));
+        assert_eq!(parse_seconds("2h"), Ok(7200));
         for wrong in ["", "15", "m", "-1m", "1d", "99999999999999999999h"] {
             assert!(
-                seconds(wrong).unwrap_err().contains("is no time"),
+                parse_seconds(wrong)
+                    .unwrap_err()
+                    .contains("invalid duration"),
                 "{wrong}"
             );
         }

@@ -1,46 +1,45 @@
-//! What is logged: directives that were read before they are used. Never holds
-//! anything that the subscriber would silently leave out.
+//! Log filter validation. Rejects directives that tracing would silently ignore.
 
 use std::fmt;
 use std::str::FromStr;
 
 use tracing_subscriber::EnvFilter;
 
-/// Goes before every filter. kube's HTTP layer calls every request that fails an
-/// ERROR, and whoever asked tells of it with what was being done; here an ERROR
-/// means that a human must look. A directive for the same target still wins.
+/// Prepended to every filter. kube logs each failed request at ERROR, which Katazuke reserves for
+/// problems that need attention, and callers already log failures with context. A user directive
+/// for the same target takes precedence.
 const KEPT: &str = "kube_client::client::builder=off";
-/// More would not be read by anybody.
-const BYTES_MAX: usize = 1000;
+/// Maximum length of a filter.
+const MAX_FILTER_BYTES: usize = 1000;
 
 /// Directives, `target=level` or `level`, separated by commas.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Filter(String);
 
-/// Why a filter is refused.
+/// An invalid log filter.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FilterError {
-    /// Nothing was given.
-    #[error("the filter is empty: give a level such as `debug`, or `info,operator=debug`")]
+    /// The filter has no directives.
+    #[error("the filter is empty: use a value such as `debug` or `info,operator=debug`")]
     Empty,
-    /// A directive makes no sense.
+    /// A directive is malformed.
     #[error(
-        "`{directive}` is no directive: give `level` or `target=level`, where a level is one of off, error, warn, info, debug, trace"
+        "invalid directive `{directive}`: use `level` or `target=level`, where level is off, \
+         error, warn, info, debug or trace"
     )]
     Directive {
-        /// It.
+        /// The malformed directive.
         directive: String,
     },
-    /// Too long.
-    #[error("the filter has {bytes} bytes, and may have {BYTES_MAX}")]
+    /// The filter is too long.
+    #[error("the filter is {bytes} bytes long; the limit is {MAX_FILTER_BYTES}")]
     Long {
-        /// Its length.
+        /// Length of the filter.
         bytes: usize,
     },
 }
 
 impl Filter {
-    /// As tracing takes it.
     pub(crate) fn to_env_filter(&self) -> EnvFilter {
         EnvFilter::builder().parse_lossy(format!("{KEPT},{}", self.0))
     }
@@ -56,7 +55,7 @@ impl FromStr for Filter {
     type Err = FilterError;
 
     fn from_str(given: &str) -> Result<Self, FilterError> {
-        if given.len() > BYTES_MAX {
+        if given.len() > MAX_FILTER_BYTES {
             return Err(FilterError::Long { bytes: given.len() });
         }
         let directives: Vec<&str> = given.split(',').map(str::trim).collect();
@@ -73,8 +72,8 @@ impl FromStr for Filter {
     }
 }
 
-/// tracing takes more: a lone word that is no level is the target of everything, so
-/// that `dbug` would open nothing and say nothing, and a filter by spans has commas.
+/// Stricter than tracing, which would accept a typo such as `dbug` as a target name. Span filters
+/// are unsupported because they can contain commas.
 fn is_directive(directive: &str) -> bool {
     const LEVELS: [&str; 6] = ["off", "error", "warn", "info", "debug", "trace"];
     let (target, level) = match directive.split_once('=') {
@@ -121,10 +120,10 @@ mod tests {
     fn what_is_wrong_is_named() {
         assert!(refused("").starts_with("the filter is empty"));
         assert!(refused(" , ").starts_with("the filter is empty"));
-        assert!(refused("dbug").starts_with("`dbug` is no directive"));
-        assert!(refused("info,operator=loud").starts_with("`operator=loud` is no"));
-        assert!(refused("info,").starts_with("`` is no directive"));
-        assert!(refused("=debug").starts_with("`=debug` is no"));
+        assert!(refused("dbug").starts_with("invalid directive `dbug`"));
+        assert!(refused("info,operator=loud").starts_with("invalid directive `operator=loud`"));
+        assert!(refused("info,").starts_with("invalid directive ``"));
+        assert!(refused("=debug").starts_with("invalid directive `=debug`"));
         assert!(refused(&"a".repeat(1001)).contains("1001 bytes"));
     }
 }

@@ -1,6 +1,6 @@
-//! One event as one flat JSON object: the fields of its spans stand beside its own,
-//! so that a filter reads `.cluster` and not `.spans[0].cluster`. Where two have the
-//! same name the event's wins, then that of the inner span. Never drops a field.
+//! Formats each event as a flat JSON object that includes its span fields, so queries use
+//! `.cluster` instead of `.spans[0].cluster`. On a name collision the event takes precedence, then
+//! the innermost span.
 
 use std::fmt::{self, Debug};
 
@@ -12,10 +12,9 @@ use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, FormattedFields};
 use tracing_subscriber::registry::LookupSpan;
 
-/// Keys that each line begins with; a field of such a name gets a mark.
+/// Keys that start every line. A field with one of these names gets a `_` suffix.
 const OWN: [&str; 4] = ["timestamp", "level", "target", "message"];
 
-/// The format.
 pub(crate) struct Json;
 
 impl<S, N> FormatEvent<S, N> for Json
@@ -46,7 +45,7 @@ where
         fields.extend(own.0);
         let mut timestamp = String::new();
         SystemTime.format_time(&mut Writer::new(&mut timestamp))?;
-        // Lines of the log crate come under one target and name theirs in a field.
+        // Records from the `log` crate carry their real target in a field.
         let logged = fields.remove("log.target");
         fields.retain(|name, _| !name.starts_with("log."));
         let metadata = event.metadata();
@@ -128,7 +127,7 @@ mod tests {
         }
     }
 
-    /// The lines, without their times.
+    /// Captures log lines and removes their timestamps.
     fn lines(of: impl FnOnce()) -> Vec<Value> {
         let kept = Kept::default();
         let writer = kept.clone();

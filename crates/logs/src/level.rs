@@ -1,6 +1,5 @@
-//! The filter in force, and the way back to the usual one: whoever opened the log
-//! need not remember to close it. Never opens it for ever; that is a matter of the
-//! command line.
+//! Temporary log filter overrides, which expire automatically. A permanent change requires
+//! `--log-level`.
 
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -11,10 +10,9 @@ use tracing_subscriber::{EnvFilter, Registry, reload};
 
 use crate::filter::Filter;
 
-/// As long as anybody can want to read along.
 pub(crate) const LONGEST: Duration = Duration::from_hours(24);
 
-/// Changes what this process logs; cheap to clone.
+/// A handle for changing the process's log filter. Cheap to clone.
 #[derive(Clone)]
 pub struct Level(Arc<Inner>);
 
@@ -27,7 +25,7 @@ struct Inner {
 #[derive(Default)]
 struct Present {
     changed: Option<Changed>,
-    /// How often it was changed: an older change's end must not undo a newer one.
+    /// Keeps the expiry of an old override from reverting a newer one.
     changes: u64,
 }
 
@@ -36,17 +34,17 @@ struct Changed {
     until: Instant,
 }
 
-/// Why nothing was changed.
+/// A failure to change the log filter.
 #[derive(Debug, thiserror::Error)]
 pub enum LevelError {
-    /// For no time at all, or for too long.
-    #[error("a filter is changed for at least 1 second and at most 24 hours, not for {seconds} s")]
+    /// The duration is out of range.
+    #[error("the duration must be at least 1 second and at most 24 hours, got {seconds} s")]
     Time {
-        /// What was asked for.
+        /// The requested duration.
         seconds: u64,
     },
-    /// The log is not ours.
-    #[error("the log of this process cannot be changed: {0}")]
+    /// The subscriber could not be reloaded, for example because another one is installed.
+    #[error("failed to change the log filter: {0}")]
     Reload(#[from] reload::Error),
 }
 
@@ -59,20 +57,20 @@ impl Level {
         }))
     }
 
-    /// What the process was started with.
+    /// Returns the filter that the process started with.
     pub fn usual(&self) -> &Filter {
         &self.0.usual
     }
 
-    /// Logs by `filter` for a time, then as usual again. Needs a runtime.
+    /// Applies `filter` temporarily. Requires a Tokio runtime.
     pub fn change(&self, filter: Filter, time: Duration) -> Result<(), LevelError> {
         if time < Duration::from_secs(1) || time > LONGEST {
             let seconds = time.as_secs();
             return Err(LevelError::Time { seconds });
         }
         let mut present = self.present();
-        // Before: it may be one that shows no WARN.
-        tracing::warn!(%filter, seconds = time.as_secs(), usual = %self.0.usual, "the log's filter is changed");
+        // Log first, because the new filter may suppress warnings.
+        tracing::warn!(%filter, seconds = time.as_secs(), startup_filter = %self.0.usual, "overriding the log filter");
         self.0.handle.reload(filter.to_env_filter())?;
         present.changes += 1;
         let changes = present.changes;
@@ -86,13 +84,13 @@ impl Level {
             if present.changes == changes
                 && let Err(error) = level.back(&mut present)
             {
-                tracing::warn!(%error, "the log's filter stays changed");
+                tracing::warn!(%error, "failed to restore the log filter");
             }
         });
         Ok(())
     }
 
-    /// As usual from now on.
+    /// Restores the startup filter.
     pub fn reset(&self) -> Result<(), LevelError> {
         self.back(&mut self.present())
     }
@@ -102,7 +100,7 @@ impl Level {
             self.0.handle.reload(self.0.usual.to_env_filter())?;
             present.changes += 1;
             present.changed = None;
-            tracing::warn!(filter = %self.0.usual, "the log's filter is as usual again");
+            tracing::warn!(filter = %self.0.usual, "restored the log filter");
         }
         Ok(())
     }
@@ -115,7 +113,7 @@ impl Level {
     }
 }
 
-/// The filter, and until when.
+/// Shows the active filter and the remaining time of an override.
 impl fmt::Display for Level {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let usual = &self.0.usual;

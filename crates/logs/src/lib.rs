@@ -1,6 +1,5 @@
-//! How the processes of Katazuke log: JSON lines or text on standard output, and a
-//! filter that can be changed for a while without a restart. Must never decide what
-//! is worth a line, and never end or hold up a process because of its log.
+//! Logging for all Katazuke processes: JSON or text on standard output, with a filter that can be
+//! overridden at runtime. Logging errors must not stop the process.
 
 mod answer;
 mod asked;
@@ -23,35 +22,33 @@ pub use filter::{Filter, FilterError};
 pub use level::{Level, LevelError};
 pub use served::{LOOPBACK, router, serve_on_socket};
 
-/// What a line looks like.
+/// The log output format.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum Format {
-    /// One JSON object a line, for programs.
+    /// One JSON object per line.
     #[default]
     Json,
-    /// For people.
+    /// Human-readable text.
     Text,
 }
 
-/// How a process logs.
-// A group has the name of its type by default, and those of processes are Options too.
+/// Logging options.
+// An explicit group ID avoids a collision with the struct that flattens this one.
 #[derive(Debug, Clone, Default, clap::Args)]
 #[group(id = "Logging")]
 pub struct Options {
-    /// What a line of the log looks like.
+    /// Log output format.
     #[arg(long, value_enum, default_value_t)]
     pub log_format: Format,
-    /// What is logged, as `level` or `target=level`, separated by commas; without it
-    /// what the environment says in RUST_LOG, or else `info`.
+    /// Log filter: comma-separated `level` or `target=level`. Defaults to RUST_LOG, then `info`.
     #[arg(long, value_name = "FILTER")]
     pub log_level: Option<Filter>,
 }
 
-/// The environment's filter, where the command line has none.
+/// Used when `--log-level` is not set.
 const ENVIRONMENT: &str = "RUST_LOG";
 
-/// Logs to standard output from now on. Does nothing to the log of an embedder that
-/// has one already.
+/// Installs a global subscriber that logs to standard output, unless one is already installed.
 pub fn start(options: &Options) -> Level {
     let mut options = options.clone();
     let environment = std::env::var(ENVIRONMENT).ok();
@@ -68,14 +65,14 @@ pub fn start(options: &Options) -> Level {
     let (subscriber, level) = subscriber(&options, io::stdout);
     let _set_already = subscriber.try_init();
     if let Some(error) = refused {
-        tracing::warn!(%error, used = %level.usual(), "{ENVIRONMENT} is not used");
+        tracing::warn!(%error, filter = %level.usual(), "ignoring invalid {ENVIRONMENT}");
     }
     level
 }
 
 type Filtered = Layered<reload::Layer<EnvFilter, Registry>, Registry>;
 
-/// What [`start`] installs, with another place for the lines.
+/// Builds the subscriber that [`init`] installs, with a custom writer.
 pub fn subscriber<W>(
     options: &Options,
     writer: W,
@@ -100,7 +97,7 @@ where
     (subscriber, Level::new(usual, handle))
 }
 
-/// <https://no-color.org>: any value that is not empty.
+/// Any non-empty `NO_COLOR` disables color (<https://no-color.org>).
 fn is_coloured() -> bool {
     io::stdout().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
 }

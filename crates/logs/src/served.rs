@@ -1,6 +1,5 @@
-//! Where a running process is told what to log: a path on the operator's loopback,
-//! and a socket in the agent's run directory. Both are for those who may exec in the
-//! Pod, and for nobody else. Never says anything of what was logged.
+//! The HTTP endpoint for the log filter. The operator serves it on loopback and the agent on a Unix
+//! socket, so it is only reachable from inside the Pod.
 
 use std::fs::{self, Permissions};
 use std::io;
@@ -18,12 +17,11 @@ use tokio::net::UnixListener;
 use crate::filter::Filter;
 use crate::level::{Level, LevelError};
 
-/// Where an operator answers by default.
+/// The operator's default local address.
 pub const LOOPBACK: &str = "127.0.0.1:8081";
-/// The path.
 pub(crate) const PATH: &str = "/log-level";
 
-/// What is asked for.
+/// The body of a PUT request.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Change {
@@ -31,8 +29,8 @@ pub(crate) struct Change {
     pub(crate) seconds: u64,
 }
 
-/// GET: the filter. PUT: another one for a time. DELETE: the usual one. Answers are
-/// sentences.
+/// GET returns the filter, PUT overrides it temporarily and DELETE restores it. Responses are plain
+/// text.
 pub fn router(level: Level) -> Router {
     Router::new()
         .route(PATH, get(present).put(change).delete(reset))
@@ -70,14 +68,13 @@ fn answered(level: &Level, done: Result<(), LevelError>) -> (StatusCode, String)
     }
 }
 
-/// Serves on a socket that its owner alone may use, in place of one that a former
-/// process left.
+/// Serves the endpoint on an owner-only Unix socket, replacing any stale one.
 pub async fn serve_on_socket(path: &Path, level: Level) -> io::Result<()> {
     let listener = listen(path)?;
     axum::serve(listener, router(level)).await
 }
 
-/// It has its name only once it has its mode.
+/// Binds at a temporary path, so that permissions are set before the socket gets its name.
 fn listen(path: &Path) -> io::Result<UnixListener> {
     let fresh = path.with_extension("new");
     match fs::remove_file(&fresh) {

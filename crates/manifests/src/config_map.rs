@@ -1,6 +1,7 @@
-//! my.cnf: defaults and what the user set. Never a forced setting: the agent
-//! gives those on mysqld's command line, which wins over any file, and never
-//! anything that is switched at run time.
+//! Generates my.cnf from defaults and `spec.config`. The agent passes managed settings on the
+//! mysqld command line, which takes precedence, or sets them at runtime.
+//!
+//! The generated text, including its comments, must stay byte-identical across operator versions.
 
 use crate::labels::{self, Component};
 use crate::validate::ValidatedCluster;
@@ -9,7 +10,7 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use std::collections::BTreeMap;
 use wire::layout;
 
-/// Settings that the user may change (docs/clustering, section 15, rows D).
+/// Overridable defaults as (name, value, comment). See docs/clustering.md, section 15.
 const DEFAULTS: [(&str, &str, &str); 4] = [
     (
         "skip_name_resolve",
@@ -33,8 +34,8 @@ const DEFAULTS: [(&str, &str, &str); 4] = [
     ),
 ];
 
-/// What follows is the user's.
-/// Stored in the ConfigMap and parsed again, so this text must not be reworded.
+/// Precedes the user's settings. It is stored in the ConfigMap and parsed again, so it must not be
+/// reworded.
 const CHOSEN: &str = "# From spec.config.";
 
 /// The ConfigMap with my.cnf.
@@ -50,7 +51,7 @@ pub fn config_map(cluster: &ValidatedCluster) -> ConfigMap {
     }
 }
 
-/// What mysqld reads.
+/// Renders the cluster's my.cnf.
 pub fn my_cnf(cluster: &ValidatedCluster) -> String {
     let chosen: Vec<String> = cluster.config.keys().map(|key| spelled(key)).collect();
     let mut file = format!(
@@ -72,7 +73,7 @@ pub fn my_cnf(cluster: &ValidatedCluster) -> String {
     file
 }
 
-/// `spec.config`, as it was when this file was made.
+/// Recovers `spec.config` from a generated my.cnf.
 pub fn config_in(my_cnf: &str) -> BTreeMap<String, String> {
     let lines = my_cnf.lines().skip_while(|line| *line != CHOSEN).skip(1);
     let settings = lines.filter_map(|line| line.split_once(" = "));
@@ -81,15 +82,14 @@ pub fn config_in(my_cnf: &str) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// One spelling for the many in which mysqld takes a name.
 fn spelled(key: &str) -> String {
     let name = key.to_ascii_lowercase().replace('-', "_");
     name.strip_prefix("loose_")
         .map_or(name.clone(), str::to_owned)
 }
 
-/// A value as an option file needs it: a `#` would begin a comment, and blanks
-/// at the ends would be lost.
+/// Quotes a value if needed. In an option file, `#` starts a comment and surrounding whitespace is
+/// trimmed.
 fn quoted(value: &str) -> String {
     let plain = |b: u8| b.is_ascii_alphanumeric() || b"_-+.,:;=/@%*".contains(&b);
     if value.bytes().all(plain) {
@@ -98,7 +98,6 @@ fn quoted(value: &str) -> String {
     format!("\"{}\"", value.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
-/// The other way round.
 fn unquoted(value: &str) -> String {
     let Some(inner) = value
         .strip_prefix('"')

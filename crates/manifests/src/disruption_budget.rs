@@ -1,8 +1,9 @@
-//! How many instances may be evicted at once. None for a single instance: it
-//! would block every drain for ever. Counted from below: for Pods without a
-//! workload that can be scaled the disruption controller cannot evaluate
-//! maxUnavailable and allows nothing (Kubernetes documentation, "Specifying a
-//! Disruption Budget", arbitrary controllers).
+//! The PodDisruptionBudget, which allows one eviction at a time. A single instance gets none,
+//! because it would block node drains.
+//!
+//! It uses minAvailable, because the disruption controller cannot evaluate maxUnavailable for Pods
+//! without a scalable workload (Kubernetes documentation, "Specifying a Disruption Budget",
+//! arbitrary controllers).
 
 use crate::labels::{self, Component};
 use crate::validate::ValidatedCluster;
@@ -10,9 +11,8 @@ use crate::{names, owner};
 use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
-/// The budget, if there is more than one instance. `instances` counts those
-/// that leave, too: as long as they acknowledge, they are not to be evicted two
-/// at a time, whatever `spec.replicas` is by then.
+/// Builds the budget if there is more than one instance. `instances` includes those being removed
+/// by a scale-down, because they may still acknowledge transactions.
 pub fn disruption_budget(
     cluster: &ValidatedCluster,
     instances: u32,

@@ -1,24 +1,22 @@
-//! Who we are to the API server: one field manager per concern (D5), the fields
-//! that each owns, and what happens when another manager owns one of them. The
-//! page docs/field-ownership.md is made from this table, and a test compares it
-//! with what the builders write. Never forces on the first try.
+//! Server-side apply field managers, the fields they own and the conflict policy. The table
+//! generates docs/field-ownership.md, and a test compares it with the builders' output.
 
 use std::fmt::Write as _;
 
 use crate::labels;
 
-/// A concern and the fields that it owns.
+/// The operator's field managers, one per concern.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum FieldManager {
     /// Pods, as they are created.
     Pods,
     /// Services: ports, selector, type, our labels and annotations.
     Services,
-    /// The role label of a Pod, and of its claim, where the last one stays.
+    /// Role labels on Pods, and the last role on PVCs.
     Routing,
-    /// Claims: size, labels, ownerReference by deletion policy.
+    /// PVCs: size, labels and the owner reference that implements the deletion policy.
     Volumes,
-    /// The marks of a claim that is kept though no instance uses it, or no cluster.
+    /// Annotations on unused PVCs that are retained.
     Retention,
     /// Secrets: data, labels.
     Secrets,
@@ -30,22 +28,21 @@ pub enum FieldManager {
     Status,
 }
 
-/// What to do when another manager owns a field that we want.
+/// How to resolve a conflict with another field manager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OnConflict {
-    /// Safety: taken, with an event that names the other manager.
+    /// Take ownership of a safety-critical field and emit an Event that names the other manager.
     Take,
-    /// Everything else: yielded, with condition `FieldConflict`.
+    /// Leave the field unchanged and set the condition `FieldConflict`.
     Yield,
 }
 
-/// What all our managers begin with.
 const OURS: &str = "katazuke/";
 
-/// Labels that say what a Pod serves as.
+/// Labels that route traffic to a Pod.
 const ROUTING: [&str; 2] = [labels::ROLE, labels::READS];
 
-/// Labels by which we, and the selectors of Services, find an object.
+/// Labels that the operator and Services use to select objects.
 pub const IDENTITY: [&str; 6] = [
     labels::MANAGED_BY,
     labels::CLUSTER,
@@ -71,14 +68,14 @@ impl FieldManager {
         }
     }
 
-    /// One of ours, of this version or another: a field that it holds is moved
-    /// to its present manager without a word.
+    /// Whether the manager belongs to any Katazuke version. Its fields move to the current manager
+    /// without a reported conflict.
     pub fn is_ours(manager: &str) -> bool {
         manager.starts_with(OURS)
     }
 
-    /// One of ours that this version has nothing for in objects of this kind:
-    /// what it holds there is given up.
+    /// Whether this is a Katazuke manager that is no longer used for this kind. The operator
+    /// releases its fields.
     pub fn is_former(manager: &str, kind: &str) -> bool {
         let present = TABLE.iter().filter(|row| row.kind == kind);
         let mut present = present.map(|row| row.manager.name());
@@ -87,9 +84,9 @@ impl FieldManager {
 }
 
 impl OnConflict {
-    /// The written table. `field` is named as the API server names it in a
-    /// conflict. The Secrets that are applied hold certificates, which nobody else
-    /// can make; the application's is never applied.
+    /// Returns the policy for a field path from an API server conflict. Secret data is taken over
+    /// because applied Secrets hold certificates that only the operator can issue. The application
+    /// Secret does not use server-side apply.
     pub fn of(kind: &str, field: &str) -> Self {
         let label = field.strip_prefix(".metadata.labels.");
         let identity =
@@ -105,16 +102,16 @@ impl OnConflict {
     }
 }
 
-/// What one manager writes of one kind of object.
+/// The fields that one manager owns in one kind of object.
 #[derive(Debug, Clone, Copy)]
 pub struct Row {
-    /// Who.
+    /// The owning manager.
     pub manager: FieldManager,
     /// Kind of the objects.
     pub kind: &'static str,
-    /// The fields, each with all that is below it.
+    /// Field paths, including their subfields.
     pub fields: &'static [&'static str],
-    /// Where a person sets what is in them.
+    /// Where the user configures these fields.
     pub set_in: &'static str,
 }
 
@@ -124,7 +121,7 @@ const META: [&str; 3] = [
     ".metadata.ownerReferences",
 ];
 
-/// Everything that is written, apart from events and the Lease of the leader.
+/// All fields that the operator writes, except in Events and the leader election Lease.
 pub const TABLE: &[Row] = &[
     Row {
         manager: FieldManager::Pods,
@@ -225,19 +222,19 @@ pub const TABLE: &[Row] = &[
     },
 ];
 
-/// Who writes objects of this kind apart from single fields.
+/// Returns the manager that creates objects of this kind.
 pub fn main_manager(kind: &str) -> Option<FieldManager> {
     let row = TABLE.iter().find(|row| row.kind == kind)?;
     Some(row.manager)
 }
 
-/// Where a person sets what Katazuke writes into objects of this kind.
+/// Describes where the user configures objects of this kind.
 pub fn set_in(kind: &str) -> Option<&'static str> {
     let row = TABLE.iter().find(|row| row.kind == kind)?;
     Some(row.set_in)
 }
 
-/// docs/field-ownership.md.
+/// Renders docs/field-ownership.md.
 pub fn page() -> String {
     let mut page = HEAD.to_owned();
     for row in TABLE {

@@ -1,5 +1,5 @@
-//! Tests: every field of a validated cluster shows in some object, and a Pod's
-//! mark changes exactly when its instance has to be restarted.
+//! Tests that every spec field affects a generated object, and that the Pod spec hash changes
+//! exactly when a restart is required.
 
 use crate::field_manager::TABLE;
 use crate::{
@@ -25,7 +25,7 @@ fn shop() -> ValidatedCluster {
     validate(&cluster).unwrap()
 }
 
-/// Everything that is built for one instance, with who writes it.
+/// All objects for one instance, with their field managers.
 fn objects(cluster: &ValidatedCluster) -> Vec<(FieldManager, Value)> {
     use FieldManager::{Config, Disruption, Pods, Secrets, Volumes};
     let services = services(cluster);
@@ -79,8 +79,7 @@ fn map(key: &str) -> BTreeMap<String, String> {
 }
 
 fn changes() -> Vec<Change> {
-    // A new field does not compile here until it is given a change below, or is
-    // one of those that no object shows.
+    // A new field fails to compile here. Add a mutation for it below, unless it affects no object.
     let ValidatedCluster {
         name: _,
         namespace: _,
@@ -119,7 +118,7 @@ fn changes() -> Vec<Change> {
         replica_service: _,
         deletion_policy: _,
         protection: _,
-        // Read by the operator; no object shows it.
+        // Used by the operator only.
         blast_class_max: _,
     } = shop();
     let mut changes: Vec<Change> = vec![
@@ -207,11 +206,11 @@ fn every_field_of_a_validated_cluster_shows_in_an_object() {
     for (field, change) in changes() {
         let mut changed = shop();
         change(&mut changed);
-        assert_ne!(changed, shop(), "{field}: the change changes nothing");
+        assert_ne!(changed, shop(), "{field}: the mutation has no effect");
         assert_ne!(
             everything(&changed),
             everything(&shop()),
-            "{field} is forgotten"
+            "{field} affects no object"
         );
     }
 }
@@ -224,7 +223,7 @@ fn mark(cluster: &ValidatedCluster, place: InstancePlace, agent: &str) -> String
 fn the_mark_changes_when_and_only_when_the_instance_has_to_be_restarted() {
     let marked = |cluster: &ValidatedCluster| mark(cluster, PLACE, "katazuke:1");
     let silent = [
-        // Kubernetes never changes these three of a resource.
+        // These three are immutable in Kubernetes.
         "name",
         "namespace",
         "uid",
@@ -248,7 +247,7 @@ fn the_mark_changes_when_and_only_when_the_instance_has_to_be_restarted() {
     }
 }
 
-/// The paths of everything that is set, down to a list or a plain value.
+/// Collects the paths of all lists and scalar values.
 fn paths(value: &Value, path: &str, found: &mut Vec<String>) {
     match value {
         Value::Object(fields) => {
@@ -282,7 +281,7 @@ fn what_is_written_is_in_the_table_of_owned_fields_and_nothing_else_is() {
             .iter()
             .find(|row| row.kind == kind && row.manager == manager);
         let fields = row
-            .unwrap_or_else(|| panic!("{kind} is in the table"))
+            .unwrap_or_else(|| panic!("{kind} is missing from the ownership table"))
             .fields;
         let mut written = Vec::new();
         paths(&object, "", &mut written);
@@ -302,13 +301,13 @@ fn what_is_written_is_in_the_table_of_owned_fields_and_nothing_else_is() {
             unused.retain(|one| Some(*one) != owned.map(|field| (kind, *field)));
         }
     }
-    // Written by the operator itself: no builder knows them.
+    // The operator writes these fields without a builder.
     let by_hand = ["/role", "/reads", "/kept-", "/retained-"];
     unused.retain(|(kind, field)| {
         let is_by_hand = by_hand.iter().any(|part| field.contains(part));
         !is_by_hand && *field != ".status" && *kind != "EndpointSlice"
     });
-    // The mark of what was applied last, which every applied object carries.
+    // The operator adds its last-applied annotation to every object.
     unused.retain(|(_, field)| *field != ".metadata.annotations");
     assert_eq!(unused, []);
 }
@@ -321,10 +320,8 @@ fn a_new_operator_image_does_not_roll_the_databases() {
     );
 }
 
-/// The mark of this very spec must never change: a Pod that an older version
-/// made from it would be restarted by the upgrade. If this test fails, a field
-/// was added to what is asked for, and has to be left out while it is default;
-/// what only the builders do is not in it.
+/// This hash must not change, or an operator upgrade would restart existing Pods. If a new spec
+/// field makes this test fail, skip serializing that field while it has its default value.
 #[test]
 fn a_new_version_of_the_builders_does_not_roll_the_databases() {
     let marked = mark(&shop(), PLACE, "katazuke:1");

@@ -1,8 +1,6 @@
-//! The mark by which a Pod built from another spec is recognised. It is made of
-//! what the user asked for, never of what a builder made of it: a new version of
-//! Katazuke builds some things otherwise, and must not restart one database for
-//! that. Mutating webhooks and the API server's defaults change a Pod, so it is
-//! never compared as a whole either.
+//! The hash that detects outdated Pods. It covers the user's spec instead of the generated Pod, so
+//! that builder changes in a new operator version restart no database. Pods cannot be compared
+//! directly, because webhooks and API server defaults modify them.
 
 use api::{PodTemplate, Resources};
 use k8s_openapi::api::core::v1::Pod;
@@ -16,22 +14,20 @@ use crate::pod::InstancePlace;
 use crate::quantity;
 use crate::validate::ValidatedCluster;
 
-/// Annotation of a Pod: the version of the builder that made it. Raised with
-/// every change of what is built from the same spec. A Pod of an older one is as
-/// good as it was: it becomes a new one when it is made anew for another reason.
+/// Pod annotation with the builder version, which increases whenever the same spec yields a
+/// different Pod. An older version does not trigger a restart.
 pub const TEMPLATE: &str = "mysql.katazuke.dev/template";
 /// The builder's version.
 pub(crate) const TEMPLATE_VERSION: u32 = 2;
 
-/// Annotation of a Pod: hash of what it was built from, for whoever looks.
+/// Pod annotation with the spec hash.
 pub const SPEC_HASH: &str = "mysql.katazuke.dev/spec-hash";
 
-/// The same as a variable of the container that installs the agent and ends:
-/// anybody may remove an annotation, but nobody a variable from a Pod that exists.
+/// Init container environment variable with the spec hash. Unlike the annotation, it is immutable.
 pub(crate) const SPEC_HASH_VARIABLE: &str = "KATAZUKE_SPEC_HASH";
 
-/// What a Pod was built from. `None` is unknown, and no sign of another spec: a Pod
-/// of template 1 had the annotation alone.
+/// Returns a Pod's spec hash. `None` means unknown, not outdated: template 1 stored it only in the
+/// annotation, which can be removed.
 pub fn spec_hash(pod: &Pod) -> Option<&str> {
     let containers = pod.spec.iter().flat_map(|spec| &spec.init_containers);
     let mut variables = containers.flatten().flat_map(|one| &one.env).flatten();
@@ -42,9 +38,8 @@ pub fn spec_hash(pod: &Pod) -> Option<&str> {
         .or_else(|| Some(annotations?.get(SPEC_HASH)?.as_str()))
 }
 
-/// What a Pod is compared by: every part of the spec that needs a restart to
-/// take effect. A field that is added later is left out while it has its
-/// default: else it would change the mark of everybody.
+/// The spec fields that need a restart to take effect. A new field must be skipped while it has its
+/// default value, or every existing hash would change.
 #[derive(Serialize)]
 struct Asked<'c> {
     ordinal: u32,
@@ -55,8 +50,8 @@ struct Asked<'c> {
     pod_template: &'c PodTemplate,
 }
 
-/// The mark of an instance's Pod. None only if the spec cannot be written as
-/// JSON, which no spec that was read from JSON can bring about.
+/// Computes the spec hash of an instance's Pod. Returns `None` only if serialization fails, which
+/// cannot happen for a spec parsed from JSON.
 pub(crate) fn mark(cluster: &ValidatedCluster, place: InstancePlace) -> Option<String> {
     let mut resources = cluster.resources.clone();
     by_value(&mut resources.requests);
@@ -69,7 +64,7 @@ pub(crate) fn mark(cluster: &ValidatedCluster, place: InstancePlace) -> Option<S
         config: &cluster.config,
         pod_template: &cluster.pod_template,
     };
-    // Struct fields in their order and maps sorted: the same bytes always.
+    // Deterministic: fields serialize in declaration order and maps are sorted.
     let bytes = serde_json::to_vec(&asked).ok()?;
     Some(hex(&Sha256::digest(bytes)))
 }

@@ -1,6 +1,5 @@
-//! Labels and selectors. The role label decides where the Services point, so it
-//! is never written by a builder: only the routing of a verified instance
-//! writes it.
+//! Labels, annotations and selectors. The role labels control Service routing, so builders do not
+//! set them. The operator adds them after it has verified an instance.
 
 use crate::validate::ValidatedCluster;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
@@ -8,56 +7,52 @@ use std::collections::BTreeMap;
 
 /// Name of the cluster that an object belongs to.
 pub const CLUSTER: &str = "mysql.katazuke.dev/cluster";
-/// Uid of the cluster that an object belongs to.
+/// UID of the cluster that an object belongs to.
 pub const CLUSTER_UID: &str = "mysql.katazuke.dev/cluster-uid";
-/// Number of the instance that an object belongs to.
+/// Ordinal of the instance that an object belongs to.
 pub const ORDINAL: &str = "mysql.katazuke.dev/ordinal";
 /// Generation of a volume.
 pub const GENERATION: &str = "mysql.katazuke.dev/generation";
-/// What a Pod serves as: [`ROLE_PRIMARY`], [`ROLE_REPLICA`] or, not verified, absent.
+/// The Pod's role: [`ROLE_PRIMARY`] or [`ROLE_REPLICA`]. Absent until verified.
 pub const ROLE: &str = "mysql.katazuke.dev/role";
-/// Value of [`ROLE`] for the Pod that takes writes.
+/// Value of [`ROLE`] for the primary.
 pub const ROLE_PRIMARY: &str = "primary";
-/// Value of [`ROLE`] for a Pod that takes reads.
+/// Value of [`ROLE`] for a replica.
 pub const ROLE_REPLICA: &str = "replica";
-/// With the value `true` on a Pod to which readers are led. A label of its own, so
-/// that a promotion leads writers to the new primary first, and readers away later.
+/// `true` on Pods that the replica Service selects. It is separate from [`ROLE`], so that a
+/// promotion can reroute writes first and reads later.
 pub const READS: &str = "mysql.katazuke.dev/reads";
-/// Of a claim and of the definition of clusters, with the value `true`: the API server
-/// refuses to delete them. People put the same label on a namespace.
+/// If `true` on a PVC, CRD or namespace, the API server rejects its deletion.
 pub const PROTECTED: &str = "mysql.katazuke.dev/protected";
-/// Of a namespace, with the value [`GAME_DAYS_ALLOWED`]: game days may break clusters in it.
+/// Namespace label. The value [`GAME_DAYS_ALLOWED`] allows fault injection.
 pub const GAME_DAYS: &str = "mysql.katazuke.dev/game-days";
 /// Value of [`GAME_DAYS`].
 pub const GAME_DAYS_ALLOWED: &str = "allowed";
-/// Annotation of a claim that is kept though no instance uses it: since when.
+/// Annotation on an unused PVC: when it became unused.
 pub const KEPT_SINCE: &str = "mysql.katazuke.dev/kept-since";
-/// Annotation of such a claim: why.
+/// Annotation on an unused PVC: why it is retained.
 pub const KEPT_BECAUSE: &str = "mysql.katazuke.dev/kept-because";
-/// Annotation of such a claim: the GTIDs on it, where they are known.
+/// Annotation on an unused PVC: its GTID set, if known.
 pub const KEPT_GTIDS: &str = "mysql.katazuke.dev/kept-gtids";
-/// Annotation of a claim whose cluster was deleted and retained it: since when, as
-/// far as an operator saw it.
+/// Annotation on a deleted cluster's PVC: when the operator observed the deletion.
 pub const RETAINED_SINCE: &str = "mysql.katazuke.dev/retained-since";
-/// Annotation of such a claim: the GTIDs that its agent told last.
+/// Annotation on a deleted cluster's PVC: the last reported GTID set.
 pub const RETAINED_GTIDS: &str = "mysql.katazuke.dev/retained-gtids";
-/// Annotation of a cluster, a request for a planned switchover: `<id>` or `<id> to=<ordinal or
-/// instance>`.
+/// Cluster annotation that requests a switchover: `<id>` or `<id> to=<ordinal or instance>`.
 pub const SWITCHOVER: &str = "mysql.katazuke.dev/switchover";
-/// Annotation of a cluster: the instances that a person keeps out of service, by name, with
-/// commas between them.
+/// Cluster annotation: comma-separated names of manually fenced instances.
 pub const FENCED: &str = "mysql.katazuke.dev/fenced";
-/// Who made an object.
+/// The tool that manages an object.
 pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 /// Value of [`MANAGED_BY`].
 pub const KATAZUKE: &str = "katazuke";
 
-/// What an object is for; Services select by it.
+/// The object's component. Used in Service selectors.
 pub const COMPONENT: &str = "app.kubernetes.io/component";
 
 pub(crate) type Labels = BTreeMap<String, String>;
 
-/// What an object is for, in the words of `app.kubernetes.io/component`.
+/// Values of `app.kubernetes.io/component`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Component {
     Instance,
@@ -79,7 +74,7 @@ impl Component {
     }
 }
 
-/// The usual name for what belongs together.
+/// The recommended label that groups an application's objects.
 const INSTANCE: &str = "app.kubernetes.io/instance";
 
 pub(crate) fn own(cluster: &ValidatedCluster, component: Component) -> Labels {
@@ -103,9 +98,8 @@ pub(crate) fn of_instance(
     labels
 }
 
-/// Without `app.kubernetes.io/instance`: a tool that tracks its objects by that
-/// label, such as Argo CD, takes a retained claim, which has no owner, for its
-/// own where the cluster is called like one of its applications, and prunes it.
+/// Omits `app.kubernetes.io/instance`. Tools such as Argo CD track objects by that label, and would
+/// prune a retained, ownerless PVC if an application has the cluster's name.
 pub(crate) fn of_volume(cluster: &ValidatedCluster, ordinal: u32, generation: u32) -> Labels {
     let mut labels = of_instance(cluster, Component::Instance, ordinal);
     labels.remove(INSTANCE);
@@ -113,7 +107,7 @@ pub(crate) fn of_volume(cluster: &ValidatedCluster, ordinal: u32, generation: u3
     labels
 }
 
-/// The Pods of the cluster's instances.
+/// Selects the cluster's instance Pods.
 pub(crate) fn instances(cluster: &ValidatedCluster) -> Labels {
     text([
         (CLUSTER, cluster.name.as_str()),
@@ -121,14 +115,14 @@ pub(crate) fn instances(cluster: &ValidatedCluster) -> Labels {
     ])
 }
 
-/// The Pods of the cluster's instances with one more label.
+/// Selects the cluster's instance Pods that also have the given label.
 pub(crate) fn instances_with(cluster: &ValidatedCluster, (key, value): (&str, &str)) -> Labels {
     let mut labels = instances(cluster);
     labels.insert(key.to_owned(), value.to_owned());
     labels
 }
 
-/// The Pods of a cluster's instances, as `kubectl get --selector` takes it.
+/// Returns the selector for a cluster's instance Pods in `kubectl get --selector` syntax.
 pub fn pods_of(cluster: &str) -> String {
     let component = Component::Instance.as_str();
     format!("{CLUSTER}={cluster},{COMPONENT}={component}")
@@ -141,7 +135,7 @@ pub(crate) fn selector(labels: Labels) -> LabelSelector {
     }
 }
 
-/// What the user added, with ours on top.
+/// Merges user labels with the operator's, which take precedence.
 pub(crate) fn with(added: &Labels, own: Labels) -> Labels {
     let mut labels = added.clone();
     labels.extend(own);

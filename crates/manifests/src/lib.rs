@@ -1,9 +1,6 @@
-//! From a spec to Kubernetes objects: `validate`, then one builder per kind.
-//! Pure: the same cluster gives the same objects, byte for byte. Never reads a
-//! clock, never makes a secret, never knows what is there already.
+//! Builds Kubernetes objects from a spec: `validate`, then one builder per kind.
 //!
-//! A builder writes only the fields that Katazuke owns; what is left out is
-//! left to others.
+//! Builders are pure and deterministic, and set only the fields that Katazuke owns.
 
 mod config_map;
 mod disruption_budget;

@@ -1,18 +1,16 @@
-//! Names of objects. One function per kind, so that a name is never put
-//! together anywhere else.
+//! The single source of object and DNS names.
 
 /// Pod of an instance, which is also the instance's name.
 pub fn instance(cluster: &str, ordinal: u32) -> String {
     format!("{cluster}-{ordinal}")
 }
 
-/// Volume claim of an instance; claims cannot be renamed, so a rebuild makes a
-/// new generation.
+/// PVC of an instance. PVCs cannot be renamed, so a rebuild uses a new generation.
 pub fn volume_claim(cluster: &str, ordinal: u32, generation: u32) -> String {
     format!("data-{cluster}-{ordinal}-{generation}")
 }
 
-/// Headless Service: names of the instances.
+/// Headless Service that provides the instances' DNS names.
 pub fn headless(cluster: &str) -> String {
     cluster.to_owned()
 }
@@ -27,8 +25,8 @@ pub fn replica_service(cluster: &str) -> String {
     format!("{cluster}-replica")
 }
 
-/// Clusters that cannot be in one namespace with this one, each with the Service that
-/// both need. No other kind of object has a name that two clusters could share.
+/// Returns the cluster names that would collide with this one in a namespace, each with the Service
+/// name that both need. Only Service names can collide.
 pub fn rivals(cluster: &str) -> Vec<(String, String)> {
     let needed = [primary_service(cluster), replica_service(cluster)];
     let theirs = needed.into_iter().map(|name| (name.clone(), name));
@@ -60,8 +58,7 @@ pub fn app_secret(cluster: &str) -> String {
     format!("{cluster}-app")
 }
 
-/// Secret with which a game day reaches the agents of a cluster. The rule is that there
-/// is none.
+/// Secret with the game day client certificate. Absent unless game days are enabled.
 pub fn game_day_secret(cluster: &str) -> String {
     format!("{cluster}-gameday")
 }
@@ -85,8 +82,7 @@ pub fn primary_host(namespace: &str, cluster: &str) -> String {
     format!("{}.{namespace}.svc", primary_service(cluster))
 }
 
-/// Every name that a certificate of this instance must carry: its own, and
-/// those of the Services through which clients reach it.
+/// Subject alternative names of an instance's certificate, including the Service names.
 pub fn certificate(namespace: &str, cluster: &str, ordinal: u32) -> Vec<String> {
     let own = format!("{}.{}", instance(cluster, ordinal), headless(cluster));
     [own, primary_service(cluster), replica_service(cluster)]
@@ -108,7 +104,7 @@ mod tests {
     use super::*;
     use std::collections::BTreeSet;
 
-    /// Everything of one cluster, by kind; instances and generations up to 2.
+    /// All object names of a cluster, by kind, for ordinals and generations up to 2.
     fn all(cluster: &str) -> BTreeSet<(&'static str, String)> {
         let mut all = BTreeSet::from([
             ("Service", headless(cluster)),
@@ -166,7 +162,7 @@ mod tests {
                 shared += both.len();
             }
         }
-        // x with two, x-1 with one, x-primary with one; each seen from both sides.
+        // x has two collisions, x-1 and x-primary one each. All are counted in both directions.
         assert_eq!(shared, 8);
     }
 }

@@ -1,11 +1,10 @@
-//! Ownership: what Kubernetes deletes with the cluster. Never on a volume
-//! claim that the policy retains.
+//! Owner references, through which Kubernetes garbage-collects a deleted cluster's objects.
 
 use crate::labels::Labels;
 use crate::validate::ValidatedCluster;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 
-/// The cluster as the owner of what it made.
+/// Returns the controller owner reference to the cluster.
 pub fn reference(cluster: &ValidatedCluster) -> OwnerReference {
     OwnerReference {
         api_version: format!("{}/{}", api::GROUP, api::VERSION),
@@ -17,7 +16,7 @@ pub fn reference(cluster: &ValidatedCluster) -> OwnerReference {
     }
 }
 
-/// Metadata of an object that goes when the cluster goes.
+/// Builds the metadata of an object owned by the cluster.
 pub(crate) fn owned(cluster: &ValidatedCluster, name: String, labels: Labels) -> ObjectMeta {
     ObjectMeta {
         name: Some(name),

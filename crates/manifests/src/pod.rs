@@ -1,5 +1,5 @@
-//! The Pod of one instance. Passes the restricted security profile, mounts
-//! secrets as files, and never carries the role label.
+//! Builds instance Pods, which meet the restricted Pod Security Standard and mount Secrets as
+//! files. The operator adds role labels later.
 
 use crate::hash::{self, SPEC_HASH, SPEC_HASH_VARIABLE, TEMPLATE, TEMPLATE_VERSION};
 use crate::labels::{self, Component};
@@ -25,13 +25,13 @@ use wire::layout;
 pub const MYSQLD: &str = "mysqld";
 /// Time for a switchover and a clean shutdown when a Pod is deleted.
 const GRACE_SECONDS: i64 = 60;
-/// Readable by the group that mysqld runs as, and by nobody else.
+/// Readable by mysqld's group, but not world-readable.
 const SECRET_MODE: i32 = 0o440;
 
-/// Which instance, and on which generation of its volume.
+/// Identifies an instance and its volume generation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InstancePlace {
-    /// The number in its name.
+    /// Instance ordinal.
     pub ordinal: u32,
     /// The generation of its volume.
     pub generation: u32,
@@ -108,7 +108,7 @@ fn pod_security(run_as_user: i64, fs_group: i64) -> PodSecurityContext {
         run_as_user: Some(run_as_user),
         run_as_group: Some(fs_group),
         fs_group: Some(fs_group),
-        // Changing the owner of every file of a large volume takes long.
+        // Recursively changing ownership is slow on a large volume.
         fs_group_change_policy: Some("OnRootMismatch".to_owned()),
         seccomp_profile: Some(SeccompProfile {
             type_: "RuntimeDefault".to_owned(),
@@ -130,7 +130,7 @@ pub(crate) fn restricted() -> SecurityContext {
     }
 }
 
-/// Copies the agent into the Pod and ends.
+/// Copies the agent binary into the Pod.
 fn agent(image: &str, mark: Option<String>) -> Container {
     let mark = mark.map(|mark| EnvVar {
         name: SPEC_HASH_VARIABLE.to_owned(),
@@ -153,12 +153,12 @@ fn agent(image: &str, mark: Option<String>) -> Container {
     }
 }
 
-/// Longer than a hand-over takes: a primary that is unready for a moment is a change of
-/// its Service, and kube-proxy would lead to the next primary a second later for it
-/// (decision 0004). Who serves is said by labels; this is for when no operator says it.
+/// Outlasts a switchover. A briefly unready primary would update the Service's endpoints and delay
+/// kube-proxy's switch to the new primary by a second (decision 0004). Labels control routing;
+/// readiness is the fallback while no operator is running.
 const UNREADY_AFTER_FAILURES: i32 = 4;
 
-/// The agent as the first process, and mysqld as its child.
+/// Runs the agent as PID 1, with mysqld as its child.
 fn mysqld(cluster: &ValidatedCluster, place: InstancePlace) -> Container {
     let api::Resources { requests, limits } = cluster.resources.clone();
     Container {
@@ -290,7 +290,7 @@ fn secret(name: String, only: Option<[&str; 3]>) -> SecretVolumeSource {
     }
 }
 
-/// On nodes of their own if there are enough, and in zones of their own.
+/// Prefers separate nodes and zones.
 fn apart(cluster: &ValidatedCluster) -> Affinity {
     let term = |key: &str, weight: i32| WeightedPodAffinityTerm {
         weight,

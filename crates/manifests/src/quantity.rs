@@ -1,13 +1,12 @@
-//! Kubernetes quantities by value, so that `6G` and `6000M` are one. Never a
-//! floating point number.
+//! Compares Kubernetes quantities by value with integer arithmetic, so `6G` equals `6000M`.
 
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
-/// Digits after the point that are kept: the smallest suffix is n.
+/// The fixed-point scale. The smallest suffix is `n`.
 const NANO: i128 = 1_000_000_000;
 
-/// The value in units of 10⁻⁹, rounded towards zero; None when the text is no
-/// quantity or is out of range.
+/// Returns the value in units of 10⁻⁹, rounded toward zero, or `None` if it is malformed or out of
+/// range.
 pub fn nano(quantity: &Quantity) -> Option<i128> {
     let text = quantity.0.trim();
     let number = text
@@ -22,8 +21,7 @@ pub fn nano(quantity: &Quantity) -> Option<i128> {
     Some(if negative { -magnitude } else { magnitude })
 }
 
-/// Whether two quantities have the same value; two that cannot be read are the
-/// same only letter by letter.
+/// Whether two quantities have the same value. Malformed ones are compared as strings.
 pub fn same(a: &Quantity, b: &Quantity) -> bool {
     match (nano(a), nano(b)) {
         (Some(a), Some(b)) => a == b,

@@ -1,5 +1,4 @@
-//! Secrets. What is in them is made elsewhere and given: a builder that made a
-//! key would make another one next time. Never an environment variable.
+//! Builds Secrets. Callers supply the keys and passwords, which keeps the builders deterministic.
 
 use crate::labels::{self, Component, Labels};
 use crate::validate::ValidatedCluster;
@@ -21,7 +20,7 @@ pub struct KeyPair {
     pub trust: String,
 }
 
-/// Never prints the key.
+/// Redacts the key.
 impl fmt::Debug for KeyPair {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("KeyPair").finish_non_exhaustive()
@@ -39,7 +38,7 @@ pub struct AppCredentials {
     pub database: String,
 }
 
-/// Never prints the password.
+/// Redacts the password.
 impl fmt::Debug for AppCredentials {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("AppCredentials")
@@ -48,7 +47,7 @@ impl fmt::Debug for AppCredentials {
     }
 }
 
-/// The certificate authority. Read by the operator only, mounted nowhere.
+/// Builds the CA Secret, which only the operator reads. No Pod mounts it.
 pub fn ca_secret(cluster: &ValidatedCluster, authority: &KeyPair) -> Secret {
     key_pair(
         cluster,
@@ -58,8 +57,7 @@ pub fn ca_secret(cluster: &ValidatedCluster, authority: &KeyPair) -> Secret {
     )
 }
 
-/// The certificate of one instance, and beside it that of whoever may break the
-/// instance on a game day, if anybody may.
+/// Builds an instance's TLS Secret, including the game day client certificate if there is one.
 pub fn tls_secret(
     cluster: &ValidatedCluster,
     ordinal: u32,
@@ -77,13 +75,13 @@ pub fn tls_secret(
     secret
 }
 
-/// With which a game day breaks the instances of this cluster.
+/// Builds the Secret with which the game day controller authenticates to agents.
 pub fn game_day_secret(cluster: &ValidatedCluster, client: &KeyPair) -> Secret {
     let name = names::game_day_secret(&cluster.name);
     key_pair(cluster, name, credentials(cluster), client)
 }
 
-/// What an application needs to connect.
+/// Builds the Secret with the application's connection details.
 pub fn app_secret(cluster: &ValidatedCluster, credentials: &AppCredentials, trust: &str) -> Secret {
     let AppCredentials {
         user,
@@ -152,7 +150,7 @@ fn secret<const N: usize>(
     }
 }
 
-/// For a part of a URI.
+/// Percent-encodes a URI component.
 fn escaped(text: &str) -> String {
     text.bytes()
         .map(|byte| {

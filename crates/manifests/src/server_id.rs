@@ -1,17 +1,16 @@
-//! mysqld's server_id. Semi-sync counts acknowledgements by it, so within a
-//! cluster it is never shared, nor reused while the volume before may live.
+//! Derives server_id. Semi-sync counts acknowledgements by server_id, so it must be unique in a
+//! cluster, including servers that may still run on replaced volumes.
 
 use sha2::{Digest, Sha256};
 
-/// Instances that can be told apart.
 const ORDINAL_BITS: u32 = 5;
-/// Generations of one instance until an id returns.
+/// IDs repeat when the volume generation overflows these bits.
 const GENERATION_BITS: u32 = 12;
-/// Clusters, so that one replicating from another rarely meets its own ids.
+/// A hash of the cluster UID makes collisions unlikely in cross-cluster replication.
 const CLUSTER_BITS: u32 = 14;
 
-/// The id of this instance on this generation of its volume; never 0, always
-/// with the highest bit set.
+/// Returns the server_id for an instance and volume generation. The highest bit is set, so it is
+/// nonzero.
 pub fn server_id(cluster_uid: &str, ordinal: u32, generation: u32) -> u32 {
     let digest = Sha256::digest(cluster_uid);
     let cluster = u32::from(digest[0]) << 8 | u32::from(digest[1]);

@@ -1,6 +1,5 @@
-//! Services. Where they point is decided by the role label alone. Never owns a
-//! nodePort, a clusterIP or anything else that Kubernetes or a load balancer
-//! fills in.
+//! Builds Services, which route by role labels. Values that Kubernetes or a load balancer
+//! allocates, such as nodePort, are left unset.
 
 use crate::labels::{self, Component, Labels};
 use crate::validate::ValidatedCluster;
@@ -18,7 +17,7 @@ pub(crate) const PORT_AGENT: &str = "agent";
 /// Name of the port of probes and metrics.
 pub(crate) const PORT_PROBES: &str = "probes";
 
-/// The port of the Services that lead by role, as an EndpointSlice has it.
+/// Returns the EndpointSlice port of the primary and replica Services.
 pub fn endpoint_port() -> EndpointPort {
     EndpointPort {
         name: Some(PORT_MYSQL.to_owned()),
@@ -31,7 +30,7 @@ pub fn endpoint_port() -> EndpointPort {
 /// The Services of a cluster.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Services {
-    /// Names of the instances, ready or not.
+    /// Provides DNS names for all instances, ready or not.
     pub headless: Service,
     /// The primary.
     pub primary: Service,
@@ -49,8 +48,8 @@ pub fn services(cluster: &ValidatedCluster) -> Services {
             &cluster.primary_service,
             Routed {
                 label: (labels::ROLE, labels::ROLE_PRIMARY),
-                // The label is put on by whoever verified the primary; waiting
-                // for a probe as well would only lengthen a failover.
+                // The operator labels only a verified primary. Also waiting for readiness would
+                // prolong a failover.
                 publish_not_ready_addresses: Some(true),
             },
         ),

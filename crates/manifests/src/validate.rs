@@ -1,6 +1,5 @@
-//! The second line of defence behind the CRD's rules, and the border behind
-//! which a spec is known to be good: builders take only a [`ValidatedCluster`].
-//! Never repairs a spec: it says what to write.
+//! Validates a spec again, in case the CRD rules did not apply to it. Builders accept only a
+//! [`ValidatedCluster`]. Invalid values are reported, not corrected.
 
 use api::{
     Adopt, Failover, MySQLCluster, MySQLClusterSpec, PodTemplate, Policy, Rebuild, Resources,
@@ -10,25 +9,25 @@ use std::collections::BTreeMap;
 
 use crate::quantity;
 
-/// A field that cannot be built on, and what to write instead.
+/// A validation error for one field.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{field}: {message}")]
 pub struct Invalid {
-    /// The field, as in the resource.
+    /// Path of the field.
     pub field: &'static str,
-    /// What to write.
+    /// How to correct the value.
     pub message: String,
 }
 
-/// A cluster that can be built. Made only by [`validate`].
+/// A cluster that passed [`validate`].
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct ValidatedCluster {
     /// Name of the resource.
     pub name: String,
-    /// Its namespace.
+    /// Namespace of the resource.
     pub namespace: String,
-    /// Its uid.
+    /// UID of the resource.
     pub uid: String,
     /// Number of instances, 1 to 9.
     pub replicas: u32,
@@ -38,23 +37,23 @@ pub struct ValidatedCluster {
     pub storage: Storage,
     /// CPU and memory of mysqld.
     pub resources: Resources,
-    /// Settings of mysqld, none of them forced.
+    /// mysqld options, none of which is a managed setting.
     pub config: BTreeMap<String, String>,
-    /// What the user adds to Pods.
+    /// Pod customization.
     pub pod_template: PodTemplate,
-    /// What the user adds to the primary's Service.
+    /// Primary Service customization.
     pub primary_service: ServiceTemplate,
-    /// What the user adds to the replicas' Service.
+    /// Replica Service customization.
     pub replica_service: ServiceTemplate,
     /// What happens to the volumes when the resource is deleted.
     pub deletion_policy: Policy,
     /// Whether the API server refuses the deletion.
     pub protection: bool,
-    /// The highest blast class that game days may use; none may break it without.
+    /// The highest blast class allowed for game days; `None` disallows them.
     pub blast_class_max: Option<u32>,
 }
 
-/// Everything that is wrong, not only the first thing.
+/// Validates a cluster and returns all errors.
 pub fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, Vec<Invalid>> {
     let mut found = Found(Vec::new());
     // Destructured, so that a new field cannot be forgotten here.
@@ -72,7 +71,7 @@ pub fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, Vec<Invalid>
         game_days,
         rebuild,
         failover,
-        // How the operator acts, which no object shows. Any value of them is good.
+        // These affect no generated object, and all their values are valid.
         durability: _,
         reads: _,
         offline: _,
@@ -122,7 +121,7 @@ pub fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, Vec<Invalid>
     }
 }
 
-/// Labels and annotations that begin like this are Katazuke's.
+/// Prefix of Katazuke's labels and annotations.
 const OURS: &str = "mysql.katazuke.dev/";
 
 struct Found(Vec<Invalid>);
@@ -163,7 +162,8 @@ impl Found {
         self.check(
             good,
             "metadata.name",
-            "write at most 40 lower-case letters, digits and hyphens, beginning with a letter",
+            "must have at most 40 lowercase letters, digits and hyphens, start with a letter \
+             and not end with a hyphen",
         );
         name.to_owned()
     }
@@ -172,7 +172,7 @@ impl Found {
         match u32::try_from(value) {
             Ok(number) if (1..=most).contains(&number) => number,
             Ok(_) | Err(_) => {
-                self.add(field, format!("write 1 to {most}"));
+                self.add(field, format!("must be between 1 and {most}"));
                 1
             }
         }
@@ -183,11 +183,11 @@ impl Found {
         self.check(
             good,
             "spec.image",
-            "name an image that holds mysqld 8.4 or 9.7, such as mysql:9.7",
+            "must be a MySQL 8.4 or 9.7 image, such as mysql:9.7",
         );
     }
 
-    /// What it names is looked for, never made.
+    /// Checks only the UID's syntax. The operator looks up the PVCs.
     fn adopt(&mut self, adopt: Option<&Adopt>) {
         let is_one = |uid: &str| {
             let fits = |c: char| c.is_ascii_alphanumeric() || c == '-';
@@ -196,7 +196,7 @@ impl Found {
         self.check(
             adopt.is_none_or(|adopt| is_one(&adopt.cluster_uid)),
             "spec.adopt.clusterUid",
-            "write the label mysql.katazuke.dev/cluster-uid of the volume claims",
+            "must match the PVC label mysql.katazuke.dev/cluster-uid",
         );
     }
 
@@ -205,7 +205,7 @@ impl Found {
         self.check(
             good,
             "spec.storage.size",
-            "write a size above 0, such as 20Gi",
+            "must be a positive size, such as 20Gi",
         );
     }
 
@@ -216,20 +216,20 @@ impl Found {
                 let (name, reason) = (row.name, row.reason);
                 self.add(
                     FIELD,
-                    format!("remove {name}: Katazuke sets it itself: {reason}"),
+                    format!("remove {name}: managed by Katazuke {reason}"),
                 );
             } else if !is_setting(key) {
-                self.add(FIELD, format!("{key:?} is no name of a setting"));
+                self.add(FIELD, format!("{key:?} is not a valid mysqld option name"));
             }
-            // A tab does no harm; anything else could begin a line of its own.
+            // Control characters other than tab could inject a line into my.cnf.
             if value.contains(|letter: char| letter.is_control() && letter != '\t') {
-                self.add(FIELD, format!("write the value of {key:?} as one line"));
+                self.add(FIELD, format!("the value of {key:?} must be a single line"));
             }
         }
     }
 
     fn pod_template(&mut self, template: &PodTemplate) {
-        let restricted = "write an id above 0, such as 999";
+        let restricted = "must be a non-root ID, such as 999";
         self.check(
             template.run_as_user > 0,
             "spec.podTemplate.runAsUser",
@@ -252,11 +252,11 @@ impl Found {
         self.ours(field, labels, &[OURS, "app.kubernetes.io/"]);
     }
 
-    /// Keys by which Katazuke finds its objects are not for others to set.
+    /// Rejects keys that the operator uses to select its objects.
     fn ours(&mut self, field: &'static str, keys: &BTreeMap<String, String>, ours: &[&str]) {
         for key in keys.keys() {
             if ours.iter().any(|prefix| key.starts_with(prefix)) {
-                self.add(field, format!("remove {key}: it is set by Katazuke"));
+                self.add(field, format!("remove {key}: its prefix is reserved"));
             }
         }
     }
@@ -273,7 +273,7 @@ impl Found {
         self.check(
             period_seconds(text).is_some(),
             field,
-            "write a number and s, m, h or d, such as 24h",
+            "must be a duration in s, m, h or d, such as 24h",
         );
     }
 }

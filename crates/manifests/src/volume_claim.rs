@@ -1,5 +1,4 @@
-//! The claim for an instance's volume. Its owner reference follows the deletion
-//! policy; nothing else here ever leads to the loss of data.
+//! Builds instance PVCs. A PVC has an owner reference only if the deletion policy is Delete.
 
 use crate::labels;
 use crate::pod::InstancePlace;
@@ -11,7 +10,7 @@ use k8s_openapi::api::core::v1::{
 };
 use std::collections::BTreeMap;
 
-/// The claim of one generation of an instance's volume.
+/// Builds the PVC for an instance and volume generation.
 pub fn volume_claim(cluster: &ValidatedCluster, place: InstancePlace) -> PersistentVolumeClaim {
     let InstancePlace {
         ordinal,

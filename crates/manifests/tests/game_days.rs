@@ -1,10 +1,7 @@
-//! The rights of whoever runs game days: least, and none to break anything before the
-//! owner of a namespace gives it.
+//! Tests that the game day controller has minimal permissions, and cannot inject faults until a
+//! namespace grants access.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test stops where its picture is wrong"
-)]
+#![allow(clippy::unwrap_used, reason = "a failed step ends the test")]
 
 use manifests::game_days;
 use serde_json::{Value, json};
@@ -14,7 +11,7 @@ fn of_kind(documents: &[Value], kind: &str) -> Vec<Value> {
     of_kind.cloned().collect()
 }
 
-/// `delete pods`, `get secrets shop-app`.
+/// Lists permissions in the form `delete pods` or `get secrets shop-app`.
 fn rights(role: &Value) -> Vec<String> {
     let list = |value: &Value| -> Vec<String> {
         let texts = value.as_array().into_iter().flatten();
@@ -40,7 +37,7 @@ fn everywhere_it_only_reads_and_writes_what_is_its_own() {
     let documents: Vec<Value> = files.into_iter().flat_map(|file| file.documents).collect();
     let bindings = of_kind(&documents, "ClusterRoleBinding");
     let [binding] = bindings.as_slice() else {
-        panic!("one binding is everywhere: {bindings:?}")
+        panic!("expected one ClusterRoleBinding: {bindings:?}")
     };
     let roles = of_kind(&documents, "ClusterRole");
     let bound = |role: &&Value| role["metadata"]["name"] == binding["roleRef"]["name"];

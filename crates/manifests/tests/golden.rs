@@ -1,10 +1,7 @@
-//! The objects of examples/shop.yaml, to the letter. `UPDATE_EXPECT=1 cargo
-//! test -p manifests` writes them anew; the difference is what to review.
+//! Snapshots of the objects built from examples/shop.yaml. Run with `UPDATE_EXPECT=1` to update
+//! them, then review the diff.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test stops where its picture is wrong"
-)]
+#![allow(clippy::unwrap_used, reason = "a failed step ends the test")]
 
 use api::MySQLCluster;
 use expect_test::{ExpectFile, expect_file};
@@ -119,9 +116,9 @@ fn one_instance_may_be_evicted_at_a_time_but_a_single_one_is_not_guarded() {
         budget.spec.unwrap().min_available
     };
     let one_at_a_time = |of: i32| Some(IntOrString::Int(of - 1));
-    assert_eq!(least(&single, 3), one_at_a_time(3), "two leave");
-    assert_eq!(least(&shop(), 5), one_at_a_time(5), "two leave");
-    assert_eq!(least(&shop(), 1), one_at_a_time(3), "two are to come");
+    assert_eq!(least(&single, 3), one_at_a_time(3), "scaling down");
+    assert_eq!(least(&shop(), 5), one_at_a_time(5), "scaling down");
+    assert_eq!(least(&shop(), 1), one_at_a_time(3), "scaling up");
 }
 
 #[test]
@@ -133,7 +130,7 @@ fn the_operator_is_installed_by_these_files() {
             .collect();
         let text = texts.join("---\n");
         match name {
-            // Compared by the tests of the api crate, and too long to read.
+            // Too long for a snapshot, and covered by the api crate's tests.
             "00-crd.yaml" => {
                 assert!(text.contains("kind: CustomResourceDefinition"));
                 let labels = &documents[0]["metadata"]["labels"];
@@ -147,7 +144,7 @@ fn the_operator_is_installed_by_these_files() {
                 expect_file!["golden/install-protection.yaml"].assert_eq(&text);
             }
             "30-operator.yaml" => expect_file!["golden/install-operator.yaml"].assert_eq(&text),
-            other => panic!("no picture of {other}"),
+            other => panic!("no snapshot for {other}"),
         }
     }
 }

@@ -1,9 +1,6 @@
-//! The second line of defence: what the CRD's rules refuse is refused here too.
+//! Tests that `validate` rejects the same specs as the CRD rules.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test stops where its picture is wrong"
-)]
+#![allow(clippy::unwrap_used, reason = "a failed step ends the test")]
 
 use api::MySQLCluster;
 use manifests::validate;
@@ -27,8 +24,8 @@ fn complaints(cluster: &MySQLCluster) -> Vec<String> {
     }
 }
 
-/// Rules about amounts and label texts only spare an error of the API server
-/// later; changes over time need the resource before.
+/// Cases that only the CRD rejects. The API server would reject invalid quantities and labels later
+/// anyway, and transition rules need the previous resource.
 const CRD_ONLY: [&str; 8] = [
     "limits-not-an-amount",
     "lowering-replicas",
@@ -73,9 +70,9 @@ fn everything_that_is_wrong_is_said_at_once() {
     assert_eq!(
         complaints(&bad),
         [
-            "spec.config: remove sync_binlog: Katazuke sets it itself: an acknowledged write would not survive a crash otherwise",
-            "spec.config: write the value of \"max_connections\" as one line",
-            "spec.replicas: write 1 to 9",
+            "spec.config: remove sync_binlog: managed by Katazuke for crash safety",
+            "spec.config: the value of \"max_connections\" must be a single line",
+            "spec.replicas: must be between 1 and 9",
         ]
     );
 }

@@ -1,9 +1,9 @@
-//! Exit codes of `katazuke agent archive`, by which the kubectl plugin knows
-//! what to say. 2 is a usage that is not known, as everywhere.
+//! Exit codes of `katazuke agent archive`, interpreted by the kubectl plugin. Code 2 is a usage
+//! error.
 
-/// It failed; the sentence is on standard error.
+/// General failure, described on standard error.
 pub const FAILED: u8 = 1;
-/// There is no mysqlbinlog in the image of mysqld.
+/// The MySQL image has no mysqlbinlog.
 pub const NO_MYSQLBINLOG: u8 = 3;
-/// There is no such archive, or no such file in it.
+/// The archive or file does not exist.
 pub const NOT_THERE: u8 = 4;

@@ -1,97 +1,95 @@
-//! Faults for game days: what an agent may be asked to break in its own instance,
-//! by a caller of its own. Never part of an [`Order`](crate::Order): an operator
-//! breaks nothing, and whoever breaks things orders nothing else.
+//! The agent's fault injection API, used by the game day controller. It is separate from the
+//! command API: the operator cannot inject faults, and the game day controller cannot send
+//! commands.
 
 use serde::{Deserialize, Serialize};
 
 use crate::order::Outcome;
 
-/// `POST` a [`FaultRequest`], answered by a [`FaultReply`]. Served only to the holder of
-/// the certificate that lies beside the agent's own.
+/// `POST` a [`FaultRequest`] to get a [`FaultReply`]. Requires the game day client certificate that
+/// is mounted with the agent's own.
 pub const PATH_FAULTS: &str = "/v1/faults";
 
-/// A fault that lasts is over after this, whatever was asked for.
+/// Upper limit on the duration of a fault.
 pub const FAULT_SECONDS_MAX: u32 = 1800;
 
-/// What is asked of an agent.
+/// A request to the fault injection API.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind")]
 pub enum FaultRequest {
-    /// Nothing but to say what is broken.
+    /// Report the fault status.
     Look,
-    /// Break this. Where it was done already, under the same id, the answer is
-    /// [`Outcome::Done`] and nothing is broken again.
+    /// Inject a fault. Repeating an ID has no effect and returns [`CommandOutcome::Done`].
     Inject(Injection),
-    /// Undo everything that is broken. Done also where there is nothing.
+    /// Revert all active faults. Succeeds if there are none.
     Undo,
 }
 
-/// One fault.
+/// A fault and its target.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Injection<F = Fault> {
-    /// Chosen by whoever asks, and never used for another fault.
+    /// Unique ID, chosen by the caller.
     pub id: String,
-    /// Uid of the MySQLCluster; an agent of another cluster refuses.
+    /// UID of the MySQLCluster. Agents of other clusters reject the request.
     pub cluster_uid: String,
-    /// The life of mysqld that is meant, as [`Faults::server`] told it. Another one is
-    /// never broken: a request that comes late finds that what it meant is gone.
+    /// The target process, from [`FaultStatus::server`]. This keeps a delayed request from
+    /// affecting a restarted process.
     pub server: String,
-    /// What to break.
+    /// The fault to inject.
     pub fault: F,
 }
 
-/// What an agent can break without a privilege. What lasts is undone by the agent's own
-/// timer, and whatever is left of it when an agent starts.
+/// Faults that an unprivileged agent can inject. The agent reverts them when they expire, and
+/// cleans up leftovers at startup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind")]
 pub enum Fault {
     /// SIGKILL to mysqld.
     Kill,
-    /// SIGTERM to mysqld, as from somebody who is not its agent: it shuts down, and may
-    /// answer OK to whoever waits.
+    /// SIGTERM to mysqld, simulating an external shutdown. Commits that are waiting for
+    /// acknowledgements may return success.
     Stop,
     /// SIGSTOP to mysqld, SIGCONT later.
     Freeze {
-        /// How long it lasts.
+        /// Duration of the fault.
         seconds: u32,
     },
-    /// SIGSTOP and SIGCONT in turn: mysqld runs for a fifth of the time.
+    /// Alternate SIGSTOP and SIGCONT so that mysqld runs 20% of the time.
     Slow {
-        /// How long it lasts.
+        /// Duration of the fault.
         seconds: u32,
     },
-    /// Take the room on the data volume up to a mark, and give it back later. Refused
-    /// where others would have none left: on the node's own disk, and on a file system
-    /// that is clearly larger than the volume was asked to be.
+    /// Temporarily fill the data volume. Rejected if the file system may be shared: it is the
+    /// node's own disk, or clearly larger than the PVC request.
     Fill {
-        /// How long it lasts.
+        /// Duration of the fault.
         seconds: u32,
-        /// How full it gets.
+        /// Target disk usage.
         percent: u8,
-        /// How large the volume was asked to be.
+        /// Requested size of the PVC.
         volume_bytes: u64,
     },
-    /// The agent answers neither operators nor peers. Whoever breaks things is answered.
+    /// Stop responding to the operator and peers. The fault API stays available.
     Silence {
-        /// How long it lasts.
+        /// Duration of the fault.
         seconds: u32,
     },
-    /// The accounts of the replicas are locked on their primary: a cut by MySQL's own
-    /// means, and no partition. Refused where nobody could replicate from.
+    /// Lock the replication accounts on the primary, without a network partition. Rejected on an
+    /// instance that is not a replication source.
     Cut {
-        /// How long it lasts.
+        /// Duration of the fault.
         seconds: u32,
     },
-    /// Settings that are forced are changed, as by hand: never one on which an
-    /// acknowledgement rests. Over as soon as somebody has put them back.
+    /// Change managed variables that do not affect durability. The fault ends as soon as they are
+    /// reverted.
     Change {
-        /// When the agent puts them back, where nobody has.
+        /// Timeout after which the agent reverts them itself.
         seconds: u32,
     },
 }
 
 impl Fault {
-    /// How long it lasts; 0 for what is over at once.
+    /// Returns the duration, or 0 for an instantaneous fault.
     pub const fn seconds(self) -> u32 {
         match self {
             Self::Kill | Self::Stop => 0,
@@ -105,32 +103,31 @@ impl Fault {
     }
 }
 
-/// What is broken, and what was.
+/// Active and finished faults.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Faults {
-    /// The present life of mysqld; `None` while it does not run.
+    /// Identifies the current mysqld process; `None` if it is not running.
     #[serde(default)]
     pub server: Option<String>,
-    /// Ids of the faults that last now.
+    /// IDs of active faults.
     #[serde(default)]
     pub active: Vec<String>,
-    /// Ids of those that are over, as far as this process remembers.
-    #[serde(default)]
+    /// IDs of the finished faults known to this process.
+    #[serde(default, rename = "over")]
     pub over: Vec<String>,
-    /// Of these, each [`Fault::Change`] that nobody but this agent has put back.
-    #[serde(default)]
+    /// IDs of finished [`AgentFault::Change`] faults that the agent had to revert itself.
+    #[serde(default, rename = "neglected")]
     pub neglected: Vec<String>,
-    /// Why nothing new is broken now, in a sentence: another cluster needs the operator. An
-    /// agent has no such reason.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    /// Why the operator rejects new faults: another cluster needs it. Agents do not set this.
+    #[serde(default, rename = "unwilling", skip_serializing_if = "Option::is_none")]
     pub unwilling: Option<String>,
 }
 
-/// Answer to a [`FaultRequest`].
+/// The response to a [`FaultRequest`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultReply {
-    /// What became of it.
+    /// Result of the request.
     pub outcome: Outcome,
-    /// What is broken after it.
+    /// Fault status after the request.
     pub faults: Faults,
 }

@@ -1,21 +1,21 @@
-//! Paths, ports and names that the Pod (built by `manifests`) and the agent in
-//! it must agree on. Never holds a value that a user may choose.
+//! Fixed paths, ports and names shared by the Pod spec and the agent.
 
 /// Mount point of the data volume.
 pub const VOLUME: &str = "/var/lib/mysql";
 /// mysqld's datadir, inside the data volume.
 pub const DATADIR: &str = "/var/lib/mysql/data";
-/// The agent's own files on the data volume: lock, persisted versions, marker, archive.
+/// The agent's files on the data volume: lock, persisted state, rollback marker and archives.
 pub const AGENT_DIR: &str = "/var/lib/mysql/katazuke";
-/// Tails that were undone, a directory each.
+/// Rolled-back transactions, one subdirectory per rollback.
 pub const ARCHIVE_DIR: &str = "/var/lib/mysql/katazuke/archive";
-/// Memory-backed directory: socket, incarnation token, init file. Gone with the Pod or a reboot.
+/// Memory-backed directory for the socket, incarnation token and init file. Cleared by Pod deletion
+/// or a node reboot.
 pub const RUN_DIR: &str = "/run/katazuke";
-/// Where the agent is asked what it logs, by `katazuke log-level`.
+/// The agent's socket for `katazuke log-level`.
 pub const LOG_SOCKET: &str = "/run/katazuke/log.sock";
 /// Where the init container copies the agent to.
 pub const BIN_DIR: &str = "/katazuke/bin";
-/// The agent's program inside the mysqld container.
+/// The agent binary inside the mysqld container.
 pub const AGENT_BIN: &str = "/katazuke/bin/katazuke";
 /// Mounted ConfigMap; holds [`MY_CNF_FILE`].
 pub const CONFIG_DIR: &str = "/etc/katazuke/mysql";
@@ -29,8 +29,7 @@ pub const TLS_CA: &str = "ca.crt";
 pub const TLS_CERT: &str = "tls.crt";
 /// The instance's private key.
 pub const TLS_KEY: &str = "tls.key";
-/// The certificate of whoever may break this instance on a game day. The rule is that
-/// there is none.
+/// The client certificate allowed to inject faults. Absent unless game days are enabled.
 pub const TLS_GAMEDAY: &str = "gameday.crt";
 /// Mounted application Secret: files `user`, `password`, `database`.
 pub const APP_DIR: &str = "/etc/katazuke/app";
@@ -44,29 +43,28 @@ pub const AGENT_PORT: u16 = 8443;
 /// Plain HTTP for the kubelet and Prometheus: `/startupz`, `/livez`, `/readyz`, `/metrics`.
 pub const PROBE_PORT: u16 = 8080;
 
-/// mysqld's basename of binlog files (forced: renaming would orphan them).
+/// Base name of the binary logs. Fixed, because changing it would orphan existing files.
 pub const BINLOG_BASENAME: &str = "binlog";
-/// mysqld's basename of relay log files.
+/// Base name of the relay logs.
 pub const RELAY_LOG_BASENAME: &str = "relay";
 
-/// Common name in the operator's client certificate; agents take orders from nobody else.
+/// Common name of the operator's client certificate, which agents require for commands.
 pub const OPERATOR_COMMON_NAME: &str = "katazuke-operator";
-/// Common name in the certificate of whoever runs game days; never enough by itself.
+/// Common name of the game day client certificate. The name alone does not authorize a client.
 pub const GAMEDAY_COMMON_NAME: &str = "katazuke-gameday";
-/// Organisation in the leaf certificate of an instance. The common name is the
-/// instance's name `<cluster>-<ordinal>`; the replication account of an
-/// instance is bound to this subject.
+/// Organization of an instance certificate, whose common name is `<cluster>-<ordinal>`. The
+/// instance's replication account requires this subject.
 pub const INSTANCE_ORGANISATION: &str = "katazuke-instance";
 
 /// Arguments of `katazuke agent run`, without the leading dashes.
 pub mod args {
     /// Pod name `<cluster>-<ordinal>`.
     pub const INSTANCE: &str = "instance";
-    /// Uid of the MySQLCluster resource.
+    /// UID of the MySQLCluster resource.
     pub const CLUSTER_UID: &str = "cluster-uid";
     /// mysqld's server_id.
     pub const SERVER_ID: &str = "server-id";
-    /// Which volume of the instance it has: 0, unless that was replaced.
+    /// Volume generation: 0 until the PVC is replaced.
     pub const GENERATION: &str = "generation";
     /// Name by which other instances reach this one (a DNS name in Kubernetes).
     pub const ADVERTISE: &str = "advertise";

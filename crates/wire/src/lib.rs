@@ -1,9 +1,9 @@
-//! The contract between operator and agent: what an agent says about its
-//! instance and what it may be ordered to do. JSON over HTTP/2, mutual TLS.
+//! The protocol between the operator and agents: JSON over HTTP/2 with mutual TLS.
 //!
-//! An agent lives for months under newer operators, so: fields are only added,
-//! every new field has a default, unknown fields are ignored. Never depends on
-//! `core`, whose types must stay free to change; never does I/O.
+//! Agents may run for months under newer operators, so changes must be additive: new fields have
+//! defaults and unknown fields are ignored. This crate is independent of `core`, so that core's
+//! types can change freely. Section numbers and rule IDs refer to docs/clustering.md, and fact
+//! numbers to docs/mysql-facts.md.
 
 pub mod archive_exit;
 mod display;
@@ -31,18 +31,18 @@ pub use state::{
 
 pub use trial::{Trial, Tried};
 
-/// `GET`: a stream of JSON lines, one [`Frame`] each; full state first, then
-/// every change, and a heartbeat at least each [`HEARTBEAT_MILLISECONDS`].
+/// `GET` a stream with one JSON [`WatchFrame`] per line: the initial state, every change, and a
+/// heartbeat at least every [`HEARTBEAT_MILLISECONDS`].
 pub const PATH_WATCH: &str = "/v1/watch";
-/// `POST` an [`Order`], answered by a [`Reply`].
+/// `POST` a [`CommandRequest`] to get a [`CommandResponse`].
 pub const PATH_ORDER: &str = "/v1/order";
-/// `POST` a [`Question`], answered by a [`Testimony`]; for instances of the same
-/// cluster, not for operators.
+/// `POST` a [`PeerStatusRequest`] to get a [`PeerStatus`]. Only for agents of the same cluster.
 pub const PATH_PEER: &str = "/v1/peer";
-/// `POST` a [`Trial`], answered by [`Tried`]. An older agent has no such path.
+/// `POST` a [`ConfigValidationRequest`] to get a [`ConfigValidationResponse`]. Older agents lack
+/// this route.
 pub const PATH_TRIAL: &str = "/v1/trial";
-/// Longest silence on a healthy watch stream.
+/// Maximum interval between frames on a healthy watch stream.
 pub const HEARTBEAT_MILLISECONDS: u64 = 250;
-/// Exit code of `katazuke agent mysql` where the image of mysqld has no client, as of
-/// a shell; any other is the client's.
+/// Exit code of `katazuke agent mysql` if the image has no mysql client, like a shell's "command
+/// not found". Other codes come from the client.
 pub const NO_CLIENT: u8 = 127;

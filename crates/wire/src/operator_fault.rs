@@ -1,61 +1,59 @@
-//! Faults of the operator itself, for game days. They are asked for and told in one
-//! ConfigMap beside it: it needs no port and no certificate for them, and whoever asks
-//! no right but to that object. Never part of what an agent is asked.
+//! Fault injection into the operator. Requests and status are exchanged through a ConfigMap in its
+//! namespace, which needs no port or certificate, only RBAC access to that object.
 
 use serde::{Deserialize, Serialize};
 
-/// Names the clusters whose game days may break the operator.
+/// Environment variable that lists the clusters whose game days may inject operator faults.
 pub const VARIABLE: &str = "KATAZUKE_OPERATOR_FAULTS";
-/// The ConfigMap. There is one only while whoever runs the operator lets game days break it.
+/// Name of the ConfigMap, which exists only while operator faults are enabled.
 pub const CONFIG_MAP: &str = "katazuke-operator-faults";
-/// Key of the clusters whose game days may: `namespace/name`, one a line. The operator's.
+/// Key for the allowed clusters, one `namespace/name` per line. Written by the operator.
 pub const ALLOWED: &str = "allowed";
-/// Key of its [`Faults`](crate::Faults), as JSON. The operator's.
+/// Key for the JSON [`FaultStatus`](crate::FaultStatus). Written by the operator.
 pub const TOLD: &str = "told";
-/// Key of an [`Injection`](crate::Injection), as JSON, by whoever runs game days. It is
-/// broken for as long as it stands here, and never for longer than it lasts.
+/// Key for a JSON [`FaultInjection`](crate::FaultInjection). Written by the game day controller.
+/// The fault ends when it expires or the key is removed.
 pub const ASKED: &str = "asked";
 
-/// No fault of an operator lasts longer, whatever was asked for: every cluster needs it.
+/// Upper limit on the duration of an operator fault, which affects every cluster.
 pub const OPERATOR_FAULT_SECONDS_MAX: u32 = 120;
 
-/// What an operator can be made to suffer. All of it happens on its own way to the API
-/// server, and ends with the process.
+/// A fault in the operator's Kubernetes client. It does not outlive the process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind")]
 pub enum OperatorFault {
-    /// Every call is refused.
+    /// Every request fails.
     FailApi {
-        /// How long it lasts.
+        /// Duration of the fault.
         seconds: u32,
     },
-    /// Every answer comes late.
+    /// Every response is delayed.
     SlowApi {
-        /// How long it lasts.
+        /// Duration of the fault.
         seconds: u32,
     },
-    /// Every write is refused, as if somebody else had written before.
+    /// Every write fails with a conflict.
     ConflictApi {
-        /// How long it lasts.
+        /// Duration of the fault.
         seconds: u32,
     },
-    /// The process ends instead of its next write.
+    /// The process exits before its next write.
     CrashBeforeWrite,
-    /// The process ends when its next write is done, and before it hears so.
+    /// The process exits after its next write, before handling the response.
     CrashAfterWrite,
-    /// The lease cannot be renewed, until another process has it.
+    /// Lease renewal fails until another process acquires the Lease.
     LoseLease,
 }
 
 impl OperatorFault {
-    /// How long it lasts, or waits for the moment that it needs.
+    /// Returns how long the fault lasts, or waits for its trigger.
     pub const fn seconds(self) -> u32 {
         match self {
             Self::FailApi { seconds }
             | Self::SlowApi { seconds }
             | Self::ConflictApi { seconds } => seconds,
             Self::CrashBeforeWrite | Self::CrashAfterWrite => 60,
-            // A lease has six; whoever stands by notices within three more.
+            // The Lease expires after 6 s, and the standby notices within another 3 s.
             Self::LoseLease => 12,
         }
     }

@@ -1,262 +1,264 @@
-//! Orders. Each carries the version that it rests on (R2) and its own
-//! precondition, which the agent checks at the moment of acting.
+//! Commands from the operator to an agent. Each carries the HA record version it is based on (R2),
+//! and has preconditions that the agent checks at execution time.
 
 use gtid::{GtidSet, Uuid};
 use serde::{Deserialize, Serialize};
 
 use crate::{peer::Topology, state::AgentState};
 
-/// The record's label and version; only `version` is ever compared (R2).
+/// A revision of the HA record. Only `version` determines staleness (R2).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Stamp {
     /// Highest version of `status.ha` seen.
     pub version: u64,
-    /// The epoch that belongs to it; a label.
+    /// The epoch at that version. Informational.
     pub epoch: u64,
 }
 
-/// What an acknowledgement of a replica proves (section 3).
+/// The guarantee that a replica's acknowledgement gives (section 3).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Acknowledge {
     /// The transaction is written to its relay log.
     Received,
-    /// It is fsynced there. What holds where nothing is said: it is never too little.
+    /// The relay log is also fsynced. This is the default because it is the safer level.
     #[default]
     Fsynced,
 }
 
-/// Where another instance is reached by this one's mysqld.
+/// The address and identity of a replication source or clone donor.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Endpoint {
     /// Instance name `<cluster>-<ordinal>`.
     pub instance: String,
-    /// DNS name or address; the certificate must carry it.
+    /// DNS name or IP address, which must match the certificate.
     pub host: String,
     /// TCP port of mysqld.
     pub port: u16,
-    /// The server's uuid; the agent refuses to follow another one.
+    /// Expected server_uuid. The agent refuses to replicate from any other server.
     pub uuid: Uuid,
 }
 
-/// One order to one agent.
+/// A command with its target and the HA record state it is based on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Order {
-    /// Uid of the MySQLCluster; an agent of another cluster refuses.
+    /// UID of the MySQLCluster. Agents of other clusters reject the request.
     pub cluster_uid: String,
-    /// Uuid of the server that the order is meant for; `None` only where there is no data yet.
+    /// The target's server_uuid; `None` only if it has no data yet.
     #[serde(default)]
     pub uuid: Option<Uuid>,
-    /// The committed version that the order rests on. The agent fsyncs the
-    /// highest one it has seen before it answers and refuses anything lower.
+    /// The committed HA record revision. The agent fsyncs the highest version it has received
+    /// before responding, and rejects lower ones.
+    #[serde(rename = "stamp")]
     pub stamp: Stamp,
-    /// Accounts of these instances may replicate from this server, by their [`peer_name`];
-    /// all other replication accounts are locked. Persisted by the agent (section 14).
+    /// The [`peer_name`]s allowed to replicate from this server. The agent persists the list and
+    /// locks all other replication accounts (section 14).
     pub peers: Vec<String>,
-    /// The record at this version. Persisted by the agent, for when no operator
-    /// answers (section 12); `None` from an operator that does not tell it.
+    /// The topology at this version, persisted for autonomous recovery (section 12). Older
+    /// operators omit it.
     #[serde(default)]
     pub topology: Option<Topology>,
-    /// What its acknowledgements have to prove at least, as the record of this
-    /// version says. Persisted by the agent, so that every boot has it (R3).
+    /// The minimum durability level at this version. The agent persists it and applies it at every
+    /// mysqld start (R3).
     #[serde(default)]
     pub acknowledge: Acknowledge,
-    /// What to do.
+    /// The command to run.
+    #[serde(rename = "act")]
     pub act: Act,
 }
 
-/// Everything an agent can be told to do to an instance. Every act is
-/// idempotent: where its effect already holds, the answer is [`Outcome::Done`].
+/// An operation on an instance. Commands are idempotent: one that is already in effect returns
+/// [`CommandOutcome::Done`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind")]
 pub enum Act {
-    /// Create a new, empty data directory (in a temporary directory, renamed).
-    /// Only on a volume that is empty or holds half an initialisation. Answers
-    /// `Started`; afterwards the instance stands behind the gate.
+    /// Initialize a data directory at a temporary path, then rename it. Requires an empty or
+    /// partially initialized volume. Returns `Started`; mysqld stays stopped afterwards.
     Initialise,
-    /// Fill the volume from `donor` with the clone plugin. Only on a volume
-    /// that is empty or holds half a clone, or after [`Act::Discard`]. Answers
-    /// `Started`; afterwards the instance stands behind the gate.
+    /// Clone `donor` with the clone plugin. Requires an empty or partially cloned volume, or a
+    /// prior [`Self::Discard`]. Returns `Started`; mysqld stays stopped afterwards.
     Clone {
-        /// From whom.
+        /// The instance to clone.
         donor: Endpoint,
     },
-    /// Open the gate: start mysqld read-only, offline, receivers stopped.
+    /// Start mysqld read-only, in offline mode and with replication stopped.
     Boot,
-    /// Boot as the recorded primary of this epoch; no difference for mysqld,
-    /// but refused when this agent acknowledged a self-fence at or after it.
+    /// Like [`Self::Boot`], for the recorded primary. Rejected if the agent fenced itself at or
+    /// after this revision.
     Resume,
-    /// Remove auto.cnf (fsynced) and boot as [`Act::Boot`] does: mysqld gives
-    /// itself another uuid, and all data stays. For a server that lacks what was
-    /// given its old one (fact 21). Refused while mysqld runs.
+    /// Durably remove auto.cnf and start as in [`Self::Boot`], so that mysqld generates a new
+    /// server_uuid and keeps its data. Used when a server lacks GTIDs issued under its old UUID
+    /// (fact 21). Rejected while mysqld runs.
     RenewUuid,
-    /// Replicate from `source`, with the replica's semi-sync OFF. Re-points
-    /// without losing relay logs (fact 11).
+    /// Replicate from `source` with semi-sync disabled. Changing the source preserves relay logs
+    /// (fact 11).
     Follow {
         /// The primary.
         source: Endpoint,
-        /// Refused when this server's executed ∪ received is not inside.
+        /// The command is rejected unless this contains all executed and received GTIDs.
         within: GtidSet,
     },
-    /// Switch the replica's semi-sync ON (receiver restarted): from now on this
-    /// instance acknowledges. Only after the record lists it as an acker.
+    /// Enable semi-sync on the replica and restart its receiver thread. The HA record must already
+    /// list it as a semi-sync replica.
     Admit {
-        /// Refused when the receiver is attached to another server.
+        /// The command is rejected if the receiver is connected to another server.
         source: Uuid,
     },
-    /// Stop the receiver and confirm "No", semi-sync OFF. The answer's state
-    /// has R read after it. A gated or dead mysqld is fenced as it is.
+    /// Stop the receiver thread, confirm that it stopped and disable semi-sync. The response has
+    /// the received GTID set as read afterwards. A stopped mysqld counts as fenced.
     Fence,
-    /// For the dead or living primary that is being deposed: SIGKILL mysqld if
-    /// it runs (offline_mode first), persist "never resume under this version".
+    /// Fence the old primary: if mysqld is running, set offline_mode and SIGKILL it. Persists that
+    /// it must not resume at this version.
     FenceSelf,
-    /// Run the applier until everything received is applied; non-system
-    /// sessions are killed when there is no progress. Answers `Started`.
+    /// Apply all received transactions, killing non-system sessions if the applier stalls. Returns
+    /// `Started`.
     CatchUp,
-    /// Become a source: executed ⊇ `until`, coordinator killed, RESET REPLICA
-    /// ALL, source semi-sync ON with `k` (OFF when 0). Still read-only, offline.
+    /// Become a source: require `until` to be executed, kill the coordinator thread, run RESET
+    /// REPLICA ALL and configure semi-sync for `k` (off if 0). The server stays read-only and
+    /// offline.
     Promote {
-        /// U of fo-3, or G of so-3.
+        /// Required GTIDs: the fenced replicas' union in a failover (fo-3), or the old primary's
+        /// final set in a switchover (so-3).
         until: GtidSet,
         /// Acknowledgements to wait for.
         k: u32,
     },
-    /// Set the source's semi-sync to ON with `k`, or OFF with 0, on a primary
-    /// that stays. Raising and lowering follow R3.
+    /// Set the current primary's required acknowledgements; 0 disables semi-sync. The server must
+    /// always enforce at least the recorded value (R3).
     SemiSync {
         /// Acknowledgements to wait for.
         k: u32,
     },
-    /// Serve writes: super_read_only, read_only and offline_mode off. Refused
-    /// unless semi-sync is on with `k` (or `k` is 0) and no fence is persisted.
+    /// Enable writes by turning off super_read_only, read_only and offline_mode. Requires semi-sync
+    /// with `k` acknowledgements (unless 0) and no persisted fence.
     Open {
-        /// As recorded.
+        /// Required acknowledgements, from the HA record.
         k: u32,
     },
-    /// Serve reads as a replica: offline_mode off; refused unless replicating.
+    /// Enable reads on a replica by turning off offline_mode. Requires running replication.
     ServeReads,
-    /// Serve reads as a primary that may not take writes yet: offline_mode off,
-    /// super_read_only stays. Refused on a replica and on a server that is open.
+    /// Enable reads on a primary that cannot accept writes yet: turn off offline_mode and keep
+    /// super_read_only. Rejected on a replica or a writable server.
     OpenReads,
-    /// offline_mode on: no clients.
+    /// Disable client access by turning on offline_mode.
     CloseReads,
-    /// so-3: super_read_only within the bound, else undone; client sessions
-    /// killed; answers with the state after it, `Refused` if somebody blocks.
+    /// Stop writes for a switchover: set super_read_only and kill client sessions (so-3). If a
+    /// session blocks this past the timeout, revert and return `Refused`.
     Freeze {
-        /// Id of the transition.
+        /// ID of the transition.
         id: String,
-        /// Bound on waiting for running transactions.
+        /// Timeout for running transactions to finish.
         wait_milliseconds: u64,
     },
-    /// SIGKILL mysqld; the instance is behind the gate afterwards.
+    /// SIGKILL mysqld and leave it stopped.
     Kill,
-    /// Clean shutdown of mysqld where it can do no harm (no waiters), else SIGKILL.
+    /// Shut down mysqld cleanly, or SIGKILL it if commits are waiting for acknowledgements.
     Stop,
-    /// Write the undo marker, archive the tail raw (fsynced) under (uuid,
-    /// epoch), remove auto.cnf, cut the tail off the last binlog, boot: recovery
-    /// rolls back what is in the engine only (fact 1). The marker goes when
-    /// gtid_executed is inside `kept`; if it is not, mysqld is killed and the
-    /// marker becomes one of [`Act::Discard`]. On a volume with the marker it
-    /// goes on with what that says. Answers `Started`; `Done` without a tail.
-    /// Refused, and nothing changed, where the tail cannot be cut off.
+    /// Roll back errant transactions by binlog truncation.
+    ///
+    /// Writes the rollback marker, saves and fsyncs the raw events under (UUID, epoch), removes
+    /// auto.cnf, truncates the last binlog and starts mysqld. Crash recovery then rolls back
+    /// transactions missing from the binlog (fact 1). If `kept` contains gtid_executed, the marker
+    /// is removed. Otherwise mysqld is killed and the marker switches to [`Self::Discard`]. An
+    /// existing marker resumes the rollback it describes.
+    ///
+    /// Returns `Started`, `Done` if there is nothing to roll back, or `Refused` without changes if
+    /// truncation is not possible.
     Trim {
-        /// Epoch of the record that proves the tail unacknowledged.
+        /// Epoch of the former primary record that shows the transactions were unacknowledged.
         epoch: u64,
-        /// What stays: the deposed record's `kept` ∪ the primary's set.
+        /// GTIDs to keep: that record's `kept` plus the current primary's set.
         kept: GtidSet,
     },
-    /// Archive the tail raw (fsynced) under (uuid, epoch), write the undo
-    /// marker, remove auto.cnf and the data; afterwards the volume is empty and
-    /// the next order is a clone. Also where a trim was begun. Refused while
-    /// mysqld runs.
+    /// Save and fsync errant transactions under (UUID, epoch), write the rollback marker, then
+    /// delete auto.cnf and all data in preparation for a clone. Also valid after an unfinished
+    /// truncation. Rejected while mysqld runs.
     Discard {
-        /// As in [`Act::Trim`].
+        /// As in [`Self::Trim`].
         epoch: u64,
-        /// As in [`Act::Trim`].
+        /// As in [`Self::Trim`].
         kept: GtidSet,
     },
-    /// E only in relay logs: archive them, RESET REPLICA ALL.
+    /// Save errant transactions that exist only in relay logs, then run RESET REPLICA ALL.
     DiscardRelayLogs {
-        /// As in [`Act::Trim`].
+        /// As in [`Self::Trim`].
         kept: GtidSet,
     },
-    /// Drop an archived tail that has been kept for long enough. `Done` also
-    /// where there is none of this name. Refused where it holds something else,
-    /// where it is younger by the agent's own clock, and while a tail is undone.
+    /// Delete an expired rollback archive. Returns `Done` if it does not exist. Rejected if its
+    /// GTIDs differ, it is too recent by the agent's clock, or a rollback is in progress.
     DropArchive {
-        /// Its name.
+        /// Archive name.
         name: String,
-        /// What it holds.
+        /// Expected contents.
         gtids: GtidSet,
-        /// Its least age.
+        /// Minimum age.
         older_than_seconds: u64,
     },
-    /// Create or update the application's account and database from the
-    /// mounted Secret. Binlogged; only on an open primary.
+    /// Create or update the application account and database from the mounted Secret. Written to
+    /// the binlog, so it requires a writable primary.
     EnsureApp,
-    /// Nothing but what every order brings: `Order::peers` and
-    /// `Order::acknowledge` are made true on the running server.
+    /// Only apply the request's `peers` and `acknowledge` to the running server, as every command
+    /// does.
     Peers,
-    /// Set forced variables as this server boots with, and forget what was
-    /// persisted of them (RESET PERSIST). Refused for a variable that is not
-    /// forced, or that a running server does not take.
+    /// Reset managed variables to their startup values and run RESET PERSIST for them. Rejected for
+    /// variables that are unmanaged or not dynamic.
     PutBack {
-        /// Variables.
+        /// Variable names.
         settings: Vec<String>,
     },
 }
 
-/// Answer to an order.
+/// The response to a command.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Reply {
-    /// What became of it.
+    /// Result of the command.
     pub outcome: Outcome,
-    /// The instance's state after it.
+    /// State of the instance after the command.
     pub state: AgentState,
 }
 
-/// What became of an order.
+/// The result of a command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind")]
 pub enum Outcome {
-    /// The effect holds.
+    /// Completed, or already in effect.
     Done,
-    /// Accepted; the state tells how it goes.
+    /// Running in the background. The agent state reports progress.
     Started,
-    /// Not done, nothing changed (except the persisted version, unless stale).
+    /// Rejected without changes, except that a newer record version is persisted.
     Refused {
         /// Which precondition failed.
         refusal: Refusal,
-        /// A sentence with names and values.
+        /// Human-readable details.
         message: String,
     },
-    /// Tried and failed; may be repeated.
+    /// Execution failed. The command may be retried.
     Failed {
-        /// A sentence: what was being done, what the server said.
+        /// The failed operation and its error.
         message: String,
     },
 }
 
-/// Why an agent refused.
+/// Why an agent rejected a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Refusal {
-    /// The order's version is below the highest seen (R2).
+    /// The agent has already received a higher record version (R2).
     Stale,
     /// Meant for another cluster or another server.
     NotMe,
-    /// The volume or mysqld is not in the state that the act needs.
+    /// The volume or mysqld is not in the required state.
     WrongState,
-    /// The server has transactions that the order does not cover.
+    /// The server has transactions outside the command's GTID set.
     Errant,
-    /// Somebody blocks (freeze), named in the message.
+    /// A session, named in the message, blocks the switch to read-only.
     Blocked,
-    /// Not enough space for the archive.
+    /// Not enough disk space to save the rolled-back transactions.
     NoSpace,
-    /// An act this agent does not know.
+    /// This agent does not support the command.
     Unknown,
 }
 
-/// As whom an instance replicates, by its name and the generation of its volume: a server
-/// that still runs on a volume that was replaced must not pass for it, and acknowledge.
+/// Returns an instance's replication identity. It includes the volume generation, so that a server
+/// still running on a replaced volume cannot acknowledge in place of its successor.
 pub fn peer_name(instance: &str, generation: u32) -> String {
     match generation {
         0 => instance.to_owned(),
@@ -264,11 +266,11 @@ pub fn peer_name(instance: &str, generation: u32) -> String {
     }
 }
 
-/// Whose [`peer_name`] this is.
+/// Returns the instance name in a [`peer_name`].
 pub fn instance_of(peer: &str) -> &str {
     peer.split_once(GENERATION)
         .map_or(peer, |(instance, _)| instance)
 }
 
-/// In no name of an instance: those are names of Services.
+/// Cannot occur in an instance name, which is a DNS label.
 const GENERATION: char = '.';

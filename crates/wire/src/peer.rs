@@ -1,77 +1,76 @@
-//! What agents ask each other when no operator answers (clustering.md, section
-//! 12), and what an order tells an agent so that it knows whom to ask. Answers
-//! are facts; an answer is never a promise.
+//! The agent-to-agent status API, used for autonomous recovery while no operator is connected
+//! (section 12). A response is a snapshot and does not bind the peer's future behavior.
 
 use gtid::{GtidSet, Uuid};
 use serde::{Deserialize, Serialize};
 
 use crate::{order::Stamp, state::Receiver};
 
-/// The record as it stood at an order's version, as far as an agent needs it
-/// when no operator answers. Persisted with the version.
+/// The part of the HA record needed for autonomous recovery. Persisted with its version.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Topology {
-    /// Instances wanted.
+    /// Desired number of instances.
     pub instances: u32,
     /// The recorded primary.
     pub primary: Option<Member>,
     /// Acknowledgements that a commit waits for.
     pub k: u32,
-    /// The recorded ackers.
+    /// The recorded semi-sync replicas.
     pub ackers: Vec<Member>,
-    /// What every primary must hold.
+    /// GTIDs that every future primary must contain.
     pub watermark: GtidSet,
-    /// Id of the transition under way.
+    /// ID of the transition in progress.
     #[serde(default)]
     pub transition: Option<String>,
 }
 
-/// A recorded member, and where its agent is asked.
+/// An instance in the HA record, with its agent's address.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
     /// Instance name `<cluster>-<ordinal>`.
     pub instance: String,
-    /// Which data.
+    /// MySQL server_uuid.
     pub uuid: Uuid,
-    /// Which life.
+    /// Recorded node boot and Pod identity.
     pub incarnation: String,
-    /// DNS name or address; the certificate must carry it.
+    /// DNS name or IP address, which must match the certificate.
     pub host: String,
     /// TCP port of its agent.
     pub port: u16,
 }
 
-/// A question to a peer.
+/// A request for a peer's status.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Question {
-    /// Uid of the MySQLCluster; an agent of another cluster refuses.
+    /// UID of the MySQLCluster. Agents of other clusters reject the request.
     pub cluster_uid: String,
 }
 
-/// A peer's answer.
+/// The status that an agent reports to a peer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Testimony {
     /// Instance name.
     pub instance: String,
-    /// Its life.
+    /// Current node boot and Pod identity.
     pub incarnation: String,
-    /// Highest version on its disk, read after everything else.
+    /// Highest persisted record revision, read after all other fields.
+    #[serde(rename = "seen")]
     pub seen: Stamp,
-    /// Its server.
+    /// MySQL server_uuid.
     #[serde(default)]
     pub uuid: Option<Uuid>,
-    /// Everything that it has, applied or not; `None`: not known.
+    /// Executed and received GTIDs, if known.
     #[serde(default)]
     pub received: Option<GtidSet>,
-    /// Whom its running server follows.
-    #[serde(default)]
+    /// Replication status, if mysqld is running as a replica.
+    #[serde(default, rename = "follows")]
     pub follows: Option<Follows>,
 }
 
-/// The replica's side of a running server.
+/// The replication status of a peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Follows {
-    /// Uuid of the source.
+    /// UUID of the source.
     pub source: Uuid,
     /// Receiver thread.
     pub receiver: Receiver,

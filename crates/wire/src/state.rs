@@ -1,5 +1,4 @@
-//! What an agent says about its instance. Facts only; what they mean is judged
-//! by the operator's core.
+//! The instance state that an agent reports. The operator interprets it.
 
 use gtid::{GtidSet, Uuid};
 use serde::{Deserialize, Serialize};
@@ -13,39 +12,37 @@ pub struct Frame {
     /// Full state, when it changed; `None` is a heartbeat.
     #[serde(default)]
     pub state: Option<Box<AgentState>>,
-    /// Milliseconds since the kept connection last answered; 0 without a mysqld.
+    /// Time since mysqld last responded on the monitoring connection; 0 if it is not running.
     #[serde(default)]
     pub unanswered_milliseconds: u64,
-    /// Milliseconds, on the agent's monotonic clock, since the receiver last
-    /// heard from its source (heartbeat count or position moved). `None` when
-    /// this instance follows nobody.
+    /// Time since the receiver's heartbeat count or position last advanced, by the agent's
+    /// monotonic clock. `None` without a replication source.
     #[serde(default)]
     pub source_silent_milliseconds: Option<u64>,
 }
 
-/// Everything an agent knows.
+/// The full state of an instance.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct AgentState {
     /// Pod name.
     pub instance: String,
-    /// Version of the agent's program.
+    /// Version of the agent binary.
     pub agent_version: String,
-    /// Uid of the cluster it serves.
+    /// UID of the MySQLCluster.
     pub cluster_uid: String,
-    /// Kernel boot id and a token in memory: changes with reboot, node loss or a new Pod.
-    /// Behind `+` how often received data was lost on this volume for any other reason;
-    /// nothing there means never, or an older agent.
+    /// Kernel boot ID and an in-memory token, which change on a reboot, node loss or new Pod. A
+    /// `+N` suffix counts other losses of received data on this volume. Older agents omit it.
     pub incarnation: String,
-    /// Grows with every change, within one life of the agent's program: a state
-    /// with a lower one is older.
+    /// Increases with every state change within one agent process.
     #[serde(default)]
     pub sequence: u64,
-    /// Highest version seen, persisted.
+    /// Highest record revision received and persisted.
+    #[serde(rename = "seen")]
     pub seen: Stamp,
-    /// The version at which this agent fenced itself; it never resumes under one at or below.
+    /// The revision at which the agent fenced itself. Resuming requires a higher one.
     #[serde(default)]
     pub self_fenced: Option<Stamp>,
-    /// Epochs in which this server may have answered OK without `k` acknowledgements.
+    /// Epochs in which commits may have succeeded without the required acknowledgements.
     #[serde(default)]
     pub not_strict: Vec<u64>,
     /// The data volume.
@@ -55,53 +52,51 @@ pub struct AgentState {
     /// SIGTERM was received: the Pod is being deleted.
     #[serde(default)]
     pub terminating: bool,
-    /// A long piece of work under way.
+    /// The running background job.
     #[serde(default)]
     pub job: Option<Job>,
-    /// How the last long piece of work failed, until one succeeds.
+    /// Error of the last background job, until one succeeds.
     #[serde(default)]
     pub job_failure: Option<String>,
     /// Space on the data volume.
     #[serde(default)]
     pub disk: Disk,
-    /// How long the data volume takes to make a write durable; `None` from an agent
-    /// that does not measure it, or could not: not known, which is not fast.
-    #[serde(default)]
+    /// Fsync latency of the data volume. `None` means unknown, not fast.
+    #[serde(default, rename = "flush")]
     pub flush: Option<Flush>,
-    /// Tails that were archived on this volume.
+    /// Rolled-back transactions saved on this volume.
     #[serde(default)]
     pub archives: Vec<Archive>,
-    /// What it did while no operator answered, until the next order.
-    #[serde(default)]
+    /// Result of autonomous recovery. Cleared by the next command.
+    #[serde(default, rename = "alone")]
     pub alone: Option<Alone>,
-    /// What it remembers of the record, as of the highest version seen; `None`
-    /// from an agent that does not tell it, or was not told.
-    #[serde(default)]
+    /// Topology at the highest revision; `None` if none was received or the agent is older.
+    #[serde(default, rename = "told")]
     pub told: Option<Box<Told>>,
 }
 
-/// The record as an order told it, and whose record it was: a volume may come
-/// from another cluster.
+/// The last topology received from the operator. It includes the cluster UID, because a volume may
+/// come from another cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Told {
-    /// Uid of the MySQLCluster.
+    /// UID of the MySQLCluster.
     pub cluster_uid: String,
-    /// What servers were told to enforce.
+    /// The requested durability level.
     pub acknowledge: Acknowledge,
-    /// The record.
+    /// The topology from the HA record.
     pub topology: Topology,
 }
 
-/// What an agent found and did by itself (section 12).
+/// The result of recovery while no operator is connected (section 12).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alone {
-    /// Why it stayed closed when it last looked.
-    #[serde(default)]
+    /// Why the last check left client access disabled.
+    #[serde(default, rename = "stays")]
     pub stays: Option<String>,
-    /// It opened its server for writes by itself under this version.
+    /// The revision at which the agent enabled writes autonomously.
     #[serde(default)]
     pub resumed: Option<Stamp>,
-    /// When, in seconds since 1970.
+    /// Unix time at which it enabled writes.
     #[serde(default)]
     pub resumed_at_seconds: Option<u64>,
 }
@@ -114,36 +109,38 @@ pub enum Volume {
     Locked,
     /// No data.
     Empty,
-    /// Half an initialisation or half a clone: never joins, is started again.
+    /// An interrupted initialization or clone, which must be restarted.
     Partial {
-        /// What was under way.
+        /// The interrupted job.
+        #[serde(rename = "what")]
         what: JobKind,
     },
     /// A data directory.
     Data {
-        /// What is on it. Read before boot; refreshed after each exit of mysqld.
+        /// Read before mysqld starts and after each exit.
         on_disk: OnDisk,
     },
-    /// Could not be read: never taken for empty.
+    /// Reading failed. The volume must not be treated as empty.
     Unreadable {
-        /// A sentence.
+        /// The read error.
         message: String,
     },
 }
 
-/// Facts read from the files of a data directory, before boot.
+/// State read from the data directory while mysqld is stopped.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OnDisk {
-    /// From auto.cnf; `None` after an undone tail, before the next boot.
+    /// From auto.cnf; `None` between a rollback and the next start.
     pub uuid: Option<Uuid>,
     /// GTIDs of the binlogs: the last file's Previous_gtids, and the GTIDs of the last two files.
     pub binlog: GtidSet,
     /// GTIDs in the relay logs, including what was applied already.
     pub relay: GtidSet,
     /// The last two binlog files, oldest first.
+    #[serde(rename = "tail")]
     pub tail: Vec<Tail>,
-    /// An undo was begun and is not finished.
-    #[serde(default)]
+    /// An unfinished rollback.
+    #[serde(default, rename = "undo")]
     pub undo: Option<Undo>,
 }
 
@@ -154,42 +151,43 @@ pub struct Tail {
     pub file: String,
     /// GTIDs of the complete transactions in this file.
     pub gtids: GtidSet,
-    /// The same in the order of the file, an interval each; empty when there
-    /// are too many, and from agents that cannot trim.
+    /// The same GTIDs in file order, one interval per entry. Empty if there are too many or the
+    /// agent does not support truncation.
     #[serde(default)]
     pub order: Vec<GtidSet>,
-    /// In-use flag: 1 after a crash, 0 after a clean end or a finished recovery (fact 4).
+    /// The in-use flag: set after a crash, cleared by a clean shutdown or recovery (fact 4).
     pub in_use: bool,
-    /// The file holds a Stop event: a clean shutdown, which may have answered OK (fact 5).
+    /// The file has a Stop event. A clean shutdown may report success to commits that were still
+    /// waiting for acknowledgements (fact 5).
     pub stopped: bool,
-    /// Encrypted or not parsable: proves nothing.
+    /// The file is encrypted or malformed, so its contents are unknown.
     pub unparsable: bool,
 }
 
-/// The durable marker of an undo under way.
+/// The persistent marker of a rollback in progress.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Undo {
-    /// The server whose tail is undone.
+    /// The server whose transactions are rolled back.
     pub uuid: Uuid,
-    /// Epoch of the deposed record.
+    /// Epoch of the former primary record.
     pub epoch: u64,
-    /// What stays.
+    /// GTIDs to keep.
     pub kept: GtidSet,
-    /// How it is undone.
-    #[serde(default)]
+    /// The rollback method.
+    #[serde(default, rename = "how")]
     pub how: Undoing,
-    /// Why a trim was given up, a sentence; empty where none was.
-    #[serde(default)]
+    /// Why binlog truncation was abandoned; otherwise empty.
+    #[serde(default, rename = "why")]
     pub why: String,
 }
 
-/// How a tail is undone.
+/// How errant transactions are rolled back.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Undoing {
-    /// With all data.
+    /// Delete all data and re-clone.
     #[default]
     Discard,
-    /// Cut off the last binlog, before the recovery that would commit it.
+    /// Truncate the last binlog before crash recovery would commit them.
     Trim,
 }
 
@@ -197,22 +195,22 @@ pub enum Undoing {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "kind")]
 pub enum Mysqld {
-    /// Not running: behind the start gate.
+    /// Stopped until the agent is allowed to start it.
     Gated {
-        /// How it last ended, if it ran under this agent.
+        /// The last exit under this agent process.
         #[serde(default)]
         last_exit: Option<Exit>,
     },
-    /// Started, not yet answering.
+    /// Started, but not responding yet.
     Starting,
-    /// Answers on the kept connection.
+    /// Responding on the monitoring connection.
     Running {
-        /// What it said last.
+        /// Result of the last poll.
         server: Box<Server>,
     },
 }
 
-/// How mysqld ended.
+/// How mysqld exited.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Exit {
     /// Exit code, when it exited.
@@ -224,16 +222,16 @@ pub struct Exit {
     /// The last ERROR line of its log, if any.
     #[serde(default)]
     pub message: Option<String>,
-    /// Exits in a row before it ever answered: a broken my.cnf, a damaged volume.
+    /// Consecutive exits during startup, for example from an invalid my.cnf or corrupt data.
     #[serde(default)]
     pub failed_starts: u32,
 }
 
-/// What a running server says (only @@variables, SHOW STATUS, SHOW REPLICA STATUS).
+/// The state of a running server, from system variables, SHOW STATUS and SHOW REPLICA STATUS.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Server {
-    /// Highest version seen when the poll that read these facts *began*: facts
-    /// with `as_of.version >= v` were read after the order of version v was obeyed.
+    /// The highest revision when this poll *started*. If `as_of.version >= v`, the state was read
+    /// after the command of version v ran.
     #[serde(default)]
     pub as_of: Stamp,
     /// @@server_uuid.
@@ -242,49 +240,48 @@ pub struct Server {
     pub version: String,
     /// @@gtid_executed.
     pub executed: GtidSet,
-    /// True when a SET super_read_only=1 has returned, or the boot set it; not the variable (fact 9).
+    /// True once SET super_read_only=1 has returned, or if it was set at startup. Reading the
+    /// variable is not sufficient (fact 9).
     pub read_only: bool,
     /// @@offline_mode.
     pub offline: bool,
-    /// End of the binlog, past the waiters (fact 24).
+    /// End of the binlog, including commits waiting for acknowledgements (fact 24).
     pub binlog_end: BinlogPosition,
-    /// GTIDs of the last binlog file, waiters included; read after `executed`.
+    /// GTIDs in the last binlog file, including waiting commits. Read after `executed`.
     pub last_binlog_gtids: GtidSet,
     /// Source side of semi-sync.
     pub semi_sync: SemiSyncSource,
-    /// What its acknowledgements prove.
+    /// Durability of the received transactions.
     #[serde(default)]
     pub relay_log: RelayLog,
     /// Replica side, when a source is configured.
     #[serde(default)]
     pub replication: Option<Replication>,
-    /// Forced settings whose value at run time is another one.
+    /// Managed variables whose runtime value differs.
     #[serde(default)]
     pub drift: Vec<Drift>,
-    /// The filter through which its data was replicated: rows are missing, whatever its
-    /// GTIDs say.
+    /// A replication filter that was applied to this data. Rows may be missing even if the GTID set
+    /// is complete.
     #[serde(default)]
     pub filtered: Option<String>,
-    /// Accounts that are locked here: a server that is no instance replicated with them
-    /// and acknowledged.
-    #[serde(default)]
+    /// Accounts locked because an external replica used them to acknowledge transactions.
+    #[serde(default, rename = "outsiders")]
     pub outsiders: Vec<String>,
-    /// Client connections, without system and agent.
+    /// Client connections, excluding system and agent sessions.
     #[serde(default)]
     pub clients: u32,
-    /// The application's account was made or updated from the mounted Secret.
+    /// The application account was created or updated from the mounted Secret.
     #[serde(default)]
     pub app_ready: bool,
-    /// Peers whose replication accounts are open on this server; those of all
-    /// others were locked and their connections gone when the poll that read
-    /// these facts *began*, and until it ended. `None`: not known, or changing.
-    #[serde(default)]
+    /// Peers whose replication accounts are unlocked. All others were locked and disconnected
+    /// for the entire poll. `None` if unknown or changing.
+    #[serde(default, rename = "open_to")]
     pub open_to: Option<Vec<String>>,
 }
 
 impl Server {
-    /// R: everything that it has received, applied or not. Always both sets:
-    /// Retrieved_Gtid_Set alone forgets what came by a clone or an earlier source.
+    /// Returns the executed and retrieved GTIDs. Retrieved_Gtid_Set alone omits transactions from a
+    /// clone or an earlier source.
     pub fn received(&self) -> GtidSet {
         match &self.replication {
             Some(replication) => self.executed.union(&replication.retrieved),
@@ -292,14 +289,14 @@ impl Server {
         }
     }
 
-    /// Whether it follows as an instance does. An open primary that somebody has replicate
-    /// from elsewhere, as for a migration, is none.
+    /// Whether the server is a read-only replica. A writable primary that replicates from an
+    /// external source, for example during a migration, is not.
     pub fn is_replica(&self) -> bool {
         self.replication.is_some() && self.read_only
     }
 }
 
-/// A place in the binlog of the server that wrote it. Ordered.
+/// An ordered position in one server's binlog.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct BinlogPosition {
     /// Number of the file (`binlog.000012` is 12).
@@ -315,63 +312,63 @@ pub struct SemiSyncSource {
     pub enabled: bool,
     /// rpl_semi_sync_source_wait_for_replica_count.
     pub k: u32,
-    /// Sessions waiting; zero or not is meaningful, the number is not.
+    /// Sessions waiting for acknowledgements. Only zero versus nonzero is reliable.
     pub waiting: u32,
     /// Rpl_semi_sync_source_no_tx: commits that were not acknowledged.
     pub no_tx: u64,
-    /// Sessions have waited for seconds, and no commit has ended meanwhile. An agent that
-    /// does not say so may not know.
+    /// Sessions have waited for several seconds and no commit has completed. False can also mean
+    /// unknown.
     #[serde(default)]
     pub stalled: bool,
 }
 
-/// What an acknowledgement of this server proves, as read back from it.
+/// The observed durability of a replica's received transactions.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RelayLog {
-    /// Received transactions are written: `sync_relay_log` is not 1.
+    /// Written but not necessarily fsynced: `sync_relay_log` is not 1.
     #[default]
     Written,
-    /// `sync_relay_log` is 1; not everything that was received before is applied yet.
+    /// `sync_relay_log` is 1, but some transactions received earlier are not applied yet.
     Settling,
-    /// Whatever it has received is fsynced: in the relay log, or applied.
+    /// Every received transaction is applied or fsynced in the relay log.
     Fsynced,
 }
 
 /// State of the receiver thread.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Receiver {
-    /// Attached.
+    /// Connected.
     Yes,
-    /// Trying; *not* stopped.
+    /// Trying to connect. This does not count as stopped.
     Connecting,
     /// Stopped, confirmed.
     No,
 }
 
-/// Replica side.
+/// The status of the replication channel.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Replication {
-    /// Uuid of the source, once it was attached.
+    /// The source's server_uuid, once connected.
     #[serde(default)]
     pub source: Option<Uuid>,
     /// Configured host.
     pub host: String,
     /// Receiver thread.
     pub receiver: Receiver,
-    /// Applier (coordinator) runs.
+    /// Whether the applier (coordinator) thread is running.
     pub applier: bool,
-    /// Retrieved_Gtid_Set. R is executed ∪ this, always both.
+    /// Retrieved_Gtid_Set. See [`ServerState::received`] for the complete set.
     pub retrieved: GtidSet,
-    /// How far in the source's binlog it has received.
+    /// The receiver's position in the source's binlog.
     pub position: BinlogPosition,
     /// rpl_semi_sync_replica_enabled.
     pub semi_sync_enabled: bool,
     /// Rpl_semi_sync_replica_status.
     pub semi_sync_active: bool,
-    /// Seconds behind, as far as the server knows.
+    /// Replication lag reported by the server.
     #[serde(default)]
     pub lag_seconds: Option<u64>,
-    /// The lock that its applier waits for while it is behind, in the server's words.
+    /// The lock that a lagging applier is waiting for, as reported by the server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub applier_waits: Option<String>,
     /// Last receiver error.
@@ -382,41 +379,41 @@ pub struct Replication {
     pub applier_error: Option<String>,
 }
 
-/// A forced setting that is not as forced.
+/// A managed variable with an unexpected runtime value.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Drift {
-    /// Variable.
+    /// Variable name.
     pub name: String,
-    /// Forced value.
+    /// Required value.
     pub want: String,
     /// Value at run time.
     pub have: String,
-    /// A running server does not take another value: only a restart helps.
+    /// The variable is not dynamic, so reverting it requires a restart.
     #[serde(default)]
     pub restart: bool,
 }
 
-/// Kind of a long piece of work.
+/// The type of a background job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JobKind {
-    /// A new data directory.
+    /// Initialize a data directory.
     Initialise,
     /// Clone from a donor.
     Clone,
     /// Waiting for the applier.
     CatchUp,
-    /// Archive and empty the volume.
+    /// Save errant transactions and delete the data directory.
     Discard,
 }
 
-/// A long piece of work under way.
+/// A running background job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Job {
-    /// Which.
+    /// Job type.
     pub kind: JobKind,
-    /// Stage, in words, changes as it makes progress.
+    /// Description of the current stage.
     pub stage: String,
-    /// Percent, where known.
+    /// Progress, if known.
     #[serde(default)]
     pub percent: Option<u8>,
 }
@@ -424,68 +421,67 @@ pub struct Job {
 /// Space on the data volume, bytes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Disk {
-    /// Size.
+    /// Capacity.
     pub total_bytes: u64,
-    /// Free.
+    /// Available space.
     pub free_bytes: u64,
 }
 
-/// How long a write to the data volume takes until it is durable, as of the last
-/// seconds. One that has not ended counts with its age.
+/// Recent fsync latency of the data volume. A pending fsync counts with its elapsed time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Flush {
-    /// About so long. Told anew when it takes twice as long, or less than half; all that
-    /// is below 100 is told as one. So it does not tick.
+    /// Approximate latency. To limit state updates, it changes only when the latency doubles or
+    /// halves, and all values below 100 ms are treated as equal.
     pub milliseconds: u64,
-    /// Since when, in seconds since 1970.
+    /// Unix time since which this value has applied.
     pub since_seconds: u64,
 }
 
-/// An archived tail: the manifest beside its files.
+/// The manifest of a saved set of rolled-back transactions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Archive {
     /// File or directory name, below the agent's archive directory.
     pub name: String,
     /// The server that wrote it.
     pub uuid: Uuid,
-    /// Epoch of the deposed record.
+    /// Epoch of the former primary record.
     pub epoch: u64,
-    /// What is in it.
+    /// The rolled-back GTIDs.
     pub gtids: GtidSet,
     /// Size.
     pub bytes: u64,
-    /// When it was archived, in seconds since 1970 by the agent's clock; of an
-    /// archive of an older agent, when its manifest was written.
+    /// Unix time of creation, by the agent's clock. For older archives, the manifest's modification
+    /// time.
     #[serde(default)]
     pub at_seconds: Option<u64>,
-    /// What stayed; empty from an older agent.
+    /// GTIDs that were kept. Older agents leave it empty.
     #[serde(default)]
     pub kept: GtidSet,
-    /// What became of the data.
+    /// How the transactions were removed.
     #[serde(default)]
     pub reason: ArchiveReason,
 }
 
-/// Why a tail was archived.
+/// How the transactions in a rollback archive were removed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ArchiveReason {
-    /// It was cut off the last binlog; all other data stayed.
+    /// The last binlog was truncated, and all other data was kept.
     Trim,
-    /// All data went, and the instance was cloned anew.
+    /// The data was deleted and the instance re-cloned.
     Reclone,
-    /// It was in relay logs alone, which were reset.
+    /// They existed only in the relay logs, which were reset.
     Discard,
-    /// Written by an agent that did not say, or says what is not known here.
+    /// The manifest has no reason or an unrecognized one.
     #[default]
     #[serde(other)]
     Unknown,
 }
 
-/// An archive with its files, as the agent's program lists it for people.
+/// An entry in the output of `katazuke agent archive list`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ArchiveListing {
     /// The manifest.
     pub archive: Archive,
-    /// Binlogs and relay logs in it, in the order of their names.
+    /// Binlog and relay log files, sorted by name.
     pub files: Vec<String>,
 }

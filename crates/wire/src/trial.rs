@@ -1,18 +1,18 @@
-//! Settings that mysqld looks at before anything is restarted for them.
+//! Validation of a new my.cnf by mysqld before any instance is restarted with it.
 
 use serde::{Deserialize, Serialize};
 
-/// What is tried.
+/// A request to validate a configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trial {
-    /// The whole file.
+    /// The complete my.cnf.
     pub my_cnf: String,
 }
 
-/// What mysqld says.
+/// The result of validating a configuration.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tried {
-    /// Its error; none where it would start with them.
-    #[serde(default)]
+    /// The error from mysqld; `None` if the configuration is valid.
+    #[serde(default, rename = "refused")]
     pub refused: Option<String>,
 }

@@ -1,5 +1,5 @@
 # at: spec.run.drills[0].name
-# refused: write lower-case letters
+# refused: must consist of lowercase letters
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: GameDay
 metadata: {name: weekly, namespace: default}

@@ -1,5 +1,5 @@
 # at: spec.run.drills
-# refused: write at least one drill
+# refused: must contain at least one drill
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: GameDay
 metadata: {name: weekly, namespace: default}

@@ -1,5 +1,5 @@
 # at: spec.run.drills[0]
-# refused: write lasts: 2m at most
+# refused: lasts must be at most 2m
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: GameDay
 metadata: {name: weekly, namespace: default}

@@ -1,5 +1,5 @@
 # at: spec.run.drills[0].fillPercent
-# refused: write how full the volume gets
+# refused: must be a percentage
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: GameDay
 metadata: {name: weekly, namespace: default}

@@ -1,5 +1,5 @@
 # at: spec.run.drills[0]
-# refused: say how long
+# refused: this scenario requires a duration
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: GameDay
 metadata: {name: weekly, namespace: default}

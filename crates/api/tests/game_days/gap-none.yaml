@@ -1,5 +1,5 @@
 # at: spec.run.drills[0].hypothesis.writesUnavailableAtMost
-# refused: write a number above 0
+# refused: must be a positive duration
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: GameDay
 metadata: {name: weekly, namespace: default}

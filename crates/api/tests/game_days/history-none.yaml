@@ -1,5 +1,5 @@
 # at: spec.historyLimit
-# refused: keep 1 to 100 runs
+# refused: passed and others must be between 1 and 100
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: GameDay
 metadata: {name: weekly, namespace: default}

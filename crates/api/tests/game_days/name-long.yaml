@@ -1,5 +1,5 @@
 # at: <nil>
-# refused: metadata.name: write at most 50
+# refused: metadata.name: must have at most 50
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: GameDay
 metadata: {name: aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa, namespace: default}

@@ -1,5 +1,5 @@
 # at: spec.stop
-# refused: a run that was stopped
+# refused: a run cannot resume
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: GameDayRun
 metadata: {name: weekly-1, namespace: default}

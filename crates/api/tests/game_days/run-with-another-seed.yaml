@@ -1,5 +1,5 @@
 # at: spec
-# refused: a run stays what it was
+# refused: a run cannot change
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: GameDayRun
 metadata: {name: weekly-1, namespace: default}

@@ -1,5 +1,5 @@
 # at: spec.schedule
-# refused: write the five fields of cron
+# refused: must be a five-field cron expression
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: GameDay
 metadata: {name: weekly, namespace: default}

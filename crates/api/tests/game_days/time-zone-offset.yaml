@@ -1,5 +1,5 @@
 # at: spec.timeZone
-# refused: write the name of a time zone
+# refused: must be an IANA time zone name
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: GameDay
 metadata: {name: weekly, namespace: default}

@@ -1,4 +1,4 @@
-# accepted: the level is changed while the cluster serves
+# accepted: the durability level can be changed online
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

@@ -1,4 +1,4 @@
-# refused: adopt is for a resource that is made anew
+# refused: adopt can only be set at creation
 # at: spec
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster

@@ -1,4 +1,4 @@
-# accepted: it has done its work
+# accepted: adopt may be removed after creation
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

@@ -1,4 +1,4 @@
-# refused: write the label mysql.katazuke.dev/cluster-uid
+# refused: must match the PVC label mysql.katazuke.dev/cluster-uid
 # at: spec.adopt.clusterUid
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster

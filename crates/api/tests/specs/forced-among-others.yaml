@@ -1,5 +1,5 @@
 # at: spec.config
-# refused: remove gtid_mode: Katazuke sets it itself
+# refused: remove gtid_mode: managed by Katazuke
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

@@ -1,5 +1,5 @@
 # at: spec.config
-# refused: remove datadir: Katazuke sets it itself
+# refused: remove datadir: managed by Katazuke
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

@@ -1,5 +1,5 @@
 # at: spec.config
-# refused: remove log_bin: Katazuke sets it itself
+# refused: remove log_bin: managed by Katazuke
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

@@ -1,5 +1,5 @@
 # at: spec.config
-# refused: remove init_file: Katazuke sets it itself
+# refused: remove init_file: managed by Katazuke
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

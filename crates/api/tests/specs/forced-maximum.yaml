@@ -1,5 +1,5 @@
 # at: spec.config
-# refused: remove sync_binlog: Katazuke sets it itself
+# refused: remove sync_binlog: managed by Katazuke
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

@@ -1,5 +1,5 @@
 # at: spec.config
-# refused: remove rpl_semi_sync_*: Katazuke sets it itself
+# refused: remove rpl_semi_sync_*: managed by Katazuke
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

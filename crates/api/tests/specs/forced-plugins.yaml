@@ -1,5 +1,5 @@
 # at: spec.config
-# refused: remove plugin_load_add: Katazuke sets it itself
+# refused: remove plugin_load_add: managed by Katazuke
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

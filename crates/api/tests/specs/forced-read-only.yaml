@@ -1,5 +1,5 @@
 # at: spec.config
-# refused: remove super_read_only: Katazuke sets it itself
+# refused: remove super_read_only: managed by Katazuke
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

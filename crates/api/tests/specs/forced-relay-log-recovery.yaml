@@ -1,5 +1,5 @@
 # at: spec.config
-# refused: remove relay_log_recovery: Katazuke sets it itself
+# refused: remove relay_log_recovery: managed by Katazuke
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

@@ -1,5 +1,5 @@
 # at: spec.config
-# refused: remove set_variable: Katazuke sets it itself
+# refused: remove set_variable: managed by Katazuke
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

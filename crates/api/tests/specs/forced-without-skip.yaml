@@ -1,5 +1,5 @@
 # at: spec.config
-# refused: remove skip_replica_start: Katazuke sets it itself
+# refused: remove skip_replica_start: managed by Katazuke
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

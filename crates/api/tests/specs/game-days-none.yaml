@@ -1,5 +1,5 @@
 # at: spec.gameDays.blastClassMax
-# refused: write 1 for one replica
+# refused: must be 1 (one replica)
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

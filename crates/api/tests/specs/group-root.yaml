@@ -1,5 +1,5 @@
 # at: spec.podTemplate.fsGroup
-# refused: write a group id above 0
+# refused: must be a non-root group ID
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

@@ -1,5 +1,5 @@
 # at: spec.image
-# refused: name an image that holds mysqld
+# refused: must be a MySQL 8.4 or 9.7 image
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

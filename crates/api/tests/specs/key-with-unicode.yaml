@@ -1,5 +1,5 @@
 # at: spec.config
-# refused: a key is the name of one mysqld setting
+# refused: keys must be mysqld option names
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

@@ -1,5 +1,5 @@
 # at: spec
-# refused: durability.acknowledge: Fsynced needs a replica that acknowledges: keep replicas at 2 or more
+# refused: durability.acknowledge: Fsynced requires a replica; keep replicas at 2 or more
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

@@ -1,5 +1,5 @@
 # at: <nil>
-# refused: metadata.name: write at most 40
+# refused: metadata.name: must have at most 40
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa, namespace: default}

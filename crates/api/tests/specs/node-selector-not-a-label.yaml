@@ -1,5 +1,5 @@
 # at: spec.podTemplate.nodeSelector
-# refused: write labels such as
+# refused: must be valid Kubernetes labels, such as
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

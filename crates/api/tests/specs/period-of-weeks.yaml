@@ -1,5 +1,5 @@
 # at: spec.rebuild.keepArchiveFor
-# refused: write a number and s, m, h or d, such as 30d
+# refused: must be a duration in s, m, h or d, such as 30d
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

@@ -1,5 +1,5 @@
 # at: spec.rebuild.keepOldVolumeFor
-# refused: write a number and s, m, h or d
+# refused: must be a duration in s, m, h or d
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

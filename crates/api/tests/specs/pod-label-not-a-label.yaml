@@ -1,5 +1,5 @@
 # at: spec.podTemplate.labels
-# refused: write labels such as team: payments
+# refused: must be valid Kubernetes labels, such as team: payments
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

@@ -1,5 +1,5 @@
 # at: spec.podTemplate.labels
-# refused: choose another label
+# refused: must not use the reserved prefixes
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

@@ -1,5 +1,5 @@
 # at: spec.replicaService.annotations
-# refused: write annotations such as
+# refused: must have valid annotation keys, such as
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

@@ -1,5 +1,5 @@
 # at: spec.replicas
-# refused: write 1 to 9
+# refused: must be between 1 and 9
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

@@ -1,5 +1,5 @@
 # at: spec.replicas
-# refused: write 1 to 9; to stop every instance
+# refused: must be between 1 and 9; to stop all instances
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

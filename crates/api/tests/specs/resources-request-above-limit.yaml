@@ -1,5 +1,5 @@
 # at: spec.resources
-# refused: a request cannot be above the limit
+# refused: requests must not exceed limits
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

@@ -1,5 +1,5 @@
 # at: spec.podTemplate.runAsUser
-# refused: write a user id above 0
+# refused: must be a non-root user ID
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

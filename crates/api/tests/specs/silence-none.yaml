@@ -1,5 +1,5 @@
 # at: spec.failover.silenceSeconds
-# refused: write 1 to 300 seconds
+# refused: must be between 1 and 300 seconds
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

@@ -1,5 +1,5 @@
 # at: spec.config
-# refused: write the value as one line
+# refused: values must be a single line
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}

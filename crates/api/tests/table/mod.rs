@@ -1,11 +1,11 @@
-//! Good and bad resources, each a file: the first lines say whether the last
-//! document is refused, where, and with which sentence; documents before it are
-//! applied first. Evaluates the rules of a definition without an API server.
+//! Evaluates CRD rules against case files, without an API server. A file's header states whether
+//! its last document is rejected, at which path and with which message. Earlier documents are
+//! applied first.
 
 #![allow(
     clippy::unwrap_used,
     unreachable_pub,
-    reason = "each test is a crate that stops where its picture is wrong"
+    reason = "shared by several test crates, which may panic"
 )]
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
@@ -21,7 +21,7 @@ pub struct Case {
     pub documents: Vec<Value>,
 }
 
-/// Of a folder below `tests`.
+/// Loads the cases in a subdirectory of `tests`.
 pub fn cases(folder: &str) -> Vec<Case> {
     let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
     let folder = tests.join(folder);
@@ -61,7 +61,7 @@ pub fn schema(crd: &CustomResourceDefinition) -> Value {
     serde_json::to_value(version.schema.unwrap().open_api_v3_schema.unwrap()).unwrap()
 }
 
-/// As the API server does: nulls go before defaults come.
+/// Prunes nulls, as the API server does before defaulting.
 pub fn without_nulls(value: &Value) -> Value {
     match value {
         Value::Object(map) => map
@@ -74,7 +74,7 @@ pub fn without_nulls(value: &Value) -> Value {
     }
 }
 
-/// What the rules say about the last document, as `place: sentence`.
+/// Returns the validation errors of the last document, as `path: message`.
 pub fn complaints(schema: &Value, case: &Case) -> Vec<String> {
     let mut old: Option<Value> = None;
     let mut complaints = Vec::new();
@@ -82,7 +82,7 @@ pub fn complaints(schema: &Value, case: &Case) -> Vec<String> {
         assert_eq!(
             complaints,
             Vec::<String>::new(),
-            "{}: refused too early",
+            "{}: a setup document was rejected",
             case.file
         );
         if let Err(errors) = Validator::new().validate(schema, &document, old.as_ref()) {
@@ -100,7 +100,7 @@ pub fn complaints(schema: &Value, case: &Case) -> Vec<String> {
     complaints
 }
 
-/// Every case is judged as its first lines say.
+/// Asserts that each case has the result stated in its header.
 pub fn all_as_expected(schema: &Value, cases: &[Case]) {
     let mut wrong = Vec::new();
     for case in cases {
@@ -121,7 +121,7 @@ pub fn all_as_expected(schema: &Value, cases: &[Case]) {
     assert_eq!(wrong, Vec::new());
 }
 
-/// The sentences of a definition that no case was refused with.
+/// Returns the messages of the rules that no case triggers.
 pub fn never_said(schema: &Value, cases: &[Case]) -> Vec<String> {
     let seen: BTreeSet<String> = cases
         .iter()

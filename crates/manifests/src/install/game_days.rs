@@ -1,7 +1,6 @@
-//! What is applied to have game days: their resources, a controller that runs them, and
-//! its rights. Never part of the usual installation, and nothing here lets a game day
-//! break anything: the operator's flag, the owner of a cluster and the owner of its
-//! namespace do, and the rights for the last are made by [`allow`].
+//! The optional game day installation: CRDs, controller and RBAC. Installing it does not enable
+//! fault injection. The operator, cluster and namespace must each opt in; [`namespace_rbac`] builds
+//! the RBAC objects for the namespace.
 
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentSpec};
 use k8s_openapi::api::core::v1::{
@@ -24,13 +23,13 @@ use crate::names;
 use crate::pod::{amounts, port, probe, restricted, strings};
 use crate::service::PORT_PROBES;
 
-/// The controller's Deployment, the identity that it runs with, and its Lease.
+/// Name of the controller's Deployment, ServiceAccount and Lease.
 pub const SERVICE_ACCOUNT: &str = "katazuke-gameday";
-/// A ConfigMap beside the controller, with which somebody switches all game days off.
+/// ConfigMap in the controller's namespace that can disable all game days.
 const SWITCH: &str = "katazuke-game-days";
-/// What it may do to Pods where a namespace binds it.
+/// ClusterRole for Pod access, bound per namespace.
 const PODS: &str = "katazuke-gameday-pods";
-/// Where it keeps what was acknowledged. It outlives the container, not the Pod.
+/// Stores the write history. It survives container restarts but not Pod deletion.
 const HISTORY: &str = "/var/lib/katazuke";
 pub(super) const COMPONENT: &str = "gameday";
 const RESOURCES: [&str; 2] = ["gamedays", "gamedayruns"];
@@ -86,9 +85,8 @@ pub fn install(image: &str) -> Result<Vec<InstallFile>, serde_json::Error> {
     ])
 }
 
-/// With which the owner of a namespace lets game days reach a cluster in it: Pods, two
-/// Secrets by their names, and room for reports. Deleting them takes that back, and
-/// touches nothing else.
+/// Builds the RBAC objects that let game days target a cluster: access to the namespace's Pods and
+/// two named Secrets, and permission to create reports. Deleting them only revokes that access.
 pub fn allow(namespace: &str, cluster: &str) -> Result<Vec<Value>, serde_json::Error> {
     let secrets = names::game_day_secret(cluster);
     let pods = format!("{secrets}-pods");
@@ -99,7 +97,7 @@ pub fn allow(namespace: &str, cluster: &str) -> Result<Vec<Value>, serde_json::E
                 rule("", &["secrets"], &["get"]),
                 &[&secrets, &names::app_secret(cluster)],
             ),
-            // A report is made and never changed: what can change it could change others.
+            // Reports are create-only, because update access would extend to other ConfigMaps.
             rule("", &["configmaps"], &["create"]),
         ]),
     };
@@ -110,14 +108,14 @@ pub fn allow(namespace: &str, cluster: &str) -> Result<Vec<Value>, serde_json::E
     ])
 }
 
-/// It reads, and writes only what is its own.
+/// Cluster-wide, the controller writes only game day resources and Events.
 fn rules() -> Vec<PolicyRule> {
     vec![
         rule(api::GROUP, &["mysqlclusters"], &["get"]),
         rule("", &["namespaces"], &["get"]),
         rule(api::GROUP, &RESOURCES, &READ),
-        // Made by schedule, held by a finalizer while something is broken, and deleted
-        // beyond the limit of history.
+        // The controller creates scheduled runs, sets a finalizer while faults are active and
+        // deletes runs beyond the history limit.
         rule(api::GROUP, &["gamedayruns"], &["create", "patch", "delete"]),
         rule(
             api::GROUP,
@@ -128,17 +126,16 @@ fn rules() -> Vec<PolicyRule> {
     ]
 }
 
-/// Beside the operator.
 fn at_home() -> Vec<PolicyRule> {
     let mut rules = Vec::from(lead(SERVICE_ACCOUNT));
     rules.extend([
-        // Whether there is an operator that mends what is broken.
+        // To check that an operator is running and can recover the cluster.
         named_only(
             rule("coordination.k8s.io", &["leases"], &["get"]),
             &[OPERATOR_SERVICE_ACCOUNT],
         ),
         named_only(rule("", &["configmaps"], &["get"]), &[SWITCH]),
-        // The operator makes it where it may be broken.
+        // The operator creates this ConfigMap if operator faults are enabled.
         named_only(
             rule("", &["configmaps"], &["get", "patch"]),
             &[operator_fault::CONFIG_MAP],
@@ -147,7 +144,7 @@ fn at_home() -> Vec<PolicyRule> {
     rules
 }
 
-/// To find the agents, and to break.
+/// For discovering agents and injecting Pod faults.
 fn pods() -> Vec<PolicyRule> {
     vec![
         rule("", &["pods"], &["list", "delete"]),
@@ -228,7 +225,7 @@ fn cluster_role(name: &str, rules: Vec<PolicyRule>) -> ClusterRole {
     }
 }
 
-/// The controller has a role in one namespace.
+/// Binds a role to the controller in one namespace.
 fn bound(namespace: &str, name: &str, kind: &str, role: &str) -> RoleBinding {
     RoleBinding {
         metadata: in_namespace(namespace, name),

@@ -1,5 +1,4 @@
-//! What is applied to install Katazuke itself. No webhooks, no privileges on a
-//! node, and no right that the operator does not use.
+//! The installation manifests. Katazuke needs no webhooks or node privileges.
 
 pub mod game_days;
 pub mod monitoring;
@@ -13,14 +12,15 @@ use serde_json::{Value, to_value};
 
 use crate::labels::{COMPONENT, KATAZUKE, Labels};
 
-/// Where the operator runs.
+/// The operator's namespace.
 pub const OPERATOR_NAMESPACE: &str = "katazuke-system";
-/// The operator's Deployment, the identity that it runs with, and its Lease.
+/// Name of the operator's Deployment, ServiceAccount and Lease.
 pub const OPERATOR_SERVICE_ACCOUNT: &str = "katazuke-operator";
-/// With `true` in it the operator arms the clusters whose owners allow game days.
+/// Environment variable. If `true`, the operator enables fault injection for clusters that allow
+/// game days.
 pub const GAME_DAYS_VARIABLE: &str = "KATAZUKE_GAME_DAYS";
 
-/// One file of `deploy/` or of a folder in it, in the order in which it is applied.
+/// A manifest file under `deploy/`. Files are applied in name order.
 #[derive(Clone, Debug, PartialEq)]
 pub struct InstallFile {
     /// Name of the file.
@@ -29,8 +29,7 @@ pub struct InstallFile {
     pub documents: Vec<Value>,
 }
 
-/// Everything that is applied, with the operator's image in it. Fails only if
-/// an object cannot be written as JSON.
+/// Builds the installation manifests for an operator image. Fails only on a serialization error.
 pub fn install(image: &str) -> Result<Vec<InstallFile>, serde_json::Error> {
     let operator = operator::objects(image);
     let rights = rights::objects();
@@ -93,7 +92,6 @@ fn namespace() -> Namespace {
     }
 }
 
-/// Of the operator and of what belongs to it.
 fn labels() -> Labels {
     labels_of("operator")
 }

@@ -1,21 +1,20 @@
-//! How Prometheus finds the operator, the agents and who runs game days: as PodMonitors
-//! for the Prometheus Operator, and as scrape configurations for a Prometheus that is
-//! configured by hand. All give the labels on which the alerts rest. Never part of
-//! `deploy/`: a cluster without these kinds would refuse it.
+//! Prometheus discovery for the operator, agents and game day controller, as PodMonitors or plain
+//! scrape configs. Both set the labels that the alerts use. They are not in `deploy/`, because the
+//! Prometheus Operator CRDs may be missing.
 
 use super::{OPERATOR_NAMESPACE, game_days, in_namespace, labels, labels_of};
 use crate::labels::{CLUSTER, COMPONENT, Component, KATAZUKE, Labels, MANAGED_BY};
 use crate::service::PORT_PROBES;
 use serde_json::{Value, json};
 
-/// Pods that are asked alike.
+/// Pods that share a scrape configuration.
 struct Scraped {
     job: &'static str,
-    /// All of them, where there is none.
+    /// `None` selects all namespaces.
     namespace: Option<&'static str>,
     labels: Labels,
-    /// Whether a series keeps labels of its own where Prometheus has the same: what
-    /// the operator tells of a cluster is in the namespace of that cluster.
+    /// Whether exported labels override target labels. Controllers label a cluster's metrics with
+    /// that cluster's namespace.
     keeps_its_labels: bool,
 }
 
@@ -32,7 +31,7 @@ fn scraped() -> [Scraped; 3] {
             labels: labels(),
             keeps_its_labels: true,
         },
-        // Nobody, where game days are not installed.
+        // Has no targets unless game days are installed.
         Scraped {
             job: game_days::SERVICE_ACCOUNT,
             namespace: Some(OPERATOR_NAMESPACE),
@@ -48,8 +47,8 @@ fn scraped() -> [Scraped; 3] {
     ]
 }
 
-/// What Prometheus knows of a Pod, and the label that it becomes. An instance has
-/// its own name instead of an address that changes with every Pod.
+/// Maps discovery labels to target labels. `instance` is the Pod name, because the address changes
+/// with every Pod.
 fn relabelled() -> [(String, &'static str); 4] {
     [
         ("__meta_kubernetes_namespace".to_owned(), "namespace"),
@@ -59,14 +58,14 @@ fn relabelled() -> [(String, &'static str); 4] {
     ]
 }
 
-/// The name under which Prometheus knows a label of a Pod while it looks for targets.
+/// Returns the Prometheus service discovery name of a Pod label.
 pub fn meta_label(label: &str) -> String {
     let allowed = |c: char| if c.is_ascii_alphanumeric() { c } else { '_' };
     let name: String = label.chars().map(allowed).collect();
     format!("__meta_kubernetes_pod_label_{name}")
 }
 
-/// For the Prometheus Operator.
+/// Builds PodMonitors for the Prometheus Operator.
 pub fn pod_monitors() -> Result<Vec<Value>, serde_json::Error> {
     let monitor = |scraped: Scraped| -> Result<Value, serde_json::Error> {
         let namespaces = match scraped.namespace {
@@ -96,7 +95,7 @@ pub fn pod_monitors() -> Result<Vec<Value>, serde_json::Error> {
     scraped().into_iter().map(monitor).collect()
 }
 
-/// The same for `scrape_configs` of a Prometheus that is configured by hand.
+/// Builds the equivalent `scrape_configs` for a standalone Prometheus.
 pub fn scrape_configs() -> Vec<Value> {
     let config = |scraped: Scraped| {
         let mut discovery = json!({"role": "pod"});
@@ -110,7 +109,7 @@ pub fn scrape_configs() -> Vec<Value> {
         let mut relabelings: Vec<Value> = wanted
             .map(|(from, value)| json!({"source_labels": [from], "regex": value, "action": "keep"}))
             .collect();
-        // Pods that ended have an address that may be somebody else's by now.
+        // The IP address of a terminated Pod may have been reassigned.
         relabelings.push(json!({
             "source_labels": ["__meta_kubernetes_pod_phase"],
             "regex": "Succeeded|Failed",

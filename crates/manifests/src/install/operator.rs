@@ -1,5 +1,4 @@
-//! The operator's Deployment: two replicas, one of which leads. Never more than
-//! one away by an eviction.
+//! The operator's two-replica Deployment and its PodDisruptionBudget.
 
 use super::{OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT, in_namespace, labels};
 use crate::labels::selector;
@@ -16,7 +15,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use wire::layout;
 
-/// A user that owns nothing.
+/// An unprivileged user that owns no files.
 const USER: i64 = 65_532;
 
 pub(super) struct Operator {
@@ -57,7 +56,7 @@ pub(super) fn objects(image: &str) -> Operator {
 fn pod(image: &str) -> PodSpec {
     PodSpec {
         service_account_name: Some(OPERATOR_SERVICE_ACCOUNT.to_owned()),
-        // A leader that is told to go gives its lease back at once.
+        // The leader releases its Lease immediately on SIGTERM.
         termination_grace_period_seconds: Some(10),
         enable_service_links: Some(false),
         security_context: Some(nobody()),
@@ -67,7 +66,7 @@ fn pod(image: &str) -> PodSpec {
     }
 }
 
-/// As the restricted profile wants it.
+/// Meets the restricted Pod Security Standard.
 pub(super) fn nobody() -> PodSecurityContext {
     PodSecurityContext {
         run_as_non_root: Some(true),
@@ -123,7 +122,7 @@ pub(super) fn field(name: &str, path: &str) -> EnvVar {
     }
 }
 
-/// Not on one node, if there is another.
+/// Prefers separate nodes.
 fn apart() -> Affinity {
     Affinity {
         pod_anti_affinity: Some(PodAntiAffinity {

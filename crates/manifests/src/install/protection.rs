@@ -1,6 +1,5 @@
-//! Protection from deletion, by the API server itself: no webhook, nothing that
-//! is down when Katazuke is. A cluster is asked by its spec; a claim, and a
-//! namespace, by a label. Never stands in the way of anything without it.
+//! Deletion protection through ValidatingAdmissionPolicies, which also work while the operator is
+//! down. Clusters opt in through their spec; PVCs, namespaces and CRDs through a label.
 
 use super::{OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT, named};
 use crate::labels;
@@ -17,13 +16,12 @@ use std::collections::BTreeMap;
 /// A policy with its binding.
 pub(super) type Bound = (ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding);
 
-/// Clusters by their spec, everything else by its label.
 pub(super) fn objects() -> [Bound; 2] {
     [clusters(), labelled()]
 }
 
-/// Whoever deletes the definition deletes every cluster, and no policy is asked for
-/// those: the API server takes them out of its storage itself (`crd_finalizer.go`).
+/// Returns the CRD with the protection label. Deleting a CRD deletes all its resources without
+/// admission checks (`crd_finalizer.go`).
 pub(super) fn definition() -> CustomResourceDefinition {
     let mut definition = api::crd();
     let label = (labels::PROTECTED.to_owned(), "true".to_owned());
@@ -34,12 +32,12 @@ pub(super) fn definition() -> CustomResourceDefinition {
 const CLUSTERS: &str = "katazuke-protected-clusters";
 const LABELLED: &str = "katazuke-protected-objects";
 
-/// On DELETE there is only `oldObject` (Kubernetes documentation, "Validating
-/// Admission Policy"); a deletion of a collection asks for each object.
+/// DELETE requests have only `oldObject` (Kubernetes documentation, "Validating Admission Policy").
+/// Deleting a collection evaluates the policy for each object.
 fn clusters() -> Bound {
     let protected = "has(oldObject.spec.deletion) && has(oldObject.spec.deletion.protection) \
                      && oldObject.spec.deletion.protection";
-    let sentence = r#"'MySQLCluster ' + oldObject.metadata.name + ' is protected: spec.deletion.protection is true. To delete it all the same, lift that first: kubectl --namespace ' + oldObject.metadata.namespace + ' patch mysqlcluster ' + oldObject.metadata.name + ' --type merge --patch \'{"spec":{"deletion":{"protection":false}}}\''"#;
+    let sentence = r#"'MySQLCluster ' + oldObject.metadata.name + ' is protected: spec.deletion.protection is true. Deleting it stops the database and can delete its data. To allow deletion, run: kubectl --namespace ' + oldObject.metadata.namespace + ' patch mysqlcluster ' + oldObject.metadata.name + ' --type merge --patch \'{"spec":{"deletion":{"protection":false}}}\''"#;
     let matched = MatchResources {
         resource_rules: Some(vec![deletion(api::GROUP, "mysqlclusters")]),
         ..MatchResources::default()
@@ -53,15 +51,15 @@ fn clusters() -> Bound {
     bound(CLUSTERS, matched, Vec::new(), validation)
 }
 
-/// The operator deletes claims where the spec says so, protected or not.
+/// Exempts the operator, which deletes PVCs according to the spec even if they are protected.
 fn labelled() -> Bound {
     let label = labels::PROTECTED;
     let sentence = format!(
         "request.resource.resource == 'namespaces' \
-         ? 'Namespace ' + oldObject.metadata.name + ' is protected by its label {label}. To delete it with all that is in it, take the label off first: kubectl label namespace ' + oldObject.metadata.name + ' {label}-' \
+         ? 'Namespace ' + oldObject.metadata.name + ' is protected by its label {label}. Deleting it deletes everything in it. To allow deletion, run: kubectl label namespace ' + oldObject.metadata.name + ' {label}-' \
          : request.resource.resource == 'customresourcedefinitions' \
-         ? 'CustomResourceDefinition ' + oldObject.metadata.name + ' is protected by its label {label}: Kubernetes deletes every MySQLCluster with it, whatever its spec says. To delete them all, take the label off first: kubectl label crd ' + oldObject.metadata.name + ' {label}-' \
-         : 'claim ' + oldObject.metadata.name + ' holds data of a protected MySQLCluster. To delete it all the same, set spec.deletion.protection of the cluster to false; where the cluster is gone, take the label off: kubectl --namespace ' + oldObject.metadata.namespace + ' label pvc ' + oldObject.metadata.name + ' {label}-'"
+         ? 'CustomResourceDefinition ' + oldObject.metadata.name + ' is protected by its label {label}. Deleting it deletes every MySQLCluster, including protected ones. To allow deletion, run: kubectl label crd ' + oldObject.metadata.name + ' {label}-' \
+         : 'PVC ' + oldObject.metadata.name + ' holds data of a protected MySQLCluster. Deleting it can permanently lose that data. To allow deletion, set spec.deletion.protection to false or, if the cluster no longer exists, run: kubectl --namespace ' + oldObject.metadata.namespace + ' label pvc ' + oldObject.metadata.name + ' {label}-'"
     );
     let matched = MatchResources {
         object_selector: Some(LabelSelector {
@@ -99,7 +97,7 @@ fn deletion(group: &str, resource: &str) -> NamedRuleWithOperations {
     }
 }
 
-/// Fails closed: a policy that cannot be evaluated lets nothing protected go.
+/// Fails closed: an evaluation error denies the deletion.
 fn bound(
     name: &str,
     matched: MatchResources,

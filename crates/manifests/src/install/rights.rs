@@ -1,5 +1,5 @@
-//! What the operator may do, and what users of the usual roles may do with
-//! clusters. A right is added with the code that uses it, never before.
+//! RBAC for the operator and aggregated roles for users. Add a permission only together with the
+//! code that needs it.
 
 use super::{OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT, in_namespace, named};
 use crate::pod::strings;
@@ -10,9 +10,9 @@ use k8s_openapi::api::rbac::v1::{
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 pub(super) const READ: [&str; 3] = ["get", "list", "watch"];
-/// Beside what a reader may do.
+/// Granted in addition to the read verbs.
 pub(super) const EDIT: [&str; 5] = ["create", "delete", "deletecollection", "patch", "update"];
-/// Server-side apply creates by patch, for which both rights are asked.
+/// Creating an object by server-side apply requires both create and patch.
 const KEEP_AND_DELETE: [&str; 6] = ["get", "list", "watch", "create", "patch", "delete"];
 
 pub(super) struct Rights {
@@ -59,28 +59,27 @@ fn everywhere() -> Vec<PolicyRule> {
     vec![
         rule(api::GROUP, &["mysqlclusters"], &READ),
         rule(api::GROUP, &["mysqlclusters/status"], &["patch"]),
-        // What goes with the cluster is deleted by Kubernetes, by its owner; what
-        // is not wanted any more while the cluster is there, by the operator.
+        // The operator deletes obsolete objects of an existing cluster. Garbage collection handles
+        // those of a deleted cluster.
         rule("", &["configmaps", "services"], &KEEP_AND_DELETE),
-        // A claim is deleted only where spec.deletion.onScaleDown says so, or
-        // spec.rebuild.keepOldVolumeFor.
+        // PVC deletion implements spec.deletion.onScaleDown and spec.rebuild.keepOldVolumeFor.
         rule(
             "",
             &["persistentvolumeclaims", "pods", "secrets"],
             &KEEP_AND_DELETE,
         ),
         rule("policy", &["poddisruptionbudgets"], &KEEP_AND_DELETE),
-        // Where a Service leads; one of our own where Kubernetes' controller is late.
+        // To observe routing and create a fallback slice when the EndpointSlice controller lags.
         rule("discovery.k8s.io", &["endpointslices"], &KEEP_AND_DELETE),
-        // A Pod whose node is out of service will not come back.
+        // To detect Pods on out-of-service nodes.
         rule("", &["nodes"], &READ),
         rule("events.k8s.io", &["events"], &["create", "patch"]),
-        // Why a volume is not made, or a container does not begin, stands nowhere else.
+        // Only Events explain why volume provisioning or container creation fails.
         rule("", &["events"], &["list"]),
     ]
 }
 
-/// With the Lease of this name. A right to create knows no names.
+/// Grants access to the named Lease. RBAC cannot restrict create by name.
 pub(super) fn lead(name: &str) -> [PolicyRule; 2] {
     let leases = |verbs: &[&str]| rule("coordination.k8s.io", &["leases"], verbs);
     [
@@ -89,7 +88,7 @@ pub(super) fn lead(name: &str) -> [PolicyRule; 2] {
     ]
 }
 
-/// A right to some objects of a kind, by their names.
+/// Restricts a rule to the named objects.
 pub(super) fn named_only(rule: PolicyRule, names: &[&str]) -> PolicyRule {
     let names = names.iter().map(|&name| name.to_owned());
     PolicyRule {
@@ -131,13 +130,12 @@ fn role_ref(kind: &str) -> RoleRef {
 }
 
 const CLUSTERS: [&str; 2] = ["mysqlclusters", "mysqlclusters/scale"];
-/// Whoever may read a namespace.
+/// Built-in roles with read access.
 pub(super) const READER: [&str; 3] = ["view", "edit", "admin"];
-/// Whoever may change what is in it.
+/// Built-in roles with write access.
 pub(super) const EDITOR: [&str; 2] = ["edit", "admin"];
 
-/// Joins the cluster's own roles: who may view or edit a namespace may do so
-/// with these resources in it.
+/// Builds a ClusterRole that is aggregated into the given built-in roles.
 pub(super) fn for_users(
     mut metadata: ObjectMeta,
     joined: &[&str],
