@@ -1,7 +1,7 @@
-//! Section 12: no operator has followed the stream for ten seconds. Looks twice
-//! a second, asks the peers, and does the one step that the core decides. Never
-//! decides by itself, never acts while an operator listens or an order is under
-//! way, never under another version than the one on its disk.
+//! Autonomous recovery after ten seconds without an operator (clustering.md, section 12).
+//!
+//! Polls the peers and runs the step chosen by the core crate, under the persisted HA record
+//! version. Does nothing while an operator is connected or a command is running.
 
 mod ask;
 mod testify;
@@ -34,12 +34,11 @@ use crate::{
 };
 
 const ALONE_AFTER: Duration = Duration::from_millis(ALONE_AFTER_MILLISECONDS);
-/// Between two looks.
 const LOOK: Duration = Duration::from_millis(500);
-/// A server that fails to start is tried again after this long.
+/// Delay before retrying a failed start of mysqld.
 const RESTART_AFTER: Duration = Duration::from_secs(30);
 
-/// For as long as the agent lives; the volume is ours.
+/// Runs for the lifetime of the agent. Requires the volume lock.
 pub(crate) async fn watch(agent: Arc<Agent>) {
     let mut booted: Option<Instant> = None;
     loop {
@@ -53,7 +52,7 @@ pub(crate) async fn watch(agent: Arc<Agent>) {
 async fn look(agent: &Arc<Agent>, booted: &mut Option<Instant>) {
     let Some(me) = myself(agent) else { return };
     let peers = ask_all(agent, &whom_to_ask(&me)).await;
-    // Asking took a while: an operator may have come, an order may be at work.
+    // An operator may have connected or sent a command while the peers were queried.
     let Ok(_turn) = agent.turn.try_lock() else {
         return;
     };
@@ -73,7 +72,17 @@ async fn look(agent: &Arc<Agent>, booted: &mut Option<Instant>) {
         *booted = Some(Instant::now());
     }
     if let Err(error) = perform(agent, &step).await {
-        tracing::warn!(?step, %error, "without an operator");
+        let step = step_name(&step);
+        tracing::warn!(step, %error, "autonomous recovery step failed");
+    }
+}
+
+fn step_name(step: &Step) -> &'static str {
+    match step {
+        Step::Nothing | Step::Stay(_) => "wait",
+        Step::Boot => "start mysqld",
+        Step::SemiSync { .. } => "configure semi-sync",
+        Step::Open { .. } => "enable writes",
     }
 }
 
@@ -85,11 +94,14 @@ fn restarts_too_soon(state: &AgentState, booted: Option<Instant>) -> bool {
     failed && booted.is_some_and(|booted| booted.elapsed() < RESTART_AFTER)
 }
 
-/// In the log when it changes, and in the state for the operator that returns.
+/// Publishes why recovery is blocked, and logs the reason when it changes.
 fn tell(agent: &Agent, stays: Option<String>) {
     let before = agent.state().alone.and_then(|alone| alone.stays);
     if let Some(why) = stays.as_ref().filter(|_| before != stays) {
-        tracing::warn!(why, "no operator answers, and mysqld stays closed");
+        tracing::warn!(
+            reason = why,
+            "no operator is connected; mysqld cannot resume autonomously"
+        );
     }
     agent.publish_stays(stays);
 }
@@ -99,7 +111,10 @@ async fn perform(agent: &Arc<Agent>, step: &Step) -> Result<(), ActError> {
     match step {
         Step::Nothing | Step::Stay(_) => Ok(()),
         Step::Boot => {
-            tracing::warn!(version = stamp.version, "no operator answers: mysqld boots");
+            tracing::warn!(
+                version = stamp.version,
+                "no operator is connected; starting mysqld"
+            );
             gate::open(agent, stamp.version)
         }
         Step::SemiSync { k } => {
@@ -111,7 +126,7 @@ async fn perform(agent: &Arc<Agent>, step: &Step) -> Result<(), ActError> {
     }
 }
 
-/// On disk before it is done, so that it is told of whatever comes next.
+/// Enables writes. Persists that fact first, so that it is reported even after a crash.
 async fn open(agent: &Arc<Agent>, stamp: Stamp, k: u32) -> Result<(), ActError> {
     let running = running(agent)?;
     let mut hands = Hands::under(stamp, agent, &running).await?;
@@ -122,12 +137,12 @@ async fn open(agent: &Arc<Agent>, stamp: Stamp, k: u32) -> Result<(), ActError> 
     tracing::warn!(
         version = stamp.version,
         epoch = stamp.epoch,
-        "no operator answers: the primary serves again by itself"
+        "no operator is connected; primary resumed writes autonomously"
     );
     Ok(())
 }
 
-/// `None`: the volume is not ours, or a name cannot be read.
+/// Returns `None` if the record is not loaded or an instance name cannot be parsed.
 fn myself(agent: &Agent) -> Option<Myself> {
     let record = agent.record()?;
     let state = agent.state();
@@ -148,17 +163,20 @@ fn held(agent: &Agent, record: &Record, state: &AgentState) -> Option<String> {
     if let Some(told) = &record.told
         && told.cluster_uid != agent.options.cluster_uid
     {
-        return Some(format!("its volume is of cluster {}", told.cluster_uid));
+        return Some(format!(
+            "its volume belongs to cluster {}",
+            told.cluster_uid
+        ));
     }
     if state.terminating {
         return Some("its Pod is being deleted".to_owned());
     }
     if let Some(job) = &state.job {
-        return Some(format!("{} is under way: {}", job.kind, job.stage));
+        return Some(format!("a {} job is in progress: {}", job.kind, job.stage));
     }
     record
         .stopped
-        .then(|| "an order stopped it, and none has started it".to_owned())
+        .then(|| "the operator stopped mysqld and has not restarted it".to_owned())
 }
 
 fn mine(state: &AgentState) -> Mine {
@@ -170,11 +188,14 @@ fn mine(state: &AgentState) -> Mine {
                 uuid: on_disk.uuid,
                 binlog: on_disk.binlog.clone(),
             }),
-            Some(undo) => Mine::Unfit(format!("an undo of {} is not finished", undo.uuid)),
+            Some(undo) => Mine::Unfit(format!(
+                "a transaction rollback on server {} is incomplete",
+                undo.uuid
+            )),
         },
         (Mysqld::Gated { .. }, Volume::Locked) => Mine::Unfit("its volume is locked".to_owned()),
         (Mysqld::Gated { .. }, Volume::Empty | Volume::Partial { .. }) => {
-            Mine::Unfit("its volume holds no data".to_owned())
+            Mine::Unfit("its volume contains no data".to_owned())
         }
         (Mysqld::Gated { .. }, Volume::Unreadable { message }) => Mine::Unfit(message.clone()),
     }
@@ -184,7 +205,7 @@ fn own(server: &Server) -> Own {
     Own {
         uuid: server.uuid,
         written: server.executed.union(&server.last_binlog_gtids),
-        // A source that was never attached has no uuid yet, and is one.
+        // Use the host, because a source has no UUID until the first connection.
         follows: server
             .replication
             .as_ref()
@@ -233,7 +254,7 @@ fn ordinal(instance: &str) -> Option<Ordinal> {
     number.parse().ok().map(Ordinal)
 }
 
-/// Whoever answers in time.
+/// Returns the status of the peers that respond in time.
 async fn ask_all(agent: &Agent, whom: &[Ordinal]) -> BTreeMap<Ordinal, Peer> {
     let told = agent.record().and_then(|record| record.told);
     let members = told.map(|told| told.topology.ackers).unwrap_or_default();
@@ -243,7 +264,7 @@ async fn ask_all(agent: &Agent, whom: &[Ordinal]) -> BTreeMap<Ordinal, Peer> {
             match ask::ask(&agent.options, member).await {
                 Ok(peer) => Some((of, peer)),
                 Err(error) => {
-                    tracing::info!(instance = member.instance, %error, "a peer does not answer");
+                    tracing::info!(instance = member.instance, %error, "failed to query peer agent");
                     None
                 }
             }

@@ -1,8 +1,7 @@
-//! What a person asks of the archive, by a command in the Pod (`kubectl exec`):
-//! `katazuke agent archive`. Runs beside the agent, which sees what changed
-//! when it looks again. Answers on standard output, and nothing else is written
-//! there; exit codes are those of [`wire::archive_exit`]. Never touches mysqld's
-//! data, and drops only what was named with its transactions.
+//! `katazuke agent archive`: inspects and deletes rollback archives through `kubectl exec`.
+//!
+//! Runs as a separate process; the agent notices changes on its next refresh. Standard output
+//! carries only the result. Exit codes are defined in [`wire::archive_exit`].
 
 use std::{
     fs::File,
@@ -17,10 +16,10 @@ use wire::{ArchiveListing, archive_exit, layout};
 
 use crate::volume::archive::{listings, removal};
 
-/// Where the archive is, and what is asked of it.
+/// Manage saved rolled-back transactions.
 #[derive(Debug, Args)]
 pub struct ArchiveCommand {
-    /// The agent's own directory.
+    /// Directory that holds the agent's state.
     #[arg(long, global = true, default_value = layout::AGENT_DIR)]
     agent_dir: PathBuf,
     #[command(subcommand)]
@@ -29,31 +28,31 @@ pub struct ArchiveCommand {
 
 #[derive(Debug, Subcommand)]
 enum Asked {
-    /// All archives with their files, as JSON, oldest first.
+    /// List rollback archives and their files as JSON, oldest first.
     List,
-    /// What mysqlbinlog reads in one, as text.
+    /// Print an archive's transactions using mysqlbinlog.
     Show {
-        /// Its name.
+        /// Archive name.
         name: String,
     },
-    /// One file of it, as it is.
+    /// Write a binary log or relay log from an archive to standard output.
     Raw {
-        /// Its name.
+        /// Archive name.
         name: String,
-        /// The file; may be left out where there is one.
+        /// File name. Optional if the archive has only one file.
         file: Option<String>,
     },
-    /// Drop one for good.
+    /// Permanently delete an archive. It may hold the only copy of its transactions.
     Drop {
-        /// Its name.
+        /// Archive name.
         name: String,
-        /// What it holds; another set is refused.
+        /// The archive's GTID set. Nothing is deleted unless it matches.
         #[arg(long)]
         gtids: GtidSet,
     },
 }
 
-/// How it went wrong: the code, and a sentence.
+/// An exit code and an error message.
 struct Failure(u8, String);
 
 impl From<io::Error> for Failure {
@@ -62,7 +61,7 @@ impl From<io::Error> for Failure {
     }
 }
 
-/// Does what is asked.
+/// Runs an `archive` subcommand.
 pub fn archive(command: &ArchiveCommand) -> ExitCode {
     let ArchiveCommand { agent_dir, asked } = command;
     let archive_dir = agent_dir.join("archive");
@@ -91,15 +90,10 @@ fn list(archive_dir: &Path) -> Result<(), Failure> {
 fn find(archive_dir: &Path, name: &str) -> Result<ArchiveListing, Failure> {
     let mut all = listings(archive_dir)?.into_iter();
     all.find(|listing| listing.archive.name == name)
-        .ok_or_else(|| {
-            Failure(
-                archive_exit::NOT_THERE,
-                format!("there is no archive {name}"),
-            )
-        })
+        .ok_or_else(|| Failure(archive_exit::NOT_THERE, format!("archive {name} not found")))
 }
 
-/// Images of mysqld may come without mysqlbinlog.
+/// Runs mysqlbinlog, which some MySQL images do not include.
 fn show(archive_dir: &Path, name: &str) -> Result<(), Failure> {
     let listing = find(archive_dir, name)?;
     let directory = archive_dir.join(name);
@@ -112,11 +106,11 @@ fn show(archive_dir: &Path, name: &str) -> Result<(), Failure> {
         Ok(status) if status.success() => Ok(()),
         Ok(status) => Err(Failure(
             archive_exit::FAILED,
-            format!("mysqlbinlog ended with {status}"),
+            format!("mysqlbinlog failed with {status}"),
         )),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Err(Failure(
             archive_exit::NO_MYSQLBINLOG,
-            "the image of mysqld has no mysqlbinlog".to_owned(),
+            "the MySQL image has no mysqlbinlog".to_owned(),
         )),
         Err(error) => Err(error.into()),
     }
@@ -127,12 +121,15 @@ fn raw(archive_dir: &Path, name: &str, file: Option<&str>) -> Result<(), Failure
     let file = match (file, files.as_slice()) {
         (None, [only]) => only,
         (None, _) => {
-            let why = format!("name one of its files: {}", files.join(", "));
+            let why = format!("specify one of the archive's files: {}", files.join(", "));
             return Err(Failure(archive_exit::NOT_THERE, why));
         }
-        // Only what is listed: no path that leads elsewhere.
+        // Accept only listed files, to prevent path traversal.
         (Some(named), _) => files.iter().find(|file| *file == named).ok_or_else(|| {
-            let why = format!("{name} has no file {named}; it has {}", files.join(", "));
+            let why = format!(
+                "archive {name} has no file {named}; available files: {}",
+                files.join(", ")
+            );
             Failure(archive_exit::NOT_THERE, why)
         })?,
     };
@@ -146,7 +143,7 @@ fn drop(agent_dir: &Path, archive_dir: &Path, name: &str, gtids: &GtidSet) -> Re
         Ok(Some(_dropped)) => Ok(()),
         Ok(None) => Err(Failure(
             archive_exit::NOT_THERE,
-            format!("there is no archive {name}"),
+            format!("archive {name} not found"),
         )),
         Err(error) => Err(Failure(archive_exit::FAILED, error.to_string())),
     }

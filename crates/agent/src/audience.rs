@@ -1,7 +1,5 @@
-//! Whether an operator is there: whoever follows the watch stream, and for how
-//! long nobody has. Never takes a connection for an operator: only a stream or
-//! an order is one, and a stream whose other side is gone ends by its own pings.
-//! A game day may have everybody ignored for a while.
+//! Tracks whether an operator is connected. Only watch streams and commands count, not idle
+//! connections. HTTP/2 pings close dead streams. A game day can simulate a network partition.
 
 use std::{
     sync::{Mutex, MutexGuard},
@@ -12,7 +10,7 @@ use tokio::sync::watch;
 
 use crate::lock;
 
-/// Who listens.
+/// Operator activity as seen by this agent.
 #[derive(Debug)]
 pub(crate) struct Audience {
     heard: Mutex<Heard>,
@@ -26,7 +24,7 @@ struct Heard {
 }
 
 impl Audience {
-    /// Nobody yet; the silence begins.
+    /// Starts with no operator connected.
     pub(crate) fn nobody() -> Self {
         let heard = Heard {
             streams: 0,
@@ -42,24 +40,23 @@ impl Audience {
         lock(&self.heard)
     }
 
-    /// From now on nobody is answered.
+    /// Drops operator and peer connections to simulate a network partition.
     pub(crate) fn ignore(&self) {
         self.ignored.send_replace(true);
     }
 
-    /// Everybody is answered again.
     pub(crate) fn attend(&self) {
         self.ignored.send_replace(false);
     }
 
-    /// Returns when everybody is ignored, which is at once while it is so.
+    /// Returns as soon as a simulated partition is active.
     pub(crate) async fn until_ignored(&self) {
         let mut ignored = self.ignored.subscribe();
-        // It does not fail: the sender is ours.
+        // Cannot fail, because `self` owns the sender.
         let _ = ignored.wait_for(|ignored| *ignored).await;
     }
 
-    /// How long no operator has been there.
+    /// Time since the last operator activity. Zero while a watch stream is open.
     pub(crate) fn silence(&self) -> Duration {
         let heard = self.heard();
         match heard.streams {
@@ -68,19 +65,16 @@ impl Audience {
         }
     }
 
-    /// A stream begins.
     pub(crate) fn joins(&self) {
         self.heard().streams += 1;
     }
 
-    /// A stream has ended.
     pub(crate) fn leaves(&self) {
         let mut heard = self.heard();
         heard.streams = heard.streams.saturating_sub(1);
         heard.last = Instant::now();
     }
 
-    /// An order came.
     pub(crate) fn orders(&self) {
         self.heard().last = Instant::now();
     }

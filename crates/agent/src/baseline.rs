@@ -1,4 +1,4 @@
-//! What the agent stores on the data volume, against the compatibility baseline.
+//! Checks the agent's on-disk formats against the compatibility baseline.
 
 use std::fs;
 

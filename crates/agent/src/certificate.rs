@@ -1,5 +1,5 @@
-//! What the agent reads from certificates: who calls, and how the subject of a
-//! peer is written. Never judges a chain: rustls and mysqld do.
+//! Reads identities, subjects and expiry times from certificates. Chain validation is left to
+//! rustls and mysqld.
 
 use std::{
     io,
@@ -16,23 +16,30 @@ use x509_parser::{
 /// The certificate of this instance is not usable.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CertificateError {
-    /// The file.
-    #[error("reading {path}: {source}")]
+    #[error("failed to read {path}: {source}")]
     Read { path: PathBuf, source: io::Error },
-    /// Its content.
-    #[error("{path} holds no certificate with a subject that can be written out")]
+    #[error("{path} contains no certificate with a supported subject")]
     Content { path: PathBuf },
 }
 
-/// Who a certificate says its holder is.
+/// The identity in a certificate's subject.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Identity {
     common_name: String,
     organisation: Option<String>,
 }
 
+impl std::fmt::Display for Identity {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        if let Some(organization) = &self.organisation {
+            write!(formatter, "/O={organization}")?;
+        }
+        write!(formatter, "/CN={}", self.common_name)
+    }
+}
+
 impl Identity {
-    /// From the first certificate of a chain that was verified.
+    /// Parses the first certificate of an already verified chain.
     pub(crate) fn of(certificate: &CertificateDer<'_>) -> Option<Self> {
         let (_, certificate) = parse_x509_certificate(certificate).ok()?;
         let subject = certificate.subject();
@@ -47,23 +54,20 @@ impl Identity {
         })
     }
 
-    /// The operator.
     pub(crate) fn is_operator(&self) -> bool {
         self.common_name == layout::OPERATOR_COMMON_NAME && self.organisation.is_none()
     }
 
-    /// Whoever runs game days.
     fn runs_game_days(&self) -> bool {
         self.common_name == layout::GAMEDAY_COMMON_NAME && self.organisation.is_none()
     }
 
-    /// This instance.
     pub(crate) fn is_instance(&self, name: &str) -> bool {
         self.organisation.as_deref() == Some(layout::INSTANCE_ORGANISATION)
             && self.common_name == name
     }
 
-    /// An instance of the same cluster, whoever signs for several.
+    /// Whether this is an instance of the same cluster. One CA may sign for several clusters.
     pub(crate) fn is_peer_of(&self, instance: &str) -> bool {
         let cluster = |name: &str| {
             let (cluster, ordinal) = name.rsplit_once('-')?;
@@ -75,14 +79,14 @@ impl Identity {
     }
 }
 
-/// Whether this very certificate lies beside our own. Read at each connection: who takes
-/// the file away closes the channel.
+/// Whether the client presented exactly the mounted game day certificate. The file is read for each
+/// connection, so removing it disables fault injection.
 pub(crate) fn may_break(shown: &CertificateDer<'_>, armed: &Path) -> bool {
     let named = Identity::of(shown).is_some_and(|caller| caller.runs_game_days());
     named && CertificateDer::from_pem_file(armed).is_ok_and(|armed| armed == *shown)
 }
 
-/// When the first certificate of a file expires, in seconds since 1970.
+/// Returns the expiry of the first certificate in a file, as a Unix timestamp.
 pub(crate) fn expiry(path: &Path) -> Result<i64, CertificateError> {
     read(path, |certificate| {
         Some(certificate.validity().not_after.timestamp())
@@ -105,8 +109,8 @@ fn read<T>(
         })
 }
 
-/// How the subject of any instance is written: as our own, with another common
-/// name. The order of its parts is the issuer's choice, and MySQL compares text.
+/// Derives a peer's subject from this instance's by replacing the common name. The issuer chooses
+/// the attribute order, and MySQL compares subjects as text.
 #[derive(Debug, Clone)]
 pub(crate) struct SubjectPattern {
     before: String,
@@ -114,12 +118,12 @@ pub(crate) struct SubjectPattern {
 }
 
 impl SubjectPattern {
-    /// From our own certificate.
+    /// Builds the pattern from this instance's certificate.
     pub(crate) fn read(path: &Path) -> Result<Self, CertificateError> {
         read(path, |certificate| pattern(certificate.subject()))
     }
 
-    /// The subject of an instance, as `REQUIRE SUBJECT` wants it.
+    /// Formats an instance's subject for `REQUIRE SUBJECT`.
     pub(crate) fn of(&self, instance: &str) -> String {
         format!("{}/CN={instance}{}", self.before, self.after)
     }

@@ -1,8 +1,7 @@
-//! `katazuke agent mysql`: MySQL's own client as the application's account on this
-//! instance, or as its administrator, for people, by `kubectl exec`. The password is read
-//! from the mounted Secret, or from where the last start of mysqld left it, and handed over
-//! in a file that exists in memory only and has no name; it is in no argument, no
-//! environment and no log. Never runs a client of its own.
+//! `katazuke agent mysql`: runs the `mysql` client as the application or administrator account.
+//!
+//! The password comes from the mounted Secret or the run directory. It is passed in an anonymous
+//! in-memory file, so it does not appear in arguments, the environment or logs.
 
 use std::{
     fs::{File, Permissions},
@@ -25,19 +24,19 @@ use crate::{
     sql::accounts::ADMINISTRATOR,
 };
 
-/// Where things are, and what the client is given besides.
+/// Run the mysql client on this instance.
 #[derive(Debug, Args)]
 pub struct ClientCommand {
-    /// Where the application's Secret is mounted.
+    /// Mount path of the application Secret.
     #[arg(long, default_value = layout::APP_DIR)]
     app_dir: PathBuf,
-    /// Where mysqld's socket is.
+    /// Directory that contains mysqld's socket.
     #[arg(long, default_value = layout::RUN_DIR)]
     run_dir: PathBuf,
-    /// As the administrator.
+    /// Log in as the administrator instead of the application.
     #[arg(long)]
     admin: bool,
-    /// The client.
+    /// Client executable to run.
     #[arg(long, default_value = "mysql")]
     client: PathBuf,
     /// Arguments for the client.
@@ -45,7 +44,7 @@ pub struct ClientCommand {
     arguments: Vec<String>,
 }
 
-/// Becomes the client; its exit code is this one's.
+/// Replaces this process with the `mysql` client. Returns only on failure.
 pub fn client(command: &ClientCommand) -> ExitCode {
     let ClientCommand {
         app_dir,
@@ -68,49 +67,49 @@ pub fn client(command: &ClientCommand) -> ExitCode {
     let file = match in_memory(&options) {
         Ok(file) => file,
         Err(error) => {
-            eprintln!("no file in memory for the client's options: {error}");
+            eprintln!("failed to create the in-memory client option file: {error}");
             return ExitCode::FAILURE;
         }
     };
     let error = exec(client, &file, arguments);
     if error.kind() == io::ErrorKind::NotFound {
-        eprintln!("the image of mysqld has no {}", client.display());
+        eprintln!("the MySQL image has no {}", client.display());
         return ExitCode::from(wire::NO_CLIENT);
     }
-    eprintln!("{}: {error}", client.display());
+    eprintln!("failed to run {}: {error}", client.display());
     ExitCode::FAILURE
 }
 
-/// With the password of the last start, and in no database: a dump that names none must
-/// not land in that of the system.
+/// Uses the password generated at the last start. Selects no default database, so that a dump
+/// without `USE` cannot be loaded into the system schema.
 fn administrator(run_dir: &Path) -> Result<App, String> {
     let file = run_dir.join(ADMINISTRATOR_FILE);
     let password = std::fs::read_to_string(&file);
     let password = password.map_err(|error| {
         format!(
-            "mysqld has not been started here yet: {}: {error}",
+            "mysqld has not been started in this Pod yet; failed to read {}: {error}",
             file.display()
         )
     })?;
     Ok(App::named(ADMINISTRATOR, &password, ""))
 }
 
-/// Returns only if it could not be.
+/// Returns only on failure.
 fn exec(client: &Path, options: &File, arguments: &[String]) -> io::Error {
-    // The only file that is read: what an image has in /etc is not meant for this.
+    // `--defaults-file` also makes the client ignore the image's option files in /etc.
     let defaults = format!("--defaults-file=/proc/self/fd/{}", options.as_raw_fd());
     Command::new(client)
         .arg(defaults)
         .args(arguments)
-        // Statements may hold secrets, and the volume is no place for them.
+        // Disable the history file, because statements may contain secrets.
         .env("MYSQL_HISTFILE", "/dev/null")
         .exec()
 }
 
-/// The client passes over a file that everybody may write, and opens it anew by its
-/// number, so from its beginning.
+/// Sets mode 0600 because the client ignores world-writable option files. The client reopens the
+/// file through /proc, so it need not be rewound.
 fn in_memory(text: &str) -> io::Result<File> {
-    // Not closed by exec: that is its purpose.
+    // No `MFD_CLOEXEC`: the client must inherit the descriptor.
     let mut file = File::from(memfd_create(c"client-options", MFdFlags::empty())?);
     file.set_permissions(Permissions::from_mode(0o600))?;
     file.write_all(text.as_bytes())?;

@@ -1,9 +1,8 @@
-//! How long the data volume takes to make a write durable: every commit waits for
-//! that. Asked once a second by a small write of our own, in place and then synced, as
-//! mysqld writes its redo log. What mysqld counts of its own writes does not tell it:
-//! an idle server counts none, and one that hangs is counted when it is over (fact 27).
-//! Never more than one write at a time, and nobody waits for it: one that does not end
-//! is told by its age.
+//! Measures the fsync latency of the data volume, which every commit depends on.
+//!
+//! Once a second, a small file is overwritten and synced, as mysqld does with its redo log.
+//! mysqld's counters are unsuitable: they omit idle periods and writes that are still hanging (fact
+//! 27). One write runs at a time, and a hanging write is sampled by its age.
 
 use std::{
     collections::VecDeque,
@@ -20,24 +19,23 @@ use wire::Flush;
 
 use crate::{agent::Agent, lock};
 
-/// Between two writes, and between two looks at one that has not ended.
+/// Interval between writes, and between samples of an unfinished write.
 const LOOK: Duration = Duration::from_secs(1);
-/// So many looks are told as one, by their median: a single write that takes long is
-/// no matter of the volume, and one that hangs is told after four seconds.
+/// Samples in the median. One slow write is ignored; a hang shows after four seconds.
 const LOOKS: usize = 7;
-/// Below this one number is as good as another.
+/// Changes below this latency are not published.
 const QUICK_MILLISECONDS: u64 = 100;
-/// No disk keeps a write in less; memory does (section 15).
+/// Anything faster suggests a volatile cache (clustering.md, section 15).
 const LIE: Duration = Duration::from_micros(20);
-/// As much as a file system writes at once.
+/// One file system block.
 const BYTES: usize = 4096;
 
-/// The last looks, and what they come to.
+/// The most recent latency samples.
 #[derive(Debug, Default)]
 pub(crate) struct Flushes(Mutex<VecDeque<Duration>>);
 
 impl Flushes {
-    /// The median; `None` until there are enough.
+    /// Returns `None` until the window is full.
     pub(crate) fn typical(&self) -> Option<Duration> {
         let mut looks: Vec<Duration> = lock(&self.0).iter().copied().collect();
         looks.sort_unstable();
@@ -53,13 +51,13 @@ impl Flushes {
         looks.push_front(took);
     }
 
-    /// What was seen before says nothing of a volume that fails.
+    /// Discards the samples, which are meaningless after an I/O error.
     fn forget(&self) {
         lock(&self.0).clear();
     }
 }
 
-/// Writes and tells for ever. The volume is ours.
+/// Measures and publishes latency indefinitely. Requires the volume lock.
 pub(crate) async fn watch(agent: Arc<Agent>) {
     let mut watch = Watch {
         agent,
@@ -76,12 +74,12 @@ pub(crate) async fn watch(agent: Arc<Agent>) {
 struct Watch {
     agent: Arc<Agent>,
     told: Option<Flush>,
-    /// Told once, until it is known again.
+    /// The last logged error, to avoid repeating it.
     failure: Option<String>,
 }
 
 impl Watch {
-    /// One write, looked at while it does not end.
+    /// Runs one write, sampling its age until it finishes.
     async fn write(&mut self) -> io::Result<Duration> {
         let path = self.agent.options.agent_dir.join("flushed");
         let begun = Instant::now();
@@ -102,7 +100,7 @@ impl Watch {
         self.agent.flushes.forget();
         self.tell(None);
         if self.failure.as_ref() != Some(&error) {
-            tracing::warn!(error, "what the data volume takes for a write is not known");
+            tracing::warn!(error, "failed to measure the data volume's fsync latency");
             self.failure = Some(error);
         }
     }
@@ -115,8 +113,8 @@ impl Watch {
         if self.told.is_none() && typical < LIE {
             tracing::warn!(
                 microseconds = typical.as_micros(),
-                "the data volume calls a write durable sooner than a disk can keep it: \
-                 acknowledged writes may be lost with the power"
+                "fsync on the data volume is implausibly fast; a power failure may lose \
+                 acknowledged writes"
             );
         }
         self.tell(Some(told(self.told, typical, SystemTime::now())));
@@ -132,16 +130,16 @@ impl Watch {
         match (self.told.is_some_and(is_slow), told) {
             (_, Some(now)) if is_slow(now) => tracing::warn!(
                 milliseconds = now.milliseconds,
-                "the data volume is slow to make a write durable"
+                "data volume fsync latency is high"
             ),
-            (true, Some(_)) => tracing::info!("the data volume is quick again"),
+            (true, Some(_)) => tracing::info!("data volume fsync latency is back to normal"),
             (true | false, Some(_) | None) => {}
         }
         self.told = told;
     }
 }
 
-/// Takes as long as the volume likes.
+/// Times one write and fsync. May block indefinitely.
 fn durably(path: &Path) -> io::Result<Duration> {
     let begun = Instant::now();
     let mut options = File::options();
@@ -155,8 +153,8 @@ fn durably(path: &Path) -> io::Result<Duration> {
     Ok(begun.elapsed())
 }
 
-/// What was told before, as long as that is about true. One that was slow is quick again
-/// below half of the bound, or it would go back and forth.
+/// Keeps the previous value while it is within a factor of two. To avoid flapping, a slow volume
+/// recovers only below half of the threshold.
 fn told(former: Option<Flush>, typical: Duration, now: SystemTime) -> Flush {
     let milliseconds = u64::try_from(typical.as_millis()).unwrap_or(u64::MAX);
     let was_slow = former.is_some_and(|former| former.milliseconds >= QUICK_MILLISECONDS);
@@ -179,7 +177,7 @@ fn told(former: Option<Flush>, typical: Duration, now: SystemTime) -> Flush {
 mod tests {
     use super::*;
 
-    /// What is told after each look, in milliseconds; `None`: nothing.
+    /// The published latency after each sample, in milliseconds.
     fn told_of(looks: &[u64]) -> Vec<Option<u64>> {
         let flushes = Flushes::default();
         let mut former = None;

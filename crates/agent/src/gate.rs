@@ -1,6 +1,5 @@
-//! The start gate: the only place that starts mysqld on the data, and the task
-//! that stays with it until it has ended. Never starts it twice, never by
-//! itself: after an exit the instance is behind the gate again.
+//! Starts mysqld on the data directory and monitors it until it exits. There is no automatic
+//! restart: after an exit, the instance waits at the start gate.
 
 use std::{
     sync::{Arc, atomic::Ordering},
@@ -26,14 +25,12 @@ use crate::{
     stall::Stall,
 };
 
-/// Between two rounds of questions.
 const POLL: Duration = Duration::from_millis(150);
-/// Between two attempts to log in.
 const KNOCK: Duration = Duration::from_millis(20);
-/// Forced settings are read back at every so many rounds.
+/// Number of polls between checks of the forced variables.
 const ROUNDS_PER_DRIFT: u64 = 32;
 
-/// Starts mysqld. The caller has checked that it may, under this version.
+/// Starts mysqld. The caller must have checked the preconditions under `version`.
 pub(crate) fn open(agent: &Arc<Agent>, version: u64) -> Result<(), ActError> {
     let _gate = lock(&agent.gate);
     let record = agent.record().ok_or_else(ActError::volume_not_ours)?;
@@ -54,11 +51,11 @@ pub(crate) fn open(agent: &Arc<Agent>, version: u64) -> Result<(), ActError> {
         init_file::write_secret(&file, &administrator)
     });
     written.map_err(|source| ActError::Io {
-        doing: "writing the init file",
+        doing: "write the init file",
         source,
     })?;
     let my_cnf = my_cnf::to_serve(&agent.options).map_err(|source| ActError::Io {
-        doing: "reading my.cnf",
+        doing: "read my.cnf",
         source,
     })?;
     let child = agent
@@ -68,7 +65,7 @@ pub(crate) fn open(agent: &Arc<Agent>, version: u64) -> Result<(), ActError> {
             &mut settings::server(&agent.options, my_cnf.as_deref(), record.acknowledge, &file),
         )
         .map_err(|source| ActError::Io {
-            doing: "starting mysqld",
+            doing: "start mysqld",
             source,
         })?;
     tracing::info!(pid = child.pid(), version, "mysqld started");
@@ -88,8 +85,8 @@ async fn stay_with(agent: Arc<Agent>, running: Arc<Running>) {
     close(&agent, &running, ended).await;
 }
 
-/// Noted as soon as it begins: whoever kills the server in the middle of a
-/// shutdown leaves no Stop event, and waiters may have got their OK already.
+/// Marks the epoch as not strict as soon as a shutdown begins. An interrupted shutdown leaves no
+/// Stop event, but may already have confirmed waiting commits.
 async fn note_shutdown(agent: &Agent, running: &Running) {
     running.child.log.shutdown_begins().await;
     if let Some(serving) = lock(&running.facts).serving {
@@ -97,7 +94,7 @@ async fn note_shutdown(agent: &Agent, running: &Running) {
     }
 }
 
-/// mysqld has ended: behind the gate, with fresh facts from the disk.
+/// Rescans the volume and publishes the exit.
 async fn close(agent: &Arc<Agent>, running: &Running, ended: Ended) {
     let Ended { code, signal } = ended;
     let (answered, serving) = {
@@ -110,7 +107,7 @@ async fn close(agent: &Arc<Agent>, running: &Running, ended: Ended) {
         agent.failed_starts.fetch_add(1, Ordering::Relaxed) + 1
     };
     running.child.log.read_to_end().await;
-    // A shutdown answers OK to waiters (fact 5), whatever ended it.
+    // Even an interrupted shutdown confirms waiting commits (fact 5).
     let shut_down = code == Some(0) || running.child.log.shutdown_has_begun();
     if let Some(serving) = serving.filter(|_| shut_down) {
         agent.mark_not_strict(serving);
@@ -121,11 +118,17 @@ async fn close(agent: &Arc<Agent>, running: &Running, ended: Ended) {
         message: running.child.log.last_error(),
         failed_starts,
     };
-    tracing::info!(?exit, "mysqld ended");
+    tracing::info!(
+        exit_code = code,
+        signal,
+        last_error = exit.message,
+        failed_starts,
+        "mysqld exited"
+    );
     let reader = Arc::clone(agent);
     let known = std::mem::take(&mut *lock(&running.binlog));
     if let Err(error) = tokio::task::spawn_blocking(move || reader.refresh_volume(&known)).await {
-        tracing::error!(%error, "the volume was not read after mysqld's exit");
+        tracing::error!(%error, "failed to scan the volume after mysqld exited");
     }
     agent.set_running(None);
     agent.publish(|state| {
@@ -135,17 +138,17 @@ async fn close(agent: &Arc<Agent>, running: &Running, ended: Ended) {
     });
 }
 
-/// Knocks until mysqld answers, then asks until the connection ends for good.
+/// Polls mysqld indefinitely, reconnecting as needed.
 async fn poll(agent: &Arc<Agent>, running: &Arc<Running>) {
     loop {
         let mut session = knock(running).await;
         if let Err(error) = first_answer(agent, running).await {
-            tracing::warn!(%error, "mysqld answers, but is not ready yet");
+            tracing::warn!(%error, "mysqld startup checks failed; retrying");
             sleep(KNOCK).await;
             continue;
         }
         if let Err(error) = ask(agent, running, &mut session).await {
-            tracing::warn!(%error, "the kept connection was lost");
+            tracing::warn!(%error, "failed to poll mysqld; reconnecting");
         }
     }
 }
@@ -154,21 +157,20 @@ async fn knock(running: &Running) -> Session {
     loop {
         match Session::open(running.login.clone()).await {
             Ok(session) => return session,
-            Err(error) => tracing::debug!(%error, "mysqld does not answer yet"),
+            Err(error) => tracing::debug!(%error, "mysqld is not accepting connections yet"),
         }
         sleep(KNOCK).await;
     }
 }
 
-/// Kept back from every account: eight replicas, their clones, the agent.
+/// Enough for eight replicas, their clones and the agent.
 const RESERVED_CONNECTIONS: u64 = 16;
 
-/// Replicas and the agent need connections most when clients take all. A client
-/// that gives up waiting for its commit leaves its session waiting in the
-/// server; those that try again soon hold every connection, and without this no
-/// acker could attach any more to end the wait. (mysqld itself keeps one in
-/// reserve for CONNECTION_ADMIN: one acker's.) Zero is mysqld's "no limit"; a
-/// lower limit of the user's own stays.
+/// Computes a `max_user_connections` that leaves connections for replicas and the agent.
+///
+/// A client that times out on a commit leaves its session waiting. Retries could use up all
+/// connections and lock out the semi-sync replicas that would end the wait; mysqld itself reserves
+/// only one. A `limit` of zero means unlimited. A lower user-defined limit is kept.
 fn connections_of_one_account(connections: u64, limit: u64) -> u64 {
     let most = connections - RESERVED_CONNECTIONS.min(connections / 2);
     match limit {
@@ -184,7 +186,7 @@ async fn reserve_connections(session: &mut Session) -> Result<(), SqlError> {
     let (Some(most), Some(limit)) = (number("most"), number("one")) else {
         return Err(SqlError::Answer {
             statement: statement.to_owned(),
-            what: "no numbers".to_owned(),
+            what: "the connection limits are not numeric".to_owned(),
         });
     };
     let limit = connections_of_one_account(most, limit);
@@ -193,21 +195,21 @@ async fn reserve_connections(session: &mut Session) -> Result<(), SqlError> {
         .await
 }
 
-/// Once per boot, before anything is said about the server.
+/// Runs once per start, before the server state is published.
 async fn first_answer(agent: &Arc<Agent>, running: &Running) -> Result<(), SqlError> {
     if lock(&running.facts).answered {
         return Ok(());
     }
     let mut session = running.orders.lock().await;
     session.run("DO 1").await?;
-    // Before anything is remembered of it, or told.
+    // Detect lost transactions before recording or publishing anything.
     life::compare_with_the_files(agent, &mut session).await?;
     trim::verify(agent, running, &mut session).await?;
     if agent.record().is_some_and(|record| record.cloned) {
-        // The donor's replication settings came along; its relay logs did not.
+        // A clone copies the donor's replication settings but not its relay logs.
         session.run("RESET REPLICA ALL").await?;
-        // Not answered unless this is on disk: the next boot would reset relay
-        // logs that were acknowledged.
+        // This must be persisted before continuing. Otherwise the next start would reset relay logs
+        // that hold acknowledged transactions.
         let amended = agent.amend_record(|record| record.cloned = false);
         amended.map_err(|error| SqlError::Answer {
             statement: "RESET REPLICA ALL".to_owned(),
@@ -217,28 +219,27 @@ async fn first_answer(agent: &Arc<Agent>, running: &Running) -> Result<(), SqlEr
     remember_unlogged(agent, &mut session).await?;
     lock(&running.facts).outsiders = outsiders::locked(&mut session).await?;
     reserve_connections(&mut session).await?;
-    // A statement of the init file that fails is logged, and the boot goes on.
+    // Verify the accounts, because mysqld starts even if an init file statement fails.
     let accounts = agent.accounts(&running.booted_with);
     if accounts::open_to_only(&mut session, &accounts).await? {
         lock(&running.facts).peers = Some(running.booted_with.clone());
     } else {
-        tracing::warn!("the init file left other accounts open than it should");
+        tracing::warn!("unlocked replication accounts do not match the init file");
     }
     drop(session);
     let file = agent.options.run_dir.join("init.sql");
     if let Err(error) = std::fs::remove_file(&file) {
-        tracing::debug!(%error, "the init file was not removed");
+        tracing::debug!(%error, "failed to remove the init file");
     }
     if let Err(error) = my_cnf::worked(&agent.options) {
-        tracing::warn!(%error, "the next start in this Pod takes the my.cnf of then");
+        tracing::warn!(%error, "failed to save the working my.cnf; the next start will use the mounted file");
     }
     lock(&running.facts).answered = true;
     agent.forget_failed_starts();
     Ok(())
 }
 
-/// gtid_purged is what is executed and in no binlog: the files do not tell of
-/// it when this server is behind the gate again.
+/// Persists `gtid_purged`, which cannot always be derived from the binlogs once mysqld stops.
 async fn remember_unlogged(agent: &Agent, session: &mut Session) -> Result<(), SqlError> {
     let statement = "SELECT @@global.gtid_purged AS purged";
     let purged = session
@@ -269,8 +270,8 @@ async fn ask(agent: &Agent, running: &Arc<Running>, session: &mut Session) -> Re
         let mut observation = match observed {
             Ok(observation) => observation,
             Err(error @ SqlError::Binlog(_)) => {
-                // No reason to let go of the connection; the facts get old.
-                tracing::warn!(%error, "the last binlog was not read");
+                // Keep the connection. The published state is stale until a read succeeds.
+                tracing::warn!(%error, "failed to read the current binlog");
                 sleep(POLL).await;
                 continue;
             }
@@ -279,7 +280,7 @@ async fn ask(agent: &Agent, running: &Arc<Running>, session: &mut Session) -> Re
         observation.server.semi_sync.stalled = stall.is_long(&observation.server);
         let (serving, is_open) = {
             let facts = lock(&running.facts);
-            // Not while the SET is under way (fact 9).
+            // The variable reads as ON before the SET has taken effect (fact 9).
             observation.server.read_only &= facts.read_only;
             (facts.serving, facts.is_open())
         };
@@ -299,13 +300,13 @@ async fn ask(agent: &Agent, running: &Arc<Running>, session: &mut Session) -> Re
         if at_once || round % ROUNDS_PER_DRIFT == 0 {
             read_back(agent, running).await;
         }
-        // Whether poked or not, the next round begins.
+        // Poll again after the interval or a notification, whichever is first.
         let _poked = timeout(POLL, running.poke.notified()).await;
     }
     Ok(())
 }
 
-/// Forced settings, on the other connection unless an order is using it.
+/// Checks the forced variables on the command connection, unless it is in use.
 async fn read_back(agent: &Agent, running: &Arc<Running>) {
     let Ok(mut session) = running.orders.try_lock() else {
         return;
@@ -315,7 +316,7 @@ async fn read_back(agent: &Agent, running: &Arc<Running>) {
     };
     match observe::drift(&mut session, &wanted(running, level)).await {
         Ok(drift) => lock(&running.facts).drift = drift,
-        Err(error) => tracing::warn!(%error, "forced settings were not read back"),
+        Err(error) => tracing::warn!(%error, "failed to check MySQL variables for drift"),
     }
     drop(session);
     if !lock(&running.facts).outsiders.is_empty() {

@@ -1,7 +1,6 @@
-//! The agent: PID 1 of the mysqld container and mysqld's parent. It holds the
-//! start gate, obeys the operator's orders, and says what it sees. It must stay
-//! tiny and must not panic: when it ends, so does mysqld. It never decides what
-//! a cluster should do, and it never talks to Kubernetes.
+//! The agent runs as PID 1 of the mysqld container. It supervises mysqld, executes the operator's
+//! commands and reports the instance's state. It has no access to the Kubernetes API. It must stay
+//! small and must not panic, because mysqld exits with it.
 
 mod acts;
 mod agent;
@@ -46,7 +45,7 @@ pub use options::Options;
 /// Runs the agent until SIGTERM.
 pub fn main(options: Options) -> ExitCode {
     let level = logs::start(&options.log);
-    // mysql_async asks for the process's provider; set twice is the same one.
+    // mysql_async needs a default crypto provider. An error means it is already installed.
     let _same = rustls::crypto::ring::default_provider().install_default();
     let runtime = match tokio::runtime::Builder::new_multi_thread()
         .worker_threads(3)
@@ -55,7 +54,7 @@ pub fn main(options: Options) -> ExitCode {
     {
         Ok(runtime) => runtime,
         Err(error) => {
-            tracing::error!(%error, "no runtime");
+            tracing::error!(%error, "failed to start the async runtime");
             return ExitCode::FAILURE;
         }
     };
@@ -64,7 +63,7 @@ pub fn main(options: Options) -> ExitCode {
     match ended {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            tracing::error!(%error, "the agent ends");
+            tracing::error!(%error, "agent is exiting after a fatal error");
             ExitCode::FAILURE
         }
     }
@@ -75,17 +74,17 @@ pub fn install(destination: &Path) -> ExitCode {
     logs::start(&logs::Options::default());
     match run::install(destination) {
         Ok(target) => {
-            tracing::info!(target_file = %target.display(), "installed");
+            tracing::info!(target_file = %target.display(), "installed the agent binary");
             ExitCode::SUCCESS
         }
         Err(error) => {
-            tracing::error!(%error, destination = %destination.display(), "not installed");
+            tracing::error!(%error, destination = %destination.display(), "failed to install the agent binary");
             ExitCode::FAILURE
         }
     }
 }
 
-/// What the start gate reads of a data directory while mysqld does not run.
+/// Scans the data directory of a stopped mysqld.
 pub fn facts_on_disk(datadir: &Path, agent_dir: &Path) -> wire::Volume {
     volume::on_disk::volume(
         datadir,
@@ -96,7 +95,7 @@ pub fn facts_on_disk(datadir: &Path, agent_dir: &Path) -> wire::Volume {
     .volume
 }
 
-/// A poisoned lock still holds whole values here: nothing panics between writes.
+/// Ignores poisoning, because no holder can panic partway through an update.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

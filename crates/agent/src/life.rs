@@ -1,8 +1,7 @@
-//! In one life (an incarnation) what was received only grows. Relay logs that are
-//! damaged are cut off by a boot, which says nothing of it (fact 25), and whoever may do
-//! everything may reset them (fact 11): what was acknowledged is gone, and this life with
-//! it. Never lets a smaller set be told
-//! under the incarnation of the larger one.
+//! Detects lost transactions. Within one incarnation, the received GTID set must only grow.
+//!
+//! mysqld silently truncates corrupt relay logs at startup (fact 25), and an administrator can
+//! reset them (fact 11). The incarnation is renewed before a smaller set is published.
 
 use std::io;
 
@@ -19,7 +18,7 @@ use crate::{
 };
 
 impl Agent {
-    /// The volume that was found, before anybody is told of it.
+    /// Checks a volume scan for lost transactions before it is published.
     pub(crate) fn as_far_as_it_lives(&self, found: Found) -> Volume {
         let Found { volume, damage } = found;
         let result = match (&volume, damage) {
@@ -37,13 +36,13 @@ impl Agent {
             Ok(()) => volume,
             Err(error) => Volume::Unreadable {
                 message: format!(
-                    "it lost transactions, and its incarnation was not renewed: {error}"
+                    "transactions were lost, and the agent failed to record the loss: {error}"
                 ),
             },
         }
     }
 
-    /// R of the server that ran until now; nothing, if none did.
+    /// The last published received GTID set. Empty if mysqld was not running.
     fn received(&self) -> GtidSet {
         match self.state().mysqld {
             Mysqld::Running { server } => server.received(),
@@ -51,17 +50,19 @@ impl Agent {
         }
     }
 
-    /// Whoever may do everything may have an applier leave rows out. They stay away when it
-    /// does so no more.
+    /// Persists that a replication filter was seen. Skipped rows stay missing after it is removed.
     pub(crate) fn note_filter(&self, filter: String) {
         let noted = self.amend_record(|record| {
             if record.filtered.is_none() {
-                tracing::warn!(filter, "replication is filtered: rows are missing here");
+                tracing::warn!(
+                    filter,
+                    "replication filter detected; this instance may be missing rows"
+                );
                 record.filtered = Some(filter);
             }
         });
         if let Err(error) = noted {
-            tracing::error!(%error, "it was not noted that rows are missing here");
+            tracing::error!(%error, "failed to record the replication filter");
         }
     }
 
@@ -70,16 +71,21 @@ impl Agent {
         if missing.is_empty() {
             return Ok(());
         }
-        self.end_life(&format!("{missing} was received and is not there any more"))
+        self.end_life(&format!(
+            "previously received transactions {missing} are missing"
+        ))
     }
 
     fn end_life(&self, why: &str) -> io::Result<()> {
-        tracing::warn!(why, "it proves nothing any more: another incarnation");
+        tracing::warn!(
+            reason = why,
+            "instance may have lost received transactions; renewing its incarnation"
+        );
         self.renew_incarnation()
     }
 }
 
-/// Once per boot, before anything is said about the server.
+/// Compares mysqld's GTIDs with the preceding volume scan, before publishing its state.
 pub(crate) async fn compare_with_the_files(
     agent: &Agent,
     session: &mut Session,
@@ -87,7 +93,7 @@ pub(crate) async fn compare_with_the_files(
     let Volume::Data { on_disk } = agent.state().volume else {
         return Ok(());
     };
-    // What is undone is another server afterwards.
+    // A rollback removes transactions on purpose and changes the server UUID.
     if on_disk.undo.is_some() {
         return Ok(());
     }
@@ -95,7 +101,7 @@ pub(crate) async fn compare_with_the_files(
     end_life_if_it_lacks(agent, session, Patience::Bounded, &had).await
 }
 
-/// What a running server said in this round, before anybody is told of it.
+/// Compares a poll result with the previous one before it is published.
 pub(crate) async fn compare_with_before(
     agent: &Agent,
     session: &mut Session,
@@ -106,7 +112,7 @@ pub(crate) async fn compare_with_before(
     if missing.is_empty() {
         return Ok(());
     }
-    // A round reads what was applied first, and the poll and an order each have theirs.
+    // Confirm with a fresh read: a poll is not atomic and can race with a command.
     end_life_if_it_lacks(agent, session, patience, &missing).await
 }
 
@@ -120,7 +126,7 @@ async fn end_life_if_it_lacks(
     agent
         .end_life_without(had, &has)
         .map_err(|error| SqlError::Answer {
-            statement: "the incarnation".to_owned(),
+            statement: "renew incarnation".to_owned(),
             what: error.to_string(),
         })
 }

@@ -1,6 +1,5 @@
-//! What Prometheus reads: what the agent knows, and what mysqld counts. Made anew
-//! at each scrape, so that nothing has to be kept in step. Never says anything that
-//! is not for everybody on the network, and has no label that a user typed.
+//! Prometheus metrics for the agent and mysqld, rendered on each scrape. The endpoint is
+//! unauthenticated, so it must not expose secrets or use user input as labels.
 
 mod exporter;
 mod sampler;
@@ -15,7 +14,7 @@ use crate::{agent::Agent, certificate, probes::serves};
 pub(crate) use sampler::Sampler;
 use text::Text;
 
-/// What is known without asking mysqld.
+/// Values available without querying mysqld.
 struct Known {
     state: AgentState,
     uptime: Duration,
@@ -24,7 +23,7 @@ struct Known {
     flush: Option<Duration>,
 }
 
-/// The whole page.
+/// Renders all metrics as OpenMetrics text.
 pub(crate) async fn page(agent: &Agent, sampler: &Sampler) -> String {
     let known = Known {
         state: agent.state(),
@@ -53,26 +52,26 @@ fn add_own(text: &mut Text, known: &Known) {
     } = known;
     text.gauge(
         "katazuke_agent_uptime_seconds",
-        "Since the agent began",
+        "Time since the agent started",
         uptime.as_secs(),
     );
     if let Some(expiry) = certificate_expiry {
         text.gauge(
             "katazuke_agent_certificate_expiry_time_seconds",
-            "When the certificate of this instance expires, since 1970",
+            "Unix time at which the instance certificate expires",
             expiry,
         );
     }
     text.gauge(
         "katazuke_agent_version_seen",
-        "Highest version of the record seen",
+        "Highest HA record version received from the operator",
         state.seen.version,
     );
     add_disk(text, state);
     if let Some(flush) = flush {
         text.gauge(
             "katazuke_agent_disk_flush_seconds",
-            "What the data volume takes to make a write durable, as of the last seconds",
+            "Median of recent fsync latencies on the data volume",
             flush.as_secs_f64(),
         );
     }
@@ -83,12 +82,12 @@ fn add_own(text: &mut Text, known: &Known) {
     };
     text.gauge(
         "katazuke_agent_mysqld_up",
-        "1 while mysqld runs and has answered the agent",
+        "1 if mysqld is running and has finished starting",
         u8::from(server.is_some()),
     );
     text.gauge(
         "katazuke_agent_mysqld_serving",
-        "1 while mysqld serves writes or reads",
+        "1 if mysqld is serving reads or writes",
         u8::from(serves(state)),
     );
     if let Some(server) = server {
@@ -108,32 +107,32 @@ fn add_disk(text: &mut Text, state: &AgentState) {
     );
     text.gauge(
         "katazuke_agent_disk_free_bytes",
-        "What MySQL can still write on the data volume",
+        "Space available to MySQL on the data volume",
         free_bytes,
     );
     text.gauge(
         "katazuke_agent_disk_used_bytes",
-        "The rest of the data volume: used, or kept back by the file system",
+        "Space on the data volume that is used or reserved by the file system",
         total_bytes.saturating_sub(free_bytes),
     );
 }
 
-/// Section 12.
 fn add_alone(text: &mut Text, state: &AgentState, operator_silent: Duration) {
     let alone = state.alone.clone().unwrap_or_default();
     text.gauge(
         "katazuke_agent_operator_silent_seconds",
-        "Since an operator last followed this agent; 0 while one does",
+        "Time since an operator was last connected; 0 while connected",
         operator_silent.as_secs(),
     );
     text.gauge(
         "katazuke_agent_closed_alone",
-        "1 while no operator answers and this agent may not start or open its server by itself",
+        "1 if no operator is connected and the agent cannot safely resume mysqld",
         u8::from(alone.stays.is_some()),
     );
     text.gauge(
         "katazuke_agent_resumed_alone_time_seconds",
-        "When this primary last served again without an operator, since 1970; 0 when it did not since the last order",
+        "Unix time at which the primary resumed writes without an operator; 0 if it has not \
+         under the current HA record version",
         alone.resumed_at_seconds.unwrap_or_default(),
     );
 }
@@ -141,7 +140,7 @@ fn add_alone(text: &mut Text, state: &AgentState, operator_silent: Duration) {
 fn add_server(text: &mut Text, server: &Server) {
     text.gauge(
         "katazuke_agent_mysqld_read_only",
-        "1 unless open for writes",
+        "1 if super_read_only is in effect",
         u8::from(server.read_only),
     );
     text.gauge(
@@ -151,12 +150,12 @@ fn add_server(text: &mut Text, server: &Server) {
     );
     text.gauge(
         "katazuke_agent_mysqld_waiting_sessions",
-        "Zero or not: commits that wait for an acknowledgement",
+        "Nonzero if commits are waiting for a semi-sync acknowledgement",
         server.semi_sync.waiting,
     );
     text.gauge(
         "katazuke_agent_mysqld_unacknowledged_transactions",
-        "Commits that were not acknowledged",
+        "Commits completed without a semi-sync acknowledgement",
         server.semi_sync.no_tx,
     );
     text.gauge(
@@ -172,13 +171,13 @@ fn add_server(text: &mut Text, server: &Server) {
 fn add_replication(text: &mut Text, replication: &Replication) {
     text.gauge(
         "katazuke_agent_mysqld_acknowledges",
-        "1 while this replica acknowledges",
+        "1 if this replica sends semi-sync acknowledgements",
         u8::from(replication.semi_sync_active),
     );
     if let Some(lag) = replication.lag_seconds {
         text.gauge(
             "katazuke_agent_mysqld_lag_seconds",
-            "Behind the source",
+            "Replication lag (Seconds_Behind_Source)",
             lag,
         );
     }

@@ -1,11 +1,9 @@
-//! Ends waits that nobody else would end. An acker that received a transaction
-//! while it did not acknowledge (before its admission, or when the connection
-//! broke between the two) is not sent it again, so it never acknowledges it;
-//! only the acknowledgement of a later transaction covers it. When every client
-//! waits there is no later one: the agent of the open primary writes one.
+//! Unblocks commits that would otherwise wait indefinitely for an acknowledgement.
 //!
-//! Never lowers what a commit waits for: the new transaction needs its own
-//! acknowledgements, and brings nobody an OK that is not covered by them.
+//! A replica never acknowledges a transaction that it received with semi-sync off or just before a
+//! disconnect. Only the acknowledgement of a later transaction covers it. If all clients are
+//! waiting, there is none, so the agent writes a no-op transaction. That needs the usual
+//! acknowledgements, so durability is unaffected.
 
 use std::{
     sync::{
@@ -24,29 +22,29 @@ use crate::{
     strictness::Serving,
 };
 
-/// So long must there have been waiters, ackers and no new transaction.
+/// How long commits must wait, with replicas connected and no new writes, before a no-op.
 const STUCK: Duration = Duration::from_millis(700);
 const BOUND: Duration = Duration::from_secs(5);
-/// A hand-over is over by then.
+/// Time allowed for a switchover to finish.
 const HAND_OVER: Duration = Duration::from_millis(1500);
-/// Binlogged like any transaction, and changes nothing.
+/// Binlogged like any transaction, but changes no data.
 const NUDGE: &str = "FLUSH OPTIMIZER_COSTS";
-/// Nudges that wait themselves. Each keeps a connection until it is acknowledged, for not even
-/// KILL ends that (fact 6), and ackers need one to come back.
+/// Limit on pending no-ops. Each holds a connection until acknowledged, even after KILL (fact 6),
+/// and replicas need free connections to reconnect.
 const WAITING_MAX: u32 = 6;
-/// Ids of connections only rise.
+/// Connection IDs increase monotonically.
 const NEWEST_ACKER: &str = "SELECT MAX(processlist_id) AS id FROM performance_schema.threads \
      WHERE processlist_command LIKE 'Binlog Dump%'";
 const OFF: &str = "SET GLOBAL rpl_semi_sync_source_enabled=OFF";
 
-/// What was seen of a wait.
+/// Detects commits that keep waiting although enough replicas are connected.
 #[derive(Debug, Default)]
 pub(crate) struct Wait {
     seen: Option<(BinlogPosition, Instant)>,
 }
 
 impl Wait {
-    /// True when it is time for a nudge.
+    /// Whether a no-op transaction is needed.
     pub(crate) fn is_stuck(
         &mut self,
         server: &Server,
@@ -75,15 +73,15 @@ impl Wait {
     }
 }
 
-/// A replica that still waits for acknowledgements.
+/// Detects a replica that still has source-side semi-sync enabled.
 #[derive(Debug, Default)]
 pub(crate) struct FormerSource {
     since: Option<Instant>,
 }
 
 impl FormerSource {
-    /// True when the orders of a hand-over have had their time: every SET GLOBAL
-    /// waits while semi-sync is switched off.
+    /// Whether to disable semi-sync now. This blocks every SET GLOBAL while it runs, so it is
+    /// delayed until the switchover has had time to finish.
     pub(crate) fn is_due(&mut self, server: &Server) -> bool {
         if !(server.is_replica() && server.semi_sync.enabled) {
             self.since = None;
@@ -93,27 +91,24 @@ impl FormerSource {
     }
 }
 
-/// A former source that follows another: its applier's commits would wait for
-/// acknowledgements that nobody gives. Switching off takes up to a second (the
-/// server stops a thread that looks up once a second), so nobody who waits for
-/// an order waits for it, and it is done again until it is seen to be off.
-/// Switching off answers OK to waiters (fact 6); a server that follows is
-/// read-only, so there is nobody to lie to.
+/// Disables source-side semi-sync on a former primary, whose applier would otherwise wait for
+/// acknowledgements. This takes up to a second, so it runs in the background and the poll retries
+/// it. It releases waiting commits (fact 6), which is safe on a read-only replica.
 pub(crate) fn no_source_any_more(running: &Arc<Running>) {
     let running = Arc::clone(running);
     tokio::spawn(async move {
-        // Somebody is at it, or a promotion is: the next observation tells.
+        // Another attempt or a promotion is running. The next poll checks again.
         let Ok(_switch) = running.source_switch.try_lock() else {
             return;
         };
         if let Err(error) = switch_off(&running).await {
-            tracing::warn!(%error, "a former source still waits for acknowledgements");
+            tracing::warn!(%error, "failed to disable source-side semi-sync on the former primary");
         }
     });
 }
 
-/// Only while it is seen to follow, with the switch held: a promotion that came
-/// first has forgotten its source before it switches on.
+/// Requires the semi-sync lock. Does nothing without a replication source, which excludes a
+/// promoted server: promotion resets replication before it enables semi-sync.
 async fn switch_off(running: &Running) -> Result<(), SqlError> {
     let mut session = Session::open(running.login.clone()).await?;
     if session.rows("SHOW REPLICA STATUS").await?.is_empty() {
@@ -121,16 +116,15 @@ async fn switch_off(running: &Running) -> Result<(), SqlError> {
     }
     let off = session.run_within(OFF, BOUND).await;
     if let Err(error @ SqlError::Unanswered { .. }) = &off {
-        // It may still come, after a promotion has switched on: nobody would
-        // wait for an acknowledgement.
-        tracing::error!(%error, "semi-sync may be switched off later: SIGKILL");
+        // The statement could still complete after a promotion and disable semi-sync there.
+        tracing::error!(%error, "disabling semi-sync timed out; killing mysqld");
         running.child.kill().await;
     }
     off
 }
 
-/// One for each acker that attaches, whatever becomes of it: whoever is attached gets it and
-/// acknowledges it, or its node is gone, which its connection here does not show for minutes.
+/// Writes at most one pending no-op per new replica connection. A connected replica either
+/// acknowledges it or is on a failed node, which its connection may not show for minutes.
 pub(crate) async fn nudge(running: &Arc<Running>, session: &mut Session) -> Result<(), SqlError> {
     let rows = session.rows_patiently(NEWEST_ACKER).await?;
     let newest = rows.first().and_then(|row| text(row, "id")?.parse().ok());
@@ -144,15 +138,15 @@ pub(crate) async fn nudge(running: &Arc<Running>, session: &mut Session) -> Resu
     Ok(())
 }
 
-/// What the agent wrote to end waits.
+/// Tracks pending no-op transactions.
 #[derive(Debug, Default)]
 pub(crate) struct Nudges {
-    /// For whom the last one was written.
+    /// The newest replica connection ID when the last no-op was written.
     newest_acker: AtomicU64,
     waiting: AtomicU32,
 }
 
-/// On a connection of its own: it may wait itself.
+/// Uses a separate connection, because the no-op may itself block.
 fn write_one(running: Arc<Running>, newest_acker: u64) {
     tokio::spawn(async move {
         let nudges = &running.nudges;
@@ -165,13 +159,13 @@ fn write_one(running: Arc<Running>, newest_acker: u64) {
         nudges.waiting.fetch_sub(1, Ordering::SeqCst);
         match nudged {
             Ok(()) => {
-                // Whoever is attached still may be needed again.
+                // Allow another no-op for the same replica connections.
                 nudges.newest_acker.store(0, Ordering::SeqCst);
-                tracing::info!(
-                    "a transaction was written so that waiting commits are acknowledged"
-                );
+                tracing::info!("wrote a no-op transaction to unblock waiting commits");
             }
-            Err(error) => tracing::warn!(%error, "commits wait although ackers are attached"),
+            Err(error) => {
+                tracing::warn!(%error, "failed to write a no-op transaction to unblock waiting commits");
+            }
         }
     });
 }

@@ -1,5 +1,5 @@
-//! What the agent is told on its command line. Never read from the environment
-//! and never from the volume: a volume may come from another cluster.
+//! The agent's command-line options. Its identity is not read from the volume, which may come from
+//! another cluster.
 
 use std::{net::IpAddr, path::PathBuf};
 
@@ -11,70 +11,70 @@ use crate::sql::accounts::user;
 
 /// mysqld's socket, in the run directory.
 pub(crate) const SOCKET_FILE: &str = "mysqld.sock";
-/// Password of the administrator since the last start of mysqld.
+/// Holds the administrator password generated at the last start of mysqld.
 pub(crate) const ADMINISTRATOR_FILE: &str = "administrator";
 
-/// Arguments of `agent run`. Paths and ports default to what the Pod has.
+/// Arguments of `agent run`. Default paths and ports match the Pod spec.
 #[derive(Debug, Clone, Args)]
 pub struct Options {
     /// Instance name `<cluster>-<ordinal>`.
     #[arg(long)]
     pub instance: String,
-    /// Uid of the MySQLCluster.
+    /// UID of the MySQLCluster.
     #[arg(long)]
     pub cluster_uid: String,
     /// mysqld's server_id, unique per instance and volume generation.
     #[arg(long)]
     pub server_id: u32,
-    /// Which volume of the instance this is: 0, unless that was replaced.
+    /// Volume generation. Increases each time the instance's PVC is replaced.
     #[arg(long, default_value_t = 0)]
     pub generation: u32,
-    /// Name by which other instances reach this one.
+    /// Host name that other instances use to reach this one.
     #[arg(long)]
     pub advertise: String,
     /// mysqld's data directory. Must not be a mount point: it is renamed.
     #[arg(long, default_value = layout::DATADIR)]
     pub datadir: PathBuf,
-    /// The agent's own directory, on the same file system as the data directory.
+    /// Directory for the agent's state, on the same file system as the data directory.
     #[arg(long, default_value = layout::AGENT_DIR)]
     pub agent_dir: PathBuf,
-    /// Memory-backed directory.
+    /// Memory-backed directory for sockets and other runtime files.
     #[arg(long, default_value = layout::RUN_DIR)]
     pub run_dir: PathBuf,
-    /// Directory with my.cnf.
+    /// Directory that contains my.cnf.
     #[arg(long, default_value = layout::CONFIG_DIR)]
     pub config_dir: PathBuf,
-    /// Directory with the certificates.
+    /// Directory that contains the TLS certificates.
     #[arg(long, default_value = layout::TLS_DIR)]
     pub tls_dir: PathBuf,
-    /// Directory with the application's credentials.
+    /// Directory that contains the application credentials.
     #[arg(long, default_value = layout::APP_DIR)]
     pub app_dir: PathBuf,
     /// mysqld's temporary directory.
     #[arg(long, default_value = layout::TMP_DIR)]
     pub tmp_dir: PathBuf,
-    /// Port of mysqld.
+    /// Port for MySQL connections.
     #[arg(long, default_value_t = layout::MYSQL_PORT)]
     pub mysql_port: u16,
-    /// Port for orders and the watch stream.
+    /// Port for operator commands and the watch stream.
     #[arg(long, default_value_t = layout::AGENT_PORT)]
     pub agent_port: u16,
     /// Port for probes and metrics.
     #[arg(long, default_value_t = layout::PROBE_PORT)]
     pub probe_port: u16,
-    /// Address that the agent's ports are bound to; all of them by default.
+    /// Address to listen on. Defaults to all interfaces.
     #[arg(long)]
     pub bind: Option<IpAddr>,
-    /// The mysqld program.
+    /// The mysqld executable.
     #[arg(long, default_value = "mysqld")]
     pub mysqld: PathBuf,
-    /// How it logs.
+    /// Logging options.
     #[command(flatten)]
     pub log: logs::Options,
 }
 
 impl Options {
-    /// To log in to an instance as this one.
+    /// TLS options for connecting to MySQL with this instance's certificate.
     pub(crate) fn client_tls(&self) -> SslOpts {
         let path = |file| self.tls(file).into();
         let identity = ClientIdentity::new(path(layout::TLS_CERT), path(layout::TLS_KEY));
@@ -93,7 +93,7 @@ impl Options {
         self.run_dir.join(SOCKET_FILE)
     }
 
-    /// Where the agent is told what to log.
+    /// Socket for changing the log level.
     pub(crate) fn log_socket(&self) -> PathBuf {
         self.run_dir.join("log.sock")
     }
@@ -107,17 +107,17 @@ impl Options {
         self.tls_dir.join(file)
     }
 
-    /// An initialised data directory that holds nothing, made ahead of need.
+    /// A data directory that is initialized in advance and holds no user data.
     pub(crate) fn pristine(&self) -> PathBuf {
         self.agent_dir.join("pristine")
     }
 
-    /// Where a clone is received, until it is complete.
+    /// Staging directory for a clone in progress.
     pub(crate) fn incoming(&self) -> PathBuf {
         self.agent_dir.join("incoming")
     }
 
-    /// What fills the volume up on a game day.
+    /// The file that fills the volume during a disk-full fault.
     pub(crate) fn ballast(&self) -> PathBuf {
         self.agent_dir.join("ballast")
     }

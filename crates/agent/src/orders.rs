@@ -1,6 +1,5 @@
-//! The switchboard of orders. Every order passes the same checks: this cluster,
-//! this server, a version not below the highest seen (R2), which is on disk
-//! before anything is done or answered.
+//! Validates and dispatches commands. Each must match this cluster and server, and must not be
+//! older than the highest version seen (R2). The version is persisted before execution.
 
 use std::{sync::Arc, time::Duration};
 
@@ -18,40 +17,20 @@ use crate::{
     volume::{durable, live_binlog::LiveBinlog, record::Told},
 };
 
-/// An order that comes while another is under way waits this long for its turn.
+/// How long a command waits for the previous one to finish.
 const TURN_BOUND: Duration = Duration::from_mins(1);
 
-/// A look at the server after an order.
+/// Limit for refreshing the server state after a command.
 const LOOK_BOUND: Duration = Duration::from_secs(1);
 
-/// Takes an order, answers with what became of it.
+/// Executes a command and returns its outcome with the resulting state.
 pub(crate) async fn take(agent: &Arc<Agent>, order: Order) -> Reply {
     let stamp = order.stamp;
     let outcome = match in_turn(agent, &order).await {
         Ok(outcome) => outcome,
         Err(error) => Outcome::from(error),
     };
-    let act = name(&order.act);
-    match &outcome {
-        Outcome::Done | Outcome::Started => {
-            tracing::info!(
-                act,
-                version = stamp.version,
-                epoch = stamp.epoch,
-                ?outcome,
-                "order"
-            );
-        }
-        Outcome::Refused { .. } | Outcome::Failed { .. } => {
-            tracing::warn!(
-                act,
-                version = stamp.version,
-                epoch = stamp.epoch,
-                ?outcome,
-                "order"
-            );
-        }
-    }
+    log_outcome(&order, &outcome);
     if matches!(outcome, Outcome::Done | Outcome::Started) {
         agent.obeyed(stamp);
         agent.publish_stays(None);
@@ -63,7 +42,22 @@ pub(crate) async fn take(agent: &Arc<Agent>, order: Order) -> Reply {
     }
 }
 
-/// The answer carries what the server says after the act.
+fn log_outcome(request: &Order, outcome: &Outcome) {
+    let command = name(&request.act);
+    let (version, epoch) = (request.stamp.version, request.stamp.epoch);
+    match outcome {
+        Outcome::Done => tracing::info!(command, version, epoch, "command completed"),
+        Outcome::Started => tracing::info!(command, version, epoch, "command started"),
+        Outcome::Refused { refusal, message } => {
+            tracing::warn!(command, version, epoch, %refusal, error = message, "command refused");
+        }
+        Outcome::Failed { message } => {
+            tracing::warn!(command, version, epoch, error = message, "command failed");
+        }
+    }
+}
+
+/// Queries mysqld so that the reply reflects the command's effect.
 async fn look(agent: &Arc<Agent>) {
     let Some(running) = agent.running() else {
         return;
@@ -74,13 +68,14 @@ async fn look(agent: &Arc<Agent>) {
     });
     match looked.await {
         Ok(Ok(_)) => {}
-        Ok(Err(error)) => tracing::debug!(%error, "the server was not asked after the order"),
-        Err(_) => tracing::warn!("the server did not answer after the order"),
+        Ok(Err(error)) => tracing::debug!(%error, "failed to query mysqld after the command"),
+        Err(_) => tracing::warn!("timed out querying mysqld after the command"),
     }
     running.poke.notify_one();
 }
 
-/// Ending mysqld does not wait behind an order that may be stuck in it.
+/// Runs commands one at a time. Fencing and killing bypass the queue, because the current command
+/// may be blocked in mysqld.
 async fn in_turn(agent: &Arc<Agent>, order: &Order) -> Result<Outcome, ActError> {
     match &order.act {
         Act::FenceSelf => {
@@ -92,7 +87,7 @@ async fn in_turn(agent: &Arc<Agent>, order: &Order) -> Result<Outcome, ActError>
             Ok(end::kill(agent).await)
         }
         Act::Fence => {
-            // Its own bound ends what it finds stuck.
+            // Fencing has its own timeout and kills a hung mysqld.
             admit(agent, order)?;
             fence::fence(agent, order.stamp).await
         }
@@ -121,7 +116,7 @@ async fn in_turn(agent: &Arc<Agent>, order: &Order) -> Result<Outcome, ActError>
         | Act::Peers => {
             let Ok(_turn) = timeout(TURN_BOUND, agent.turn.lock()).await else {
                 return Err(ActError::wrong_state(
-                    "another order has been under way for a minute",
+                    "timed out after one minute waiting for another command to finish",
                 ));
             };
             admit(agent, order)?;
@@ -130,15 +125,21 @@ async fn in_turn(agent: &Arc<Agent>, order: &Order) -> Result<Outcome, ActError>
     }
 }
 
-/// R2, on disk when it returns.
+/// Rejects stale or misdirected commands (R2), then persists the version and topology.
 fn admit(agent: &Agent, order: &Order) -> Result<(), ActError> {
     if order.cluster_uid != agent.options.cluster_uid {
-        let message = format!("this agent serves cluster {}", agent.options.cluster_uid);
+        let message = format!(
+            "this agent belongs to cluster {}",
+            agent.options.cluster_uid
+        );
         return Err(ActError::refused(Refusal::NotMe, message));
     }
     let checked = agent.amend_record(|record| {
         if order.stamp.version < record.seen.version {
-            let message = format!("version {} was seen", record.seen.version);
+            let message = format!(
+                "the command was superseded by HA record version {}",
+                record.seen.version
+            );
             return Err(ActError::refused(Refusal::Stale, message));
         }
         meant_for(agent, order.uuid)?;
@@ -166,7 +167,7 @@ fn meant_for(agent: &Agent, uuid: Option<Uuid>) -> Result<(), ActError> {
     let ours = match (state.mysqld, state.volume) {
         (Mysqld::Running { server }, _) => Some(server.uuid),
         (Mysqld::Gated { .. } | Mysqld::Starting, Volume::Data { on_disk }) => {
-            // Between the removal of auto.cnf and the end of an undo.
+            // During a rollback, auto.cnf may already be deleted.
             on_disk.uuid.or(on_disk.undo.map(|undo| undo.uuid))
         }
         (
@@ -177,12 +178,16 @@ fn meant_for(agent: &Agent, uuid: Option<Uuid>) -> Result<(), ActError> {
     if uuid == ours {
         return Ok(());
     }
-    let show = |uuid: Option<Uuid>| uuid.map_or("nobody".to_owned(), |uuid| uuid.to_string());
-    let message = format!("meant for {}, this is {}", show(uuid), show(ours));
+    let show = |uuid: Option<Uuid>| uuid.map_or("none".to_owned(), |uuid| uuid.to_string());
+    let message = format!(
+        "server UUID mismatch: the command expects {}, this instance has {}",
+        show(uuid),
+        show(ours)
+    );
     Err(ActError::refused(Refusal::NotMe, message))
 }
 
-/// Whoever an order stopped waits for an order (section 12).
+/// A server stopped by a command must not restart autonomously (clustering.md, section 12).
 fn stopped(act: &Act, before: bool) -> bool {
     match act {
         Act::Stop | Act::Kill => true,
@@ -209,7 +214,6 @@ fn stopped(act: &Act, before: bool) -> bool {
     }
 }
 
-/// One act, performed.
 async fn obey(agent: &Arc<Agent>, order: &Order) -> Result<Outcome, ActError> {
     match &order.act {
         Act::Initialise => initialise::initialise(agent),
@@ -246,7 +250,7 @@ async fn obey(agent: &Arc<Agent>, order: &Order) -> Result<Outcome, ActError> {
     }
 }
 
-/// Acts on a server that answers.
+/// Executes a command that needs a connection to mysqld.
 async fn by_statements(agent: &Arc<Agent>, order: &Order) -> Result<Outcome, ActError> {
     let running = running(agent)?;
     let hands = &mut Hands::under(order.stamp, agent, &running).await?;
@@ -255,7 +259,7 @@ async fn by_statements(agent: &Arc<Agent>, order: &Order) -> Result<Outcome, Act
         wait_milliseconds, ..
     } = &order.act
     {
-        // Account statements can wait for an acknowledgement; a freeze must not.
+        // Skip the account updates, which could block waiting for an acknowledgement.
         return serve::freeze(hands, Duration::from_millis(*wait_milliseconds)).await;
     }
     peers::apply(hands).await?;
@@ -291,7 +295,7 @@ async fn by_statements(agent: &Arc<Agent>, order: &Order) -> Result<Outcome, Act
         | Act::DropArchive { .. }
         | Act::Discard { .. } => Err(ActError::refused(
             Refusal::Unknown,
-            "not an act by statements",
+            "internal error: the command was dispatched to the wrong handler",
         )),
     }
 }
@@ -305,13 +309,13 @@ fn boot(agent: &Arc<Agent>, version: u64) -> Result<Outcome, ActError> {
     Ok(Outcome::Done)
 }
 
-/// A crash between the two leaves a volume without auto.cnf, which the next
-/// order of this kind, meant for nobody, goes on with.
+/// Deletes auto.cnf and starts mysqld. After a crash in between, the operator repeats the command
+/// without a server UUID.
 fn renew_uuid(agent: &Arc<Agent>, version: u64) -> Result<Outcome, ActError> {
     may_boot(agent)?;
     let file = agent.options.datadir.join("auto.cnf");
     durable::remove_file(&file).map_err(|source| ActError::Io {
-        doing: "removing auto.cnf",
+        doing: "remove auto.cnf",
         source,
     })?;
     agent.refresh_volume(&LiveBinlog::default());
@@ -319,13 +323,13 @@ fn renew_uuid(agent: &Arc<Agent>, version: u64) -> Result<Outcome, ActError> {
     Ok(Outcome::Done)
 }
 
-/// Behind the gate, idle, with data that is whole.
+/// Requires a stopped mysqld, no running job and a complete data directory.
 fn may_boot(agent: &Agent) -> Result<(), ActError> {
     gated(agent)?;
     let state = agent.state();
     if let Some(job) = state.job {
         return Err(ActError::wrong_state(format!(
-            "{} is under way: {}",
+            "a {} job is in progress: {}",
             job.kind, job.stage
         )));
     }
@@ -336,11 +340,16 @@ fn may_boot(agent: &Agent) -> Result<(), ActError> {
         Volume::Data { on_disk } => match on_disk.undo {
             None => Ok(()),
             Some(undo) => {
-                let message = format!("an undo of {} is not finished", undo.uuid);
+                let message = format!(
+                    "a transaction rollback on server {} is incomplete",
+                    undo.uuid
+                );
                 Err(ActError::wrong_state(message))
             }
         },
-        Volume::Empty | Volume::Partial { .. } => Err(ActError::wrong_state("no data")),
+        Volume::Empty | Volume::Partial { .. } => {
+            Err(ActError::wrong_state("the volume contains no data"))
+        }
         Volume::Unreadable { message } => Err(ActError::wrong_state(message)),
         Volume::Locked => Err(ActError::volume_not_ours()),
     }
@@ -351,7 +360,7 @@ fn resume(agent: &Arc<Agent>, order: &Order) -> Result<Outcome, ActError> {
     boot(agent, order.stamp.version)
 }
 
-/// The act's name, for the log.
+/// The command's wire name, for logging.
 fn name(act: &Act) -> &'static str {
     match act {
         Act::Initialise => "Initialise",

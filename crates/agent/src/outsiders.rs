@@ -1,8 +1,8 @@
-//! Replicas that are no instances of the cluster. They are welcome, and must not
-//! acknowledge: nobody asks them before an election. mysqld takes acknowledgements from
-//! whoever replicates and offers them, and a receiver that is cut off is back at once
-//! (fact 29): its account is locked. Never touches one that only follows, and never locks
-//! the application out.
+//! Prevents replicas outside the cluster from acknowledging commits, because failover does not
+//! consider them. Asynchronous external replicas are unaffected.
+//!
+//! mysqld accepts acknowledgements from any replica, and a killed receiver reconnects at once (fact
+//! 29), so its account is locked. The application account only loses its replication privilege.
 
 use std::sync::Arc;
 
@@ -18,20 +18,20 @@ use crate::{
     strictness::Serving,
 };
 
-/// From the few that replicate to what they said of themselves, by its key.
+/// The join starts from the few dump threads and looks up their user variables by key.
 const ACKNOWLEDGING: &str = "SELECT STRAIGHT_JOIN processlist_id AS id, \
      QUOTE(processlist_user) AS user FROM performance_schema.threads AS thread \
      JOIN performance_schema.user_variables_by_thread AS said \
      ON said.thread_id = thread.thread_id \
      AND said.variable_name IN ('rpl_semi_sync_replica', 'rpl_semi_sync_slave') \
      WHERE processlist_command LIKE 'Binlog Dump%' AND LEFT(processlist_user, 3) <> 'kz_'";
-/// Tells an account that we locked from one that somebody else did.
+/// The attribute marks accounts that the agent locked.
 const LOCK: &str = "ACCOUNT LOCK ATTRIBUTE '{\"katazuke\": \"it acknowledged commits\"}'";
 const LOCKED: &str = "SELECT CONCAT(QUOTE(user), '@', QUOTE(host)) AS account FROM mysql.user \
      WHERE account_locked = 'Y' \
      AND JSON_CONTAINS_PATH(user_attributes, 'one', '$.metadata.katazuke')";
 
-/// A connection that acknowledges, and its user as a literal.
+/// The connection ID and SQL-quoted user of an external semi-sync replica.
 #[derive(Debug)]
 pub(crate) struct Outsider {
     id: String,
@@ -52,7 +52,7 @@ async fn acknowledging(
     Ok(rows.iter().filter_map(outsider).collect())
 }
 
-/// Before a server takes writes: those who followed it as a replica.
+/// Blocks external semi-sync replicas before writes are enabled.
 pub(crate) async fn keep_out(agent: &Agent, session: &mut Session) -> Result<(), SqlError> {
     let outsiders = acknowledging(session, Patience::Bounded).await?;
     if !outsiders.is_empty() {
@@ -61,13 +61,13 @@ pub(crate) async fn keep_out(agent: &Agent, session: &mut Session) -> Result<(),
     Ok(())
 }
 
-/// Its user; nobody's name where there is none.
+/// The application user, or an empty string if the Secret is unreadable.
 fn application(agent: &Agent) -> String {
     App::read(&agent.options.app_dir).map_or_else(|_| String::new(), |app| app.user)
 }
 
-/// In every round of an open primary, on the kept connection: a KILL comes through
-/// whatever waits, an account statement may not (fact 7).
+/// Runs in every poll of a writable primary. Uses only KILL on the polling connection, because
+/// account statements can block behind waiting commits (fact 7).
 pub(crate) async fn cut_off(
     agent: &Agent,
     running: &Arc<Running>,
@@ -78,10 +78,10 @@ pub(crate) async fn cut_off(
     if outsiders.is_empty() {
         return Ok(());
     }
-    // One that was cut off a moment ago may be seen still: a mark too many at worst.
+    // A just-killed connection may still be listed. Marking unnecessarily is safe.
     agent.mark_not_strict(serving);
     for Outsider { id, .. } in &outsiders {
-        // Not within a bound, which would cost this connection: no other may get in.
+        // No timeout: it would drop this connection, and new logins may be blocked.
         ignore_gone(
             rows(session, &format!("KILL {id}"), Patience::Endless)
                 .await
@@ -92,7 +92,8 @@ pub(crate) async fn cut_off(
     Ok(())
 }
 
-/// Locks them out, and looks who is. Unless an order is at work: there is another round.
+/// Locks the accounts and refreshes the locked list in the background. Skipped while a command is
+/// running; a later poll retries.
 pub(crate) fn look_after(agent: &Agent, running: &Arc<Running>, outsiders: Vec<Outsider>) {
     let (running, application) = (Arc::clone(running), application(agent));
     tokio::spawn(async move {
@@ -107,12 +108,12 @@ pub(crate) fn look_after(agent: &Agent, running: &Arc<Running>, outsiders: Vec<O
         };
         match looked.await {
             Ok(locked) => lock(&running.facts).outsiders = locked,
-            Err(error) => tracing::warn!(%error, "replicas that are no instances"),
+            Err(error) => tracing::warn!(%error, "failed to block external semi-sync replicas"),
         }
     });
 }
 
-/// The lock first: whoever is cut off is back at once.
+/// Locks the accounts before killing the connections, which would otherwise reconnect.
 async fn shut_out(
     session: &mut Session,
     outsiders: &[Outsider],
@@ -127,16 +128,16 @@ async fn shut_out(
         users.join(",")
     );
     let accounts = accounts_of(session, &accounts).await?;
-    // Not binlogged: it would wait for an acknowledgement, and every login for it.
+    // A binlogged statement would block all logins while waiting for an acknowledgement.
     session.run("SET SESSION sql_log_bin=0").await?;
     for account in &accounts {
         let statement = match account.starts_with(&format!("'{application}'@")) {
             true => format!("REVOKE REPLICATION SLAVE ON *.* FROM {account}"),
             false => format!("ALTER USER {account} {LOCK}"),
         };
-        // One of several of that name may be beyond repair: the others are not.
+        // Continue with the remaining accounts if one fails.
         if let Err(error) = session.run(&statement).await {
-            tracing::warn!(%error, account, "it may acknowledge, and could not be kept from it");
+            tracing::warn!(%error, account, "failed to block an external semi-sync replica's account");
         }
     }
     session.run("SET SESSION sql_log_bin=1").await?;
@@ -145,14 +146,14 @@ async fn shut_out(
     }
     tracing::warn!(
         accounts = accounts.join(", "),
-        "a server that is no instance of the cluster acknowledged commits: its account is locked, or \
-         may replicate no more where it is the application's, until SET GLOBAL \
-         rpl_semi_sync_replica_enabled=OFF there and ALTER USER … ACCOUNT UNLOCK, or GRANT, here"
+        "blocked an external replica that acknowledged commits; to restore it, run SET GLOBAL \
+         rpl_semi_sync_replica_enabled=OFF on the replica, then ALTER USER … ACCOUNT UNLOCK on \
+         this instance (GRANT REPLICATION SLAVE for the application account)"
     );
     Ok(())
 }
 
-/// Accounts that were locked here for it, and that nobody has unlocked.
+/// Returns the accounts that the agent locked and that are still locked.
 pub(crate) async fn locked(session: &mut Session) -> Result<Vec<String>, SqlError> {
     accounts_of(session, LOCKED).await
 }

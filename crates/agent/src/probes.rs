@@ -1,6 +1,5 @@
-//! Plain HTTP for the kubelet and Prometheus. Never says anything that is not
-//! for everybody on the network. The kubelet's answers are made from what is known:
-//! only a scrape asks mysqld, and then by the rules of its sampler.
+//! Unauthenticated HTTP endpoints for kubelet probes and Prometheus. Probes use the cached state;
+//! only scrapes query mysqld.
 
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
@@ -28,19 +27,18 @@ use crate::{
     metrics::{self, Sampler},
 };
 
-/// Anybody on the network can connect: not too often, and not for long.
+/// The port is unauthenticated, so the number and duration of connections are limited.
 const CONNECTIONS_MAX: usize = 64;
 const CONNECTION_BOUND: Duration = Duration::from_secs(30);
-/// After a failed accept, which must not end the parent of mysqld.
+/// A failed accept is retried, because exiting would also stop mysqld.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// What the answers are made from.
 struct Served {
     agent: Arc<Agent>,
     sampler: Sampler,
 }
 
-/// Serves for ever.
+/// Serves probes and metrics indefinitely.
 pub(crate) async fn serve(agent: Arc<Agent>, listener: TcpListener) -> Infallible {
     let sampler = Sampler::new();
     let router = Router::new()
@@ -54,7 +52,7 @@ pub(crate) async fn serve(agent: Arc<Agent>, listener: TcpListener) -> Infallibl
         let stream = match listener.accept().await {
             Ok((stream, _)) => stream,
             Err(error) => {
-                tracing::warn!(%error, "accepting a probe's connection");
+                tracing::warn!(%error, "failed to accept a probe connection");
                 sleep(PAUSE).await;
                 continue;
             }
@@ -68,14 +66,14 @@ pub(crate) async fn serve(agent: Arc<Agent>, listener: TcpListener) -> Infallibl
             let served = serving.serve_connection(TokioIo::new(stream), service);
             match timeout(CONNECTION_BOUND, served).await {
                 Ok(Ok(())) | Err(_) => {}
-                Ok(Err(error)) => tracing::debug!(%error, "probe connection ended"),
+                Ok(Err(error)) => tracing::debug!(%error, "probe connection failed"),
             }
             drop(place);
         });
     }
 }
 
-/// Serves somebody: writes, or reads of a replica.
+/// Whether mysqld serves writes as a primary or reads as a replica.
 pub(crate) fn serves(state: &AgentState) -> bool {
     match &state.mysqld {
         Mysqld::Running { server } => {

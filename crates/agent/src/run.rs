@@ -1,5 +1,5 @@
-//! The life of an agent: lock, record, facts, servers, signals. Never starts
-//! mysqld on the data: orders do, or section 12.
+//! Agent startup, background tasks and signal handling. mysqld is started later, by a command or by
+//! autonomous recovery.
 
 use std::{
     convert::Infallible,
@@ -37,54 +37,52 @@ use crate::{
     },
 };
 
-/// Between two attempts at a lock that somebody else holds.
 const LOCK_RETRY: Duration = Duration::from_millis(500);
-/// Between two looks at the certificates.
+/// Interval for checking certificates, rollback archives and an unreadable volume.
 const HOUSEKEEPING: Duration = Duration::from_secs(10);
-/// Between two looks at the room on the volume: the last of it is written in seconds.
+/// Short, because the remaining space can fill up within seconds.
 const ROOM: Duration = Duration::from_secs(1);
 
-/// The agent cannot work at all.
+/// A fatal agent error.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RunError {
-    /// Directories and signals.
-    #[error("{doing}: {source}")]
+    #[error("failed to {doing}: {source}")]
     Io {
         doing: &'static str,
         source: io::Error,
     },
-    /// Our own certificate.
     #[error(transparent)]
     Certificate(#[from] CertificateError),
-    /// The server's.
     #[error(transparent)]
     Tls(#[from] TlsError),
 }
 
-/// Returns after a SIGTERM was dealt with.
+/// Runs the agent until SIGTERM or SIGINT has been handled.
 pub(crate) async fn run(options: Options, level: logs::Level) -> Result<(), RunError> {
     let io = |doing| move |source| RunError::Io { doing, source };
-    fs::create_dir_all(&options.run_dir).map_err(io("making the run directory"))?;
+    fs::create_dir_all(&options.run_dir).map_err(io("create the run directory"))?;
     let log_socket = options.log_socket();
     tokio::spawn(async move {
         if let Err(error) = logs::serve_on_socket(&log_socket, level).await {
-            tracing::warn!(%error, "the log's filter cannot be changed");
+            tracing::warn!(%error, "failed to serve the log level socket");
         }
     });
     slow_log::follow(&options);
     let subjects = SubjectPattern::read(&options.tls(layout::TLS_CERT))?;
-    let children = Children::reap().map_err(io("listening for exits"))?;
-    let incarnation = incarnation::read(&options.run_dir).map_err(io("reading the incarnation"))?;
+    let children = Children::reap().map_err(io("install the SIGCHLD handler"))?;
+    let incarnation = incarnation::read(&options.run_dir).map_err(io("read the incarnation"))?;
     let agent = Arc::new(Agent::new(options, children, subjects, incarnation));
-    let mut terminations = signal(SignalKind::terminate()).map_err(io("listening for SIGTERM"))?;
-    let mut interrupts = signal(SignalKind::interrupt()).map_err(io("listening for SIGINT"))?;
+    let mut terminations =
+        signal(SignalKind::terminate()).map_err(io("install the SIGTERM handler"))?;
+    let mut interrupts =
+        signal(SignalKind::interrupt()).map_err(io("install the SIGINT handler"))?;
     let bind = agent.options.bind;
     let orders = server::bind(bind, agent.options.agent_port)
         .await
-        .map_err(io("binding the agent's port"))?;
+        .map_err(io("bind the agent port"))?;
     let probes = server::bind(bind, agent.options.probe_port)
         .await
-        .map_err(io("binding the probe port"))?;
+        .map_err(io("bind the probe port"))?;
     tokio::spawn(own_volume(Arc::clone(&agent)));
     tokio::spawn(housekeeping(Arc::clone(&agent)));
     tokio::spawn(watch_room(Arc::clone(&agent)));
@@ -95,7 +93,7 @@ pub(crate) async fn run(options: Options, level: logs::Level) -> Result<(), RunE
         _ = terminations.recv() => {}
         _ = interrupts.recv() => {}
     }
-    // The operator is still heard: it may switch over now.
+    // Keep serving commands so that the operator can perform a switchover.
     tokio::select! {
         never = &mut serving => Err(failed(never)),
         () = terminate(&agent) => Ok(()),
@@ -120,14 +118,14 @@ async fn serve(
     }
 }
 
-/// Waits for the volume, then reads it. The lock is kept for ever.
+/// Locks and scans the volume, then runs autonomous recovery.
 async fn own_volume(agent: Arc<Agent>) {
     let lock = loop {
         match VolumeLock::take(&agent.options.agent_dir) {
             Ok(Some(lock)) => break lock,
-            Ok(None) => tracing::warn!("another process holds the volume's lock"),
+            Ok(None) => tracing::warn!("data volume is locked by another process; retrying"),
             Err(error) => {
-                tracing::error!(%error, "locking the volume");
+                tracing::error!(%error, "failed to lock the data volume");
                 agent.publish(|state| {
                     state.volume = Volume::Unreadable {
                         message: error.to_string(),
@@ -145,12 +143,12 @@ async fn own_volume(agent: Arc<Agent>) {
     prepare(&agent);
     tokio::spawn(read_again(Arc::clone(&agent)));
     alone::watch(Arc::clone(&agent)).await;
-    // Until the process ends.
+    // Hold the lock until the process exits.
     std::future::pending::<()>().await;
     drop(lock);
 }
 
-/// Until it can be read, no order can be taken. Each reason is told once.
+/// Retries until the record is readable, logging each new error. Commands are refused until then.
 async fn read_record(agent: &Agent) -> Record {
     let mut told = String::new();
     loop {
@@ -159,7 +157,7 @@ async fn read_record(agent: &Agent) -> Record {
             Err(error) => error.to_string(),
         };
         if message != told {
-            tracing::error!(error = message, "the record cannot be read");
+            tracing::error!(error = message, "failed to read the agent record");
             told.clone_from(&message);
             agent.publish(|state| state.volume = Volume::Unreadable { message });
         }
@@ -167,8 +165,8 @@ async fn read_record(agent: &Agent) -> Record {
     }
 }
 
-/// Storage that failed when mysqld ended may be back: no order begins on a volume that
-/// could not be read, so that nobody else would look.
+/// Rescans an unreadable volume in case the storage has recovered. Commands are refused in that
+/// state, so nothing else would trigger a scan.
 async fn read_again(agent: Arc<Agent>) {
     loop {
         sleep(HOUSEKEEPING).await;
@@ -180,12 +178,12 @@ async fn read_again(agent: Arc<Agent>) {
         let reader = Arc::clone(&agent);
         let reading = move || reader.refresh_volume(&LiveBinlog::default());
         if let Err(error) = tokio::task::spawn_blocking(reading).await {
-            tracing::error!(%error, "the volume was not read again");
+            tracing::error!(%error, "failed to rescan the data volume");
         }
     }
 }
 
-/// What a former life left half done under names that are not data.
+/// Removes temporary files left by a previous agent process.
 fn clear(options: &Options) {
     for directory in [
         options.pristine(),
@@ -194,33 +192,33 @@ fn clear(options: &Options) {
         options.agent_dir.join(removal::DROPPED),
     ] {
         if let Err(error) = durable::remove_directory(&directory) {
-            tracing::warn!(%error, directory = %directory.display(), "not removed");
+            tracing::warn!(%error, directory = %directory.display(), "failed to remove temporary directory");
         }
     }
     ballast::clear(options);
-    // An undo ends when its data is gone; the marker would be taken for one of
-    // the data that comes next.
+    // Without a data directory the rollback is complete. A stale marker would be applied to the
+    // next data directory.
     let gone =
         fs::metadata(&options.datadir).is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
     if gone && let Err(error) = record::remove_undo(&options.agent_dir) {
-        tracing::error!(%error, "the marker of an undo that is done was not removed");
+        tracing::error!(%error, "failed to remove a stale rollback marker");
     }
 }
 
-/// By itself: statements wait where there is no room, and a broken file system
-/// may let a look at it wait as well.
+/// Runs as a separate task, because SQL blocks on a full disk and `statvfs` can block on a failing
+/// one.
 async fn watch_room(agent: Arc<Agent>) {
     loop {
         sleep(ROOM).await;
         let looking = Arc::clone(&agent);
         let looked = tokio::task::spawn_blocking(move || looking.refresh_disk()).await;
         if let Err(error) = looked {
-            tracing::error!(%error, "the look at the volume's room ended");
+            tracing::error!(%error, "failed to check disk space");
         }
     }
 }
 
-/// New certificates for mysqld.
+/// Refreshes the rollback archive list and makes mysqld reload renewed certificates.
 async fn housekeeping(agent: Arc<Agent>) {
     let mut certificates = tls::changed_at(&agent.options);
     loop {
@@ -244,12 +242,12 @@ async fn housekeeping(agent: Arc<Agent>) {
             .await
         {
             Ok(()) => certificates = changed_at,
-            Err(error) => tracing::warn!(%error, "mysqld keeps its old certificates"),
+            Err(error) => tracing::warn!(%error, "failed to reload mysqld's TLS certificates"),
         }
     }
 }
 
-/// Copies this program to where the mysqld container finds it.
+/// Copies this executable to the volume shared with the mysqld container.
 pub(crate) fn install(destination: &Path) -> io::Result<PathBuf> {
     let target = if destination.is_dir() {
         destination.join("katazuke")

@@ -1,7 +1,6 @@
-//! The agent's HTTP/2 server: orders and the watch stream for operators, one
-//! question for the other instances of the cluster (section 12), and faults for game
-//! days where they are armed, over mutual TLS. Never lets one of them do what is
-//! another's, never serves anybody else and never anything without a certificate.
+//! The agent's mutual TLS API. The client certificate selects the routes: commands, config
+//! validation and the watch stream for the operator, status for peers, and faults for the game day
+//! controller. All other clients are rejected.
 
 use std::{
     convert::Infallible,
@@ -45,14 +44,12 @@ use crate::{
 };
 
 const HANDSHAKE_BOUND: Duration = Duration::from_secs(5);
-/// An idle connection is asked whether anybody is there,
 const PING: Duration = Duration::from_secs(2);
-/// and ended when nobody says so.
 const PING_BOUND: Duration = Duration::from_secs(4);
-/// Below wire's bound, for the way there takes time too.
+/// Shorter than the protocol's limit, to allow for network delay.
 const HEARTBEAT: Duration = Duration::from_millis(wire::HEARTBEAT_MILLISECONDS * 4 / 5);
 
-/// Binds to the given address, or to all of them, IPv6 where there is any.
+/// Binds to `address`, or to all interfaces, preferring IPv6.
 pub(crate) async fn bind(address: Option<IpAddr>, port: u16) -> io::Result<TcpListener> {
     if let Some(address) = address {
         return TcpListener::bind(SocketAddr::new(address, port)).await;
@@ -63,7 +60,7 @@ pub(crate) async fn bind(address: Option<IpAddr>, port: u16) -> io::Result<TcpLi
     }
 }
 
-/// Serves for ever.
+/// Serves the API indefinitely.
 pub(crate) async fn serve(
     agent: Arc<Agent>,
     listener: TcpListener,
@@ -88,19 +85,19 @@ pub(crate) async fn serve(
                 let routers = routers.clone();
                 tokio::spawn(async move {
                     if let Err(error) = connection(stream, acceptor, routers).await {
-                        tracing::debug!(%peer, %error, "connection ended");
+                        tracing::debug!(%peer, %error, "API connection failed");
                     }
                 });
             }
             Err(error) => {
-                tracing::warn!(%error, "accepting a connection");
+                tracing::warn!(%error, "failed to accept an API connection");
                 sleep(Duration::from_millis(100)).await;
             }
         }
     }
 }
 
-/// What each kind of caller may ask.
+/// The routes available to each kind of client.
 #[derive(Clone)]
 struct Routers {
     operators: Router,
@@ -109,12 +106,11 @@ struct Routers {
     agent: Arc<Agent>,
 }
 
-/// Who calls.
+/// The role of an authenticated client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Caller {
     Operator,
     Peer,
-    /// Whoever runs game days.
     Breaker,
 }
 
@@ -129,7 +125,10 @@ impl Routers {
             Some(caller) if caller.is_operator() => Ok(Caller::Operator),
             Some(caller) if caller.is_peer_of(&options.instance) => Ok(Caller::Peer),
             Some(_) | None => Err(io::Error::other(format!(
-                "neither the operator nor an instance of this cluster: {caller:?}"
+                "the client is neither the operator nor an instance of this cluster: {}",
+                caller
+                    .as_ref()
+                    .map_or("unknown subject".to_owned(), Identity::to_string)
             ))),
         }
     }
@@ -152,8 +151,7 @@ async fn connection(stream: TcpStream, acceptor: TlsAcceptor, routers: Routers) 
     let caller = routers.caller(certificates.and_then(|chain| chain.first()))?;
     let agent = Arc::clone(&routers.agent);
     let mut builder = auto::Builder::new(TokioExecutor::new());
-    // A stream whose operator is gone without a word must end: it would pass for
-    // an operator that listens.
+    // Pings close dead streams, which would otherwise count as a connected operator.
     builder
         .http2()
         .timer(TokioTimer::new())
@@ -162,10 +160,10 @@ async fn connection(stream: TcpStream, acceptor: TlsAcceptor, routers: Routers) 
     let service = TowerToHyperService::new(routers.of(caller));
     let serving = builder.serve_connection(TokioIo::new(stream), service);
     let served = match caller {
-        // Whoever had everybody ignored must be able to end it.
+        // Exempt from a simulated partition, so that the controller can end it.
         Caller::Breaker => serving.await,
         Caller::Operator | Caller::Peer => tokio::select! {
-            // First, so that nothing is read of what is not to be answered.
+            // Check for a partition first, so that no request is read during one.
             biased;
             () = agent.audience.until_ignored() => Ok(()),
             served = serving => served,
@@ -202,7 +200,7 @@ async fn take_order(State(agent): State<Arc<Agent>>, body: Bytes) -> Json<Reply>
     match serde_json::from_slice::<Order>(&body) {
         Ok(order) => {
             agent.audience.orders();
-            // A task of its own: a caller that goes away does not cut an act in two.
+            // Use a separate task, so that a client disconnect cannot cancel the command midway.
             let worker = Arc::clone(&agent);
             match tokio::spawn(async move { orders::take(&worker, order).await }).await {
                 Ok(reply) => Json(reply),

@@ -1,6 +1,5 @@
-//! Whether commits stand still: sessions wait for acknowledgements, and none of them has
-//! got its own for seconds. Never asks why. Ackers may call themselves attached, and hear
-//! the primary, and still acknowledge nothing.
+//! Detects stalled commits: sessions wait for acknowledgements and none completes. This can happen
+//! even while replicas report a healthy connection.
 
 use std::time::Duration;
 
@@ -11,12 +10,12 @@ use wire::Server;
 /// Acknowledgements of the largest transactions take a second or two.
 const LONG: Duration = Duration::from_secs(5);
 
-/// What was executed when a commit last ended.
+/// The last `gtid_executed` seen while commits were waiting, and when it changed.
 #[derive(Debug, Default)]
 pub(crate) struct Stall(Option<(GtidSet, Instant)>);
 
 impl Stall {
-    /// Looks again. Whoever waits is not in `gtid_executed` yet (fact 24).
+    /// Records a poll. Waiting commits are not yet in `gtid_executed` (fact 24).
     pub(crate) fn is_long(&mut self, server: &Server) -> bool {
         if server.semi_sync.waiting == 0 {
             self.0 = None;

@@ -1,11 +1,11 @@
-//! Whether an OK of this epoch may rest on fewer than k members of K (fo-5). Never
-//! takes a mark back: whoever got the OK does not give it back either.
+//! Marks epochs as not strict: a commit may have succeeded without the required acknowledgements
+//! (fo-5). The mark is permanent, because clients have already seen the result.
 
 use wire::SemiSyncSource;
 
 use crate::{agent::Agent, volume::record::RecordError};
 
-/// An open primary.
+/// The epoch and required acknowledgements of a writable primary.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Serving {
     pub(crate) epoch: u64,
@@ -13,7 +13,7 @@ pub(crate) struct Serving {
 }
 
 impl Serving {
-    /// Commits were not acknowledged, or by fewer than k: somebody's SET GLOBAL.
+    /// Whether commits may have had fewer than `k` acknowledgements, as after a manual SET GLOBAL.
     pub(crate) fn is_doubted(self, semi_sync: &SemiSyncSource, no_tx_before: u64) -> bool {
         let waits_for = if semi_sync.enabled { semi_sync.k } else { 0 };
         self.k > 0 && (semi_sync.no_tx > no_tx_before || waits_for < self.k)
@@ -21,24 +21,26 @@ impl Serving {
 }
 
 impl Agent {
-    /// An OK may be given in this epoch without acknowledgement (fo-5); on disk
-    /// when it returns.
+    /// Durably marks the epoch as not strict. Call before allowing unacknowledged commits.
     pub(crate) fn note_not_strict(&self, serving: Serving) -> Result<(), RecordError> {
         let noted = self.amend_record(|record| {
             for epoch in [serving.epoch, record.seen.epoch] {
                 if !record.not_strict.contains(&epoch) {
                     record.not_strict.push(epoch);
-                    tracing::warn!(epoch, "this epoch is not strict");
+                    tracing::warn!(
+                        epoch,
+                        "commits in this epoch may lack the required acknowledgements"
+                    );
                 }
             }
         });
         noted.map(drop)
     }
 
-    /// An OK may have been given already: said, whatever becomes of the note.
+    /// Marks the epoch after the fact, when a failure can only be logged.
     pub(crate) fn mark_not_strict(&self, serving: Serving) {
         if let Err(error) = self.note_not_strict(serving) {
-            tracing::error!(%error, epoch = serving.epoch, "the mark of an epoch that is not strict was not written");
+            tracing::error!(%error, epoch = serving.epoch, "failed to record that commits may lack acknowledgements");
         }
     }
 }

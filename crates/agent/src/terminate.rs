@@ -1,5 +1,5 @@
-//! SIGTERM (clustering.md, section 13): the operator gets time to switch over,
-//! then mysqld is ended without lying to anybody who waits.
+//! SIGTERM handling: gives the operator time for a switchover, then stops mysqld without confirming
+//! unacknowledged commits (clustering.md, section 13).
 
 use std::{sync::Arc, time::Duration};
 
@@ -8,13 +8,12 @@ use wire::Mysqld;
 
 use crate::{acts::end, agent::Agent, faults::ballast};
 
-/// Time for a switchover.
 const SWITCHOVER: Duration = Duration::from_secs(10);
 const STEP: Duration = Duration::from_millis(50);
 
-/// Returns when mysqld has ended.
+/// Returns after mysqld has exited.
 pub(crate) async fn terminate(agent: &Arc<Agent>) {
-    tracing::info!("SIGTERM");
+    tracing::info!("received termination signal; shutting down");
     agent.publish(|state| state.terminating = true);
     ballast::clear(&agent.options);
     let deadline = Instant::now() + SWITCHOVER;
@@ -24,8 +23,8 @@ pub(crate) async fn terminate(agent: &Arc<Agent>) {
     end::end(agent).await;
 }
 
-/// An open primary, whomever somebody has it follow, or one that was frozen and still
-/// hands over its last transactions. Replicas can go at once.
+/// Whether this is a primary that still accepts clients, even if it is read-only or replicates from
+/// an external source. Replicas can stop immediately.
 fn needed(agent: &Agent) -> bool {
     match agent.state().mysqld {
         Mysqld::Running { server } => !server.offline && !server.is_replica(),

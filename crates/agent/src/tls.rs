@@ -1,6 +1,5 @@
-//! The certificates of this instance, as server and as client. Read from the
-//! mounted files whenever they have changed, so that a renewal needs no
-//! restart. Never accepts a connection without a certificate.
+//! Mutual TLS configuration. The mounted certificates are reloaded when they change, so renewal
+//! needs no restart.
 
 use std::{
     io,
@@ -23,24 +22,20 @@ use crate::{lock, options::Options};
 /// The certificates cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TlsError {
-    /// A file.
-    #[error("reading {path}: {source}")]
+    #[error("failed to read {path}: {source}")]
     Read { path: PathBuf, source: io::Error },
-    /// PEM.
-    #[error("{path}: {source}")]
+    #[error("failed to load PEM file {path}: {source}")]
     Pem {
         path: PathBuf,
         source: rustls::pki_types::pem::Error,
     },
-    /// The trust bundle.
-    #[error("the trust bundle: {0}")]
+    #[error("invalid CA bundle: {0}")]
     Verifier(#[from] rustls::server::VerifierBuilderError),
-    /// Key and certificate.
     #[error(transparent)]
     Rustls(#[from] rustls::Error),
 }
 
-/// The server's certificates in use, read again when a file has changed.
+/// Server TLS configuration that is reloaded when a file changes.
 pub(crate) struct Served {
     options: Options,
     current: Mutex<(Vec<Option<SystemTime>>, Arc<ServerConfig>)>,
@@ -55,21 +50,23 @@ impl Served {
         })
     }
 
-    /// Keeps the old ones while the new ones cannot be used.
+    /// Keeps the previous certificates if the new ones are invalid.
     pub(crate) fn acceptor(&self) -> TlsAcceptor {
         let mut current = lock(&self.current);
         let changed_at = changed_at(&self.options);
         if current.0 != changed_at {
             match server(&self.options) {
                 Ok(config) => *current = (changed_at, Arc::new(config)),
-                Err(error) => tracing::error!(%error, "the new certificates are not used"),
+                Err(error) => {
+                    tracing::error!(%error, "failed to load new certificates; keeping the old ones");
+                }
             }
         }
         TlsAcceptor::from(Arc::clone(&current.1))
     }
 }
 
-/// When the files last changed.
+/// Returns the modification times of the TLS files.
 pub(crate) fn changed_at(options: &Options) -> Vec<Option<SystemTime>> {
     [layout::TLS_CA, layout::TLS_CERT, layout::TLS_KEY]
         .iter()
@@ -81,7 +78,7 @@ pub(crate) fn changed_at(options: &Options) -> Vec<Option<SystemTime>> {
         .collect()
 }
 
-/// The mounted files.
+/// The parsed contents of the mounted TLS files.
 struct Mounted {
     provider: Arc<CryptoProvider>,
     roots: RootCertStore,
@@ -135,7 +132,7 @@ fn server(options: &Options) -> Result<ServerConfig, TlsError> {
     Ok(config)
 }
 
-/// As a peer that asks.
+/// Builds the configuration for requests to peer agents.
 pub(crate) fn client(options: &Options) -> Result<ClientConfig, TlsError> {
     let Mounted {
         provider,

@@ -1,6 +1,7 @@
-//! EnsureApp: the application's account and database, from the mounted Secret.
-//! Binlogged, hence only on an open primary whose ackers are attached, and not
-//! at all when the account works already: nothing is written at rest.
+//! `EnsureApp`: creates the application account and database from the mounted Secret.
+//!
+//! The statements are binlogged, so they need a writable primary with connected semi-sync replicas.
+//! Nothing is written if the account already works.
 
 use std::{
     fs,
@@ -16,17 +17,17 @@ use super::{ActError, Hands};
 use crate::{lock, options::Options, sql::session::text};
 
 const LOGIN_BOUND: Duration = Duration::from_secs(2);
-/// Both are looked at once the password was right (`acl_authenticate` of MySQL).
+/// MySQL checks both per-user limits after accepting the password (`acl_authenticate`).
 const TOO_MANY_OF_THIS_USER: u16 = 1203;
 const USER_LIMIT_REACHED: u16 = 1226;
-/// Before anybody's password is looked at.
+/// Returned before the password is checked.
 const TOO_MANY: u16 = 1040;
-/// An account statement waits for its acknowledgement.
+/// Allows for the semi-sync acknowledgement of each account statement.
 const WRITE_BOUND: Duration = Duration::from_secs(10);
-/// Before what was written in vain is written again.
+/// Delay before repeating an account update that did not fix the login.
 const AGAIN: Duration = Duration::from_mins(10);
 
-/// Who the application is; without `Debug`, for the password.
+/// Login and default database of a MySQL account. `Debug` omits the password.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct App {
     pub(crate) user: String,
@@ -36,19 +37,19 @@ pub(crate) struct App {
 
 impl std::fmt::Debug for App {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let mut app = f.debug_struct("App");
+        let mut app = f.debug_struct("Credentials");
         app.field("user", &self.user).finish_non_exhaustive()
     }
 }
 
 impl App {
-    /// Whether what was ensured is what the Secret says now. Files that cannot be
-    /// read say nothing of another password.
+    /// Whether the verified credentials still match the Secret. An unreadable Secret counts as
+    /// unchanged.
     pub(crate) fn still_holds(ensured: Option<&Self>, now: Option<&Self>) -> bool {
         ensured.is_some_and(|ensured| now.is_none_or(|now| now == ensured))
     }
 
-    /// Somebody else, to log in as; without a database in none.
+    /// An empty `database` means no default database.
     pub(crate) fn named(user: &str, password: &str, database: &str) -> Self {
         Self {
             user: user.to_owned(),
@@ -57,13 +58,13 @@ impl App {
         }
     }
 
-    /// As the Secret says it now: kubelet exchanges the files when it changes.
+    /// Reads the mounted Secret, which the kubelet keeps up to date.
     pub(crate) fn read(directory: &Path) -> Result<Self, ActError> {
         let read = |file| {
             fs::read_to_string(directory.join(file))
                 .map(|text| text.trim_end_matches('\n').to_owned())
                 .map_err(|source| ActError::Io {
-                    doing: "reading the application's credentials",
+                    doing: "read the application credentials",
                     source,
                 })
         };
@@ -74,7 +75,7 @@ impl App {
         })
     }
 
-    /// An option file of MySQL's client that logs in by this socket.
+    /// Renders a `mysql` client option file that connects through `socket`.
     pub(crate) fn client_options(&self, socket: &Path) -> String {
         let Self {
             user,
@@ -93,8 +94,8 @@ impl App {
         }
     }
 
-    /// Logs in as the application would. An error: nobody could tell, and nothing is to
-    /// be written for that.
+    /// Tries to log in as the application. An error means that the result is unknown, in which case
+    /// the account must not be rewritten.
     async fn login(&self, options: &Options) -> Result<Login, ActError> {
         let builder = OptsBuilder::default()
             .user(Some(&self.user))
@@ -105,7 +106,7 @@ impl App {
         let by_socket = builder.clone().socket(Some(socket.to_string_lossy()));
         match login(by_socket).await? {
             Login::Works => Ok(Login::Works),
-            // An account that asks for TLS (`REQUIRE SSL`) is refused there.
+            // An account with `REQUIRE SSL` is rejected on the Unix socket.
             Login::Refused(_) => {
                 let name = Some(options.advertise.clone());
                 let tls = options.client_tls().with_danger_tls_hostname_override(name);
@@ -137,9 +138,8 @@ impl App {
     }
 }
 
-/// A value of an option file, whatever is in it: between quotes `#` begins no
-/// comment, blanks stay, and a backslash escapes (MySQL manual, "Using Option
-/// Files").
+/// Quotes and escapes a value so that `#`, spaces and backslashes are preserved (MySQL manual,
+/// "Using Option Files").
 fn option(value: &str) -> String {
     let mut quoted = String::from("\"");
     for c in value.chars() {
@@ -155,10 +155,9 @@ fn option(value: &str) -> String {
     quoted
 }
 
-/// What came of logging in.
 enum Login {
     Works,
-    /// In MySQL's words.
+    /// Holds the MySQL error message.
     Refused(String),
 }
 
@@ -175,34 +174,35 @@ async fn login(options: OptsBuilder) -> Result<Login, ActError> {
             TOO_MANY => Err(not_known(&error)),
             _ => Ok(Login::Refused(error.to_string())),
         },
-        // Such as a kind of password that nobody sets any more.
+        // For example, an obsolete authentication plugin.
         Ok(Err(mysql_async::Error::Driver(error))) => Ok(Login::Refused(error.to_string())),
         Ok(Err(error)) => Err(not_known(&error)),
         Err(elapsed) => Err(not_known(&elapsed)),
     }
 }
 
-/// Its password was set, and it is refused all the same: by something else that somebody
-/// set, which stays.
+/// The login fails even after a password reset. The cause is another account option, which the
+/// agent leaves unchanged.
 fn in_vain(app: &App, why: &str) -> ActError {
     let user = &app.user;
     ActError::NotReached(format!(
-        "applications cannot log in as {user}, though its password is the one of the Secret: {why}. Look at SHOW CREATE USER"
+        "applications cannot log in as {user} although the password matches the Secret: {why}. \
+         Check the account with SHOW CREATE USER"
     ))
 }
 
 fn not_known(why: &dyn std::fmt::Display) -> ActError {
-    ActError::NotReached(format!(
-        "whether the application's account works is not known: {why}"
-    ))
+    ActError::NotReached(format!("failed to check the application account: {why}"))
 }
 
-/// Makes or updates them.
+/// Creates or updates the account and database if the login fails.
 pub(crate) async fn ensure(hands: &mut Hands<'_>) -> Result<Outcome, ActError> {
     let app = App::read(&hands.agent.options.app_dir)?;
     let server = hands.observe().await?;
     if server.read_only || server.offline {
-        return Err(ActError::wrong_state("not an open primary"));
+        return Err(ActError::wrong_state(
+            "the instance is not a writable primary",
+        ));
     }
     let options = &hands.agent.options;
     if let Login::Refused(why) = app.login(options).await? {
@@ -232,8 +232,10 @@ async fn write(hands: &mut Hands<'_>, app: &App, server: &Server) -> Result<(), 
         .and_then(|n| n.parse().ok())
         .unwrap_or(0);
     if server.semi_sync.enabled && attached < server.semi_sync.k {
-        // It would wait, and block every login while it does (fact 7).
-        return Err(ActError::wrong_state("not enough ackers are attached"));
+        // The statement would block all logins while waiting for acknowledgements (fact 7).
+        return Err(ActError::wrong_state(
+            "not enough semi-sync replicas are connected",
+        ));
     }
     for statement in app.statements() {
         hands.session.run_within(&statement, WRITE_BOUND).await?;

@@ -1,6 +1,5 @@
-//! DropArchive: an archived tail that was kept for as long as the spec says
-//! goes. Never one that holds something else than the order names, and never
-//! one that is younger by the clock here: operator's and agent's must agree.
+//! `DropArchive`: deletes a rollback archive after its retention period. The GTIDs must match the
+//! command, and the archive must also have expired by the agent's clock.
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,7 +12,7 @@ use crate::{
     volume::archive::removal::{RemovalError, remove},
 };
 
-/// Done also where there is none of this name.
+/// Also succeeds if the archive does not exist.
 pub(crate) async fn drop(
     agent: &Arc<Agent>,
     name: &str,
@@ -40,7 +39,7 @@ pub(crate) async fn drop(
         .map_err(|error| ActError::NotReached(error.to_string()))?;
     match removed {
         Ok(Some(archive)) => {
-            tracing::info!(name = archive.name, gtids = %archive.gtids, "an archived tail was dropped");
+            tracing::info!(name = archive.name, gtids = %archive.gtids, "deleted expired rollback archive");
             Ok(Outcome::Done)
         }
         Ok(None) => Ok(Outcome::Done),
@@ -52,7 +51,7 @@ pub(crate) async fn drop(
         Err(RemovalError::Archive(error)) => Err(error.into()),
         Err(RemovalError::Record(error)) => Err(error.into()),
         Err(RemovalError::Io { path: _, source }) => Err(ActError::Io {
-            doing: "dropping an archived tail",
+            doing: "delete the rollback archive",
             source,
         }),
     }

@@ -1,5 +1,5 @@
-//! CatchUp: everything received is applied. Measured by progress, not by time;
-//! kills clients only when there has been none for a while (fo-4).
+//! `CatchUp`: applies all received transactions. There is no overall timeout. Client sessions are
+//! killed only if the applier stops making progress (fo-4).
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,19 +10,18 @@ use wire::{JobKind, Outcome, Server};
 use super::{ActError, Hands, running};
 use crate::{agent::Agent, sql::accounts::kill_clients};
 
-/// A short queue is applied before the order is answered.
+/// How long to wait before replying and continuing in the background.
 const AT_ONCE: Duration = Duration::from_millis(300);
 const STEP: Duration = Duration::from_millis(10);
-/// Without progress for this long, somebody holds a lock.
+/// After this long without progress, a client is assumed to hold a lock.
 const STALLED: Duration = Duration::from_secs(3);
 
-/// How far the applier is.
 enum Progress {
     Applied,
     Behind(GtidSet),
 }
 
-/// Answers Done when there is (nearly) nothing to apply, else Started.
+/// Returns `Done` if the backlog is applied quickly, otherwise `Started`.
 pub(crate) async fn catch_up(agent: &Arc<Agent>) -> Result<Outcome, ActError> {
     let running = running(agent)?;
     let mut hands = Hands::on(agent, &running).await?;
@@ -35,7 +34,7 @@ pub(crate) async fn catch_up(agent: &Arc<Agent>) -> Result<Outcome, ActError> {
         }
     }
     drop(hands);
-    agent.begin_job(JobKind::CatchUp, "applying");
+    agent.begin_job(JobKind::CatchUp, "applying relay logs");
     let agent = Arc::clone(agent);
     tokio::spawn(async move {
         let failure = until_applied(&agent)
@@ -64,7 +63,7 @@ async fn step(hands: &mut Hands<'_>) -> Result<Progress, ActError> {
     if !replication.applier {
         if let Some(error) = replication.applier_error {
             return Err(ActError::NotReached(format!(
-                "the applier is broken: {error}"
+                "the replication applier failed: {error}"
             )));
         }
         hands.session.run("START REPLICA SQL_THREAD").await?;
@@ -87,7 +86,7 @@ async fn until_applied(agent: &Arc<Agent>) -> Result<(), ActError> {
             before = missing;
             moved = Instant::now();
         } else if moved.elapsed() > STALLED {
-            tracing::warn!("the applier makes no progress: client sessions are ended");
+            tracing::warn!("replication applier is stalled; killing client sessions");
             kill_clients(&mut hands.session).await?;
             moved = Instant::now();
         }

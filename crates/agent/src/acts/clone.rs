@@ -1,7 +1,8 @@
-//! Clone: the donor's data into another directory of the same volume, renamed
-//! when it is complete and synced. The server that receives it is a pristine
-//! one without a network; half a clone is never a data directory, so mysqld
-//! never restarts itself (exit code 16) and the gate stays the only way in.
+//! `Clone`: copies the donor's data into a staging directory, fsyncs it and renames it.
+//!
+//! The recipient is a temporary, empty server without networking. A partial clone therefore never
+//! becomes the data directory, and mysqld does not restart itself (exit code 16), which would
+//! bypass the start gate.
 
 use std::{fs, path::PathBuf, sync::Arc, time::Duration};
 
@@ -27,25 +28,25 @@ use crate::{
 
 const KNOCK: Duration = Duration::from_millis(50);
 const PROGRESS: Duration = Duration::from_millis(500);
-/// Until the recipient answers; it has crash recovery of nothing to do.
+/// The recipient is empty, so its startup involves no crash recovery.
 const RECIPIENT_BOUND: Duration = Duration::from_mins(2);
-/// Between two attempts at a donor that serves another.
+/// Retry interval while the donor is serving another clone.
 const DONOR_BUSY: Duration = Duration::from_millis(250);
 const DONOR_BOUND: Duration = Duration::from_secs(5);
-/// Without any progress for this long, the clone is given up and begun again.
+/// A clone that makes no progress for this long fails and is retried.
 const STALLED: Duration = Duration::from_mins(10);
 const STAGES: &str = "SELECT stage AS stage, state AS state, CAST(IF(estimate>0, 100*data/estimate, 0) \
      AS UNSIGNED) AS percent, data AS data FROM performance_schema.clone_progress \
      WHERE state='In Progress'";
 
-/// Answers Started.
+/// Starts the clone as a background job.
 pub(crate) fn clone(agent: &Arc<Agent>, donor: &Endpoint) -> Result<Outcome, ActError> {
     gated(agent)?;
     if under_way(agent, JobKind::Clone)? {
         return Ok(Outcome::Started);
     }
     empty(agent)?;
-    agent.begin_job(JobKind::Clone, "making the receiving server");
+    agent.begin_job(JobKind::Clone, "initializing the clone recipient");
     let agent = Arc::clone(agent);
     let donor = donor.clone();
     tokio::spawn(async move {
@@ -61,21 +62,21 @@ pub(crate) fn clone(agent: &Arc<Agent>, donor: &Endpoint) -> Result<Outcome, Act
 
 async fn receive(agent: &Agent, donor: &Endpoint) -> Result<(), ActError> {
     pristine(agent).await?;
-    // Used up, whatever becomes of it: the recipient writes to it.
+    // The recipient modifies the directory, so it cannot be reused even if the clone fails.
     let mut made = agent.pristine.lock().await;
     *made = false;
-    agent.job_stage("asking the donor who it is", None);
+    agent.job_stage("verifying the donor's server UUID", None);
     is_donor(agent, donor).await?;
     let io = |doing| move |source| ActError::Io { doing, source };
     let incoming = agent.options.incoming();
-    durable::remove_directory(&incoming).map_err(io("removing half a clone"))?;
-    agent.job_stage("starting the receiving server", None);
+    durable::remove_directory(&incoming).map_err(io("remove an incomplete clone"))?;
+    agent.job_stage("starting the clone recipient", None);
     let (child, login) = recipient(agent)?;
     let received = receive_into(agent, &child, &login, donor, &incoming).await;
-    // It holds nothing; its data directory goes.
+    // SIGKILL is safe: the recipient's own data directory is disposable.
     child.kill().await;
     received?;
-    agent.job_stage("syncing", None);
+    agent.job_stage("syncing cloned data to disk", None);
     renew_incarnation(agent)?;
     agent.amend_record(|record| {
         record.cloned = true;
@@ -84,10 +85,10 @@ async fn receive(agent: &Agent, donor: &Endpoint) -> Result<(), ActError> {
     })?;
     place(agent, &incoming)?;
     durable::remove_directory(&agent.options.pristine())
-        .map_err(io("removing the receiving server"))
+        .map_err(io("remove the clone recipient's data directory"))
 }
 
-/// The donor must be the server that the order names.
+/// Checks that the donor has the server UUID given in the command.
 async fn is_donor(agent: &Agent, donor: &Endpoint) -> Result<(), ActError> {
     let options = OptsBuilder::default()
         .ip_or_hostname(donor.host.clone())
@@ -102,17 +103,21 @@ async fn is_donor(agent: &Agent, donor: &Endpoint) -> Result<(), ActError> {
         conn.disconnect().await?;
         Ok::<_, mysql_async::Error>(uuid)
     };
-    let who = format!("the donor {}:{}", donor.host, donor.port);
+    let who = format!("donor {}:{}", donor.host, donor.port);
     let uuid = match timeout(DONOR_BOUND, ask).await {
         Ok(Ok(uuid)) => uuid.unwrap_or_default(),
-        Ok(Err(error)) => return Err(ActError::NotReached(format!("{who}: {error}"))),
-        Err(_) => return Err(ActError::NotReached(format!("{who} does not answer"))),
+        Ok(Err(error)) => {
+            return Err(ActError::NotReached(format!(
+                "failed to query {who}: {error}"
+            )));
+        }
+        Err(_) => return Err(ActError::NotReached(format!("{who} did not respond"))),
     };
     if uuid == donor.uuid.to_string() {
         return Ok(());
     }
     Err(ActError::NotReached(format!(
-        "{who} is the server {uuid}, not {}",
+        "{who} has server UUID {uuid}, expected {}",
         donor.uuid
     )))
 }
@@ -126,12 +131,12 @@ fn recipient(agent: &Agent) -> Result<(Child, Login), ActError> {
     };
     let file: PathBuf = agent.options.run_dir.join("recipient.sql");
     init_file::write(&file, &init_file::statements(&login.password, &[]))
-        .map_err(io("writing the init file"))?;
+        .map_err(io("write the init file"))?;
     let mut command = settings::recipient(&agent.options, &login.socket, &file);
     let child = agent
         .children
         .serve(&login.socket, &mut command)
-        .map_err(io("starting the receiving server"))?;
+        .map_err(io("start the clone recipient"))?;
     Ok((child, login))
 }
 
@@ -146,7 +151,7 @@ async fn receive_into(
     let mut progress = Session::open(login.clone()).await?;
     fs::remove_file(agent.options.run_dir.join("recipient.sql")).map_err(|source| {
         ActError::Io {
-            doing: "removing the init file",
+            doing: "remove the init file",
             source,
         }
     })?;
@@ -166,13 +171,13 @@ async fn receive_into(
         done = in_turn(agent, &mut session, &statement) => done,
         stalled = watch_progress(agent, &mut progress) => Err(stalled),
         ended = child.wait() => Err(ActError::NotReached(format!(
-            "the receiving server ended: {ended:?}, {}",
+            "the clone recipient exited ({ended}): {}",
             child.log.last_error().unwrap_or_default()
         ))),
     }
 }
 
-/// A donor serves one at a time.
+/// Runs `CLONE`, retrying while the donor is busy. A donor serves one clone at a time.
 async fn in_turn(agent: &Agent, session: &mut Session, statement: &str) -> Result<(), ActError> {
     loop {
         agent.job_stage("cloning", None);
@@ -182,7 +187,7 @@ async fn in_turn(agent: &Agent, session: &mut Session, statement: &str) -> Resul
                     .to_string()
                     .contains("Too many concurrent clone operations") =>
             {
-                agent.job_stage("waiting until the donor is done with another clone", None);
+                agent.job_stage("waiting for the donor to finish another clone", None);
                 sleep(DONOR_BUSY).await;
             }
             other => return Ok(other.map(drop)?),
@@ -202,14 +207,14 @@ async fn answers(child: &Child, login: &Login) -> Result<Session, ActError> {
     tokio::select! {
         session = knocking => Ok(session),
         ended = child.wait() => Err(ActError::NotReached(format!(
-            "the receiving server ended: {ended:?}, {}",
+            "the clone recipient exited ({ended}): {}",
             child.log.last_error().unwrap_or_default()
         ))),
         () = sleep(RECIPIENT_BOUND) => Err(SqlError::LoginUnanswered.into()),
     }
 }
 
-/// Returns only when there is no progress any more.
+/// Publishes clone progress. Returns only if the clone stalls.
 async fn watch_progress(agent: &Agent, session: &mut Session) -> ActError {
     let mut before = None;
     let mut moved = tokio::time::Instant::now();
@@ -218,7 +223,7 @@ async fn watch_progress(agent: &Agent, session: &mut Session) -> ActError {
         let rows = match session.rows(STAGES).await {
             Ok(rows) => rows,
             Err(error) => {
-                tracing::debug!(%error, "the clone's progress was not read");
+                tracing::debug!(%error, "failed to read clone progress");
                 continue;
             }
         };
@@ -231,7 +236,7 @@ async fn watch_progress(agent: &Agent, session: &mut Session) -> ActError {
             before = now;
             moved = tokio::time::Instant::now();
         } else if moved.elapsed() > STALLED {
-            return ActError::NotReached("the clone makes no progress".to_owned());
+            return ActError::NotReached("the clone stopped making progress".to_owned());
         }
     }
 }

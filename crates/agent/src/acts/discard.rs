@@ -1,6 +1,8 @@
-//! Discard and DiscardRelayLogs: a tail is kept in the archive and leaves the
-//! data. The order of undoing is that of clustering.md, section 1; each step is
-//! on disk before the next, and the marker says where to go on.
+//! `Discard` and `DiscardRelayLogs`: save errant transactions to a rollback archive and remove them
+//! from the instance.
+//!
+//! Each step is fsynced before the next, and the rollback marker allows resuming after a crash
+//! (clustering.md, section 1).
 
 use std::sync::Arc;
 
@@ -22,10 +24,10 @@ use crate::{
     },
 };
 
-/// Name that the old data directory has while it is removed.
+/// Temporary name of a data directory that is being deleted.
 const DISCARDED: &str = "discarded";
 
-/// Afterwards the volume is empty.
+/// Saves the transactions outside `kept`, then deletes the data directory.
 pub(crate) async fn discard(
     agent: &Arc<Agent>,
     epoch: u64,
@@ -59,7 +61,7 @@ pub(crate) async fn discard(
 fn empty(agent: &Agent, on_disk: &OnDisk, epoch: u64, kept: &GtidSet) -> Result<(), ActError> {
     let io = |doing| move |source| ActError::Io { doing, source };
     let (datadir, agent_dir) = (&agent.options.datadir, &agent.options.agent_dir);
-    // An undo under way is gone on with as it was begun; a trim is given up.
+    // Resume a rollback with its original parameters. A binlog truncation becomes a discard.
     let undo = match (&on_disk.undo, on_disk.uuid) {
         (Some(undo), _) => Undo {
             how: Undoing::Discard,
@@ -74,13 +76,13 @@ fn empty(agent: &Agent, on_disk: &OnDisk, epoch: u64, kept: &GtidSet) -> Result<
         },
         (None, None) => {
             return Err(ActError::wrong_state(
-                "the data directory has no uuid and no undo was begun",
+                "the data directory has no server UUID and no rollback is in progress",
             ));
         }
     };
     record::write_undo(agent_dir, &undo)?;
     let tail = on_disk.binlog.union(&on_disk.relay).subtract(&undo.kept);
-    // Cut off already, and kept before that.
+    // An earlier truncation has already saved and removed the transactions.
     let is_cut = tail.is_empty() && on_disk.undo.is_some();
     if !is_cut {
         let undone = Undone {
@@ -98,16 +100,16 @@ fn empty(agent: &Agent, on_disk: &OnDisk, epoch: u64, kept: &GtidSet) -> Result<
         )?;
     }
     renew_incarnation(agent)?;
-    durable::remove_file(&datadir.join("auto.cnf")).map_err(io("removing auto.cnf"))?;
+    durable::remove_file(&datadir.join("auto.cnf")).map_err(io("remove auto.cnf"))?;
     let discarded = agent_dir.join(DISCARDED);
-    durable::remove_directory(&discarded).map_err(io("removing what was discarded before"))?;
-    durable::rename(datadir, &discarded).map_err(io("setting the data aside"))?;
+    durable::remove_directory(&discarded).map_err(io("remove previously discarded data"))?;
+    durable::rename(datadir, &discarded).map_err(io("rename the data directory for deletion"))?;
     agent.amend_record(|record| record.unlogged = GtidSet::default())?;
     record::remove_undo(agent_dir)?;
-    durable::remove_directory(&discarded).map_err(io("removing the discarded data"))
+    durable::remove_directory(&discarded).map_err(io("remove the discarded data"))
 }
 
-/// Makes a pristine directory in the background, for an empty volume.
+/// Pre-initializes a data directory in the background if the volume is empty.
 pub(crate) fn prepare(agent: &Arc<Agent>) {
     if agent.state().volume != Volume::Empty {
         return;
@@ -115,14 +117,14 @@ pub(crate) fn prepare(agent: &Arc<Agent>) {
     let agent = Arc::clone(agent);
     tokio::spawn(async move {
         if let Err(error) = pristine(&agent).await {
-            // Said again, with the order that needs it.
-            tracing::warn!(%error, "no data directory was made ahead of need");
+            // The command that needs the directory retries and reports the error.
+            tracing::warn!(%error, "failed to pre-initialize a data directory");
         }
     });
 }
 
-/// The tail is only in relay logs, nothing of it was applied; or they are
-/// damaged, and what they should hold is at the source.
+/// Deletes relay logs that hold unapplied errant transactions, or that are corrupt and can be
+/// fetched from the source again.
 pub(crate) async fn discard_relay_logs(
     hands: &mut Hands<'_>,
     kept: &GtidSet,
@@ -135,7 +137,7 @@ pub(crate) async fn discard_relay_logs(
     if !applied.is_empty() {
         return Err(ActError::refused(
             Refusal::Errant,
-            format!("applied already: {applied}"),
+            format!("errant transactions are already applied: {applied}"),
         ));
     }
     let error = replication.applier_error.as_deref();
@@ -150,7 +152,7 @@ pub(crate) async fn discard_relay_logs(
     if !applied.is_empty() {
         return Err(ActError::refused(
             Refusal::Errant,
-            format!("applied meanwhile: {applied}"),
+            format!("errant transactions were applied while stopping replication: {applied}"),
         ));
     }
     let mut tail = stopped
@@ -159,7 +161,7 @@ pub(crate) async fn discard_relay_logs(
         .unwrap_or_default()
         .subtract(kept);
     if let (true, Some(source)) = (damaged, replication.source) {
-        // It wrote on after the order was given, and has that itself.
+        // The source wrote these after the command was issued and still has them.
         tail = tail.subtract(&tail.only(source));
     }
     if !tail.is_empty() {

@@ -1,5 +1,5 @@
-//! How mysqld is ended. Never with a SIGTERM while anybody may be waiting for
-//! an acknowledgement: a shutdown answers OK to them (fact 5).
+//! `Stop` and `Kill`. SIGTERM is used only if no commit can be waiting for an acknowledgement,
+//! because a clean shutdown reports success to waiting clients (fact 5).
 
 use std::{sync::Arc, time::Duration};
 
@@ -9,21 +9,20 @@ use wire::Outcome;
 use super::{ActError, Hands, fence, serve};
 use crate::agent::{Agent, Running};
 
-/// Bound on becoming read-only before a shutdown.
+/// Time allowed for becoming read-only before a shutdown.
 const SHUT_BOUND: Duration = Duration::from_secs(5);
-/// Bound on a clean shutdown.
 const SHUTDOWN_BOUND: Duration = Duration::from_secs(30);
-/// Most shutdowns are over by then.
+/// How long `Stop` waits before replying. Most shutdowns finish sooner.
 const ANSWER: Duration = Duration::from_secs(2);
 
-/// SIGKILL.
+/// Kills mysqld with SIGKILL.
 pub(crate) async fn kill(agent: &Arc<Agent>) -> Outcome {
     fence::kill(agent).await;
     Outcome::Done
 }
 
-/// The same as [`end`], for an order. What takes long goes on by itself: whoever asked
-/// has other instances to look after.
+/// Shuts mysqld down. A slow shutdown continues in the background so that it does not block the
+/// operator.
 pub(crate) async fn stop(agent: &Arc<Agent>) -> Outcome {
     let worker = Arc::clone(agent);
     let ending = tokio::spawn(async move { end(&worker).await });
@@ -36,7 +35,7 @@ pub(crate) async fn stop(agent: &Arc<Agent>) -> Outcome {
     }
 }
 
-/// A clean shutdown where it can do no harm, else SIGKILL. Returns when it has ended.
+/// Shuts mysqld down cleanly if that is safe, otherwise kills it. Returns after it exits.
 pub(crate) async fn end(agent: &Arc<Agent>) {
     let Some(running) = agent.running() else {
         return;
@@ -44,27 +43,27 @@ pub(crate) async fn end(agent: &Arc<Agent>) {
     match timeout(SHUT_BOUND * 3, ask_to_end(agent, &running)).await {
         Ok(Ok(())) => {
             if timeout(SHUTDOWN_BOUND, running.child.wait()).await.is_err() {
-                tracing::warn!("the shutdown takes too long: SIGKILL");
+                tracing::warn!("shutdown timed out; killing mysqld");
                 running.child.kill().await;
             }
         }
         Ok(Err(error)) => {
-            tracing::warn!(%error, "a clean shutdown might answer OK to a waiter: SIGKILL");
+            tracing::warn!(%error, "a clean shutdown could confirm unacknowledged commits; killing mysqld");
             running.child.kill().await;
         }
         Err(_) => {
-            tracing::warn!("mysqld does not answer: SIGKILL");
+            tracing::warn!("mysqld is unresponsive; killing it");
             running.child.kill().await;
         }
     }
     fence::gone(agent, &running).await;
 }
 
-/// Once it is read-only by a SET that returned, and nobody waits after it. With the
-/// connection for orders, so that nobody opens it in between.
+/// Sends SIGTERM once `super_read_only` has taken effect and no commits are waiting. Holds the
+/// command connection so that writes cannot be enabled in between.
 async fn ask_to_end(agent: &Arc<Agent>, running: &Running) -> Result<(), ActError> {
     let mut hands = Hands::on(agent, running).await?;
-    // By an order before this one, which has looked.
+    // An earlier command has already made these checks.
     if running.child.is_asked_to_end() {
         return Ok(());
     }
@@ -72,7 +71,9 @@ async fn ask_to_end(agent: &Arc<Agent>, running: &Running) -> Result<(), ActErro
         serve::shut(&mut hands, SHUT_BOUND).await?;
     }
     if hands.observe().await?.semi_sync.waiting > 0 {
-        return Err(ActError::wrong_state("commits wait for an acknowledgement"));
+        return Err(ActError::wrong_state(
+            "commits are waiting for semi-sync acknowledgements",
+        ));
     }
     running.child.ask_to_end();
     Ok(())

@@ -1,6 +1,7 @@
-//! Fence and FenceSelf: this instance acknowledges nothing more. Never takes
-//! "Connecting" for stopped; a receiver that does not stop is ended with its
-//! mysqld, since a fresh boot cannot acknowledge and keeps the relay logs.
+//! `Fence` and `FenceSelf`: stop this instance from acknowledging transactions.
+//!
+//! A receiver in state `Connecting` is not stopped. If the receiver cannot be stopped, mysqld is
+//! killed: after a restart it keeps its relay logs and does not acknowledge.
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,16 +14,16 @@ use crate::{
     lock,
 };
 
-/// STOP REPLICA IO_THREAD takes 4 to 25 ms (decision 0002), but 2.0 s while the
-/// receiver is knocking at a frozen source, where its first signal is lost.
+/// `STOP REPLICA IO_THREAD` takes 4 to 25 ms (decision 0002), but 2.0 s if the receiver is
+/// connecting to a frozen source, because the first signal is lost.
 const STOP_BOUND: Duration = Duration::from_secs(5);
-/// The whole fence; longer is a stuck server.
+/// Limit for the whole operation, after which mysqld is considered hung.
 const FENCE_BOUND: Duration = Duration::from_secs(7);
 const STEP: Duration = Duration::from_millis(5);
-/// offline_mode on a server that is to be killed: 1 ms, or it hangs (fact 10).
+/// Setting `offline_mode` either takes about 1 ms or hangs (fact 10).
 const OFFLINE_BOUND: Duration = Duration::from_millis(200);
 
-/// Stops the receiver and confirms "No".
+/// Stops the receiver and waits for `Replica_IO_Running: No`.
 pub(crate) async fn stop_receiver(hands: &mut Hands<'_>) -> Result<(), ActError> {
     hands
         .session
@@ -36,19 +37,21 @@ pub(crate) async fn stop_receiver(hands: &mut Hands<'_>) -> Result<(), ActError>
             Some(Receiver::Yes | Receiver::Connecting) => {}
         }
         if Instant::now() >= deadline {
-            return Err(ActError::NotReached("the receiver did not stop".to_owned()));
+            return Err(ActError::NotReached(
+                "the replication receiver did not stop".to_owned(),
+            ));
         }
         sleep(STEP).await;
     }
 }
 
-/// A gated or dead mysqld is fenced as it is.
+/// Stops acknowledgements. A stopped mysqld is already fenced.
 pub(crate) async fn fence(agent: &Arc<Agent>, stamp: Stamp) -> Result<Outcome, ActError> {
     let Some(running) = agent.running() else {
         return Ok(Outcome::Done);
     };
     if !lock(&running.facts).answered {
-        // A boot without receivers; nothing can be acknowledged.
+        // mysqld starts with replication stopped, so it cannot acknowledge.
         return Ok(Outcome::Done);
     }
     let fenced = tokio::time::timeout(FENCE_BOUND, fence_running(agent, &running, stamp)).await;
@@ -61,9 +64,9 @@ pub(crate) async fn fence(agent: &Arc<Agent>, stamp: Stamp) -> Result<Outcome, A
             },
         )) => return Err(error),
         Ok(Err(error)) => error.to_string(),
-        Err(_) => "the connection for orders is stuck".to_owned(),
+        Err(_) => "timed out on the command connection".to_owned(),
     };
-    tracing::warn!(%why, "the receiver cannot be stopped: SIGKILL, a fresh boot acknowledges nothing");
+    tracing::warn!(error = %why, "failed to stop the replication receiver; killing mysqld");
     running.child.kill().await;
     Ok(Outcome::Done)
 }
@@ -83,12 +86,12 @@ async fn fence_running(
         .session
         .run("SET GLOBAL rpl_semi_sync_replica_enabled=OFF")
         .await?;
-    // R, read after the fence.
+    // Publish the received GTID set as of after the fence.
     hands.observe().await?;
     Ok(())
 }
 
-/// Persisted first, then mysqld is killed; never waits for the server.
+/// Persists the fence, then kills mysqld. Works even if mysqld is unresponsive.
 pub(crate) async fn fence_self(agent: &Arc<Agent>, stamp: Stamp) -> Result<Outcome, ActError> {
     agent.amend_record(|record| {
         record.self_fenced = record.self_fenced.max(Some(stamp));
@@ -97,9 +100,9 @@ pub(crate) async fn fence_self(agent: &Arc<Agent>, stamp: Stamp) -> Result<Outco
     Ok(Outcome::Done)
 }
 
-/// offline_mode where it goes quickly, then SIGKILL, then reaped.
+/// Briefly tries to set `offline_mode`, then kills and reaps mysqld.
 pub(crate) async fn kill(agent: &Arc<Agent>) {
-    // A start that was checked under an older version is seen below.
+    // Wait for a concurrent start that was authorized under an older version.
     drop(lock(&agent.gate));
     let Some(running) = agent.running() else {
         return;
@@ -109,13 +112,13 @@ pub(crate) async fn kill(agent: &Arc<Agent>) {
             .run_within("SET GLOBAL offline_mode=ON", OFFLINE_BOUND)
             .await
     {
-        tracing::info!(%error, "offline_mode before SIGKILL");
+        tracing::info!(%error, "failed to set offline_mode before killing mysqld");
     }
     running.child.kill().await;
     gone(agent, &running).await;
 }
 
-/// Until its exit is in the state: the answer's state must show it.
+/// Waits until the supervisor has recorded the exit, so that the reply reflects it.
 pub(crate) async fn gone(agent: &Arc<Agent>, ended: &Arc<Running>) {
     for _step in 0..1000 {
         let running = agent.running();
@@ -124,5 +127,5 @@ pub(crate) async fn gone(agent: &Arc<Agent>, ended: &Arc<Running>) {
         }
         sleep(STEP).await;
     }
-    tracing::error!("mysqld was reaped, and its exit was not taken note of");
+    tracing::error!("mysqld was reaped but its exit was not recorded");
 }

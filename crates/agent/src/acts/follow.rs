@@ -1,7 +1,8 @@
-//! Follow and Admit: replicate from a source, and acknowledge to it. Never
-//! deletes a relay log of an instance (fact 11): CHANGE comes with the applier
-//! running, or when there was no source before, and never for the source that is
-//! configured already: the applier may die just before it.
+//! `Follow` starts replication, and `Admit` enables semi-sync acknowledgements.
+//!
+//! `CHANGE REPLICATION SOURCE` deletes the relay logs if both threads are stopped (fact 11). It is
+//! therefore run only with the applier running or no source configured. It is skipped if the source
+//! is unchanged, because the applier could fail just before it.
 
 use std::time::Duration;
 
@@ -17,11 +18,12 @@ use super::{
 };
 use crate::options::Options;
 
-/// Until the receiver is attached; longer is not an error, the state tells.
+/// How long to wait for the receiver to connect. A timeout is not an error: the published state
+/// shows the result.
 const ATTACH_BOUND: Duration = Duration::from_millis(1500);
 const STEP: Duration = Duration::from_millis(10);
 
-/// Replicates from `source`, semi-sync OFF.
+/// Replicates from `source` with semi-sync disabled.
 pub(crate) async fn follow(
     hands: &mut Hands<'_>,
     source: &Endpoint,
@@ -29,14 +31,18 @@ pub(crate) async fn follow(
 ) -> Result<Outcome, ActError> {
     let mut server = hands.observe().await?;
     if !server.read_only {
-        return Err(ActError::wrong_state("open for writes: freeze it first"));
+        return Err(ActError::wrong_state(
+            "the instance is writable; disable writes before starting replication",
+        ));
     }
     if server.uuid == source.uuid {
-        return Err(ActError::wrong_state("a server does not follow itself"));
+        return Err(ActError::wrong_state(
+            "an instance cannot replicate from itself",
+        ));
     }
     if is_received(&server, source) {
-        // Only its applier stands. Nothing comes in that does not come already, and an
-        // acker goes on acknowledging.
+        // Only the applier is stopped. Starting it changes neither what is received nor whether
+        // this replica acknowledges.
         hands.session.run("START REPLICA SQL_THREAD").await?;
         return Ok(Outcome::Done);
     }
@@ -46,8 +52,8 @@ pub(crate) async fn follow(
         return Ok(Outcome::Done);
     }
     if server.replication.is_some() && !follows_an_instance(hands).await? {
-        // CHANGE would keep what somebody set for another source, such as a delay, and is
-        // refused beside a channel with a name.
+        // Reset external replication first. CHANGE would keep its options, such as a delay, and
+        // fails if a named channel exists.
         leave_source(hands, server).await?;
         server = hands.observe().await?;
         covered(&server, within)?;
@@ -59,7 +65,7 @@ pub(crate) async fn follow(
             .session
             .run("SET GLOBAL rpl_semi_sync_replica_enabled=OFF")
             .await?;
-        // Again, with nothing coming in any more.
+        // Check again now that the receiver is stopped.
         let stopped = hands.observe().await?;
         covered(&stopped, within)?;
         let ours = hands.agent.options.replicates_as();
@@ -84,11 +90,13 @@ pub(crate) async fn follow(
     attached(hands, source).await
 }
 
-/// A source that becomes a replica stops being one (see `nudge`), which answers
-/// OK to whoever waits there: nobody may.
+/// Becoming a replica disables source-side semi-sync, which would report success for any commit
+/// that is still waiting.
 fn nobody_waits(server: &Server) -> Result<(), ActError> {
     match server.semi_sync.waiting > 0 && server.replication.is_none() {
-        true => Err(ActError::wrong_state("commits wait for an acknowledgement")),
+        true => Err(ActError::wrong_state(
+            "commits are waiting for semi-sync acknowledgements",
+        )),
         false => Ok(()),
     }
 }
@@ -100,11 +108,11 @@ fn covered(server: &Server, within: &GtidSet) -> Result<(), ActError> {
     }
     Err(ActError::refused(
         Refusal::Errant,
-        format!("not covered by the order: {errant}"),
+        format!("the instance has errant transactions: {errant}"),
     ))
 }
 
-/// From this source, and not applied.
+/// Whether the receiver is connected to `source` while the applier is stopped.
 fn is_received(server: &Server, source: &Endpoint) -> bool {
     let replication = server.replication.as_ref();
     replication.is_some_and(|replication| {
@@ -134,15 +142,15 @@ fn follows(server: &Server, source: &Endpoint) -> bool {
         && !semi_sync_enabled
 }
 
-/// Whether it replicates or not. A source that was never reached has no uuid
-/// yet; whoever answers there is looked at when it is attached.
+/// Whether `source` is configured, running or not. Its UUID is unknown until the first connection
+/// and is verified then.
 fn is_configured(server: &Server, source: &Endpoint) -> bool {
     server.replication.as_ref().is_some_and(|replication| {
         replication.host == source.host && replication.source.is_none_or(|uuid| uuid == source.uuid)
     })
 }
 
-/// The receiver is stopped; the applier keeps the relay logs alive.
+/// Requires a stopped receiver. Keeps the applier running to preserve the relay logs.
 async fn repoint(hands: &mut Hands<'_>, source: &Endpoint) -> Result<(), ActError> {
     hands.session.run("START REPLICA SQL_THREAD").await?;
     let server = hands.observe().await?;
@@ -155,7 +163,8 @@ async fn repoint(hands: &mut Hands<'_>, source: &Endpoint) -> Result<(), ActErro
             .replication
             .and_then(|replication| replication.applier_error);
         return Err(ActError::NotReached(format!(
-            "the applier does not run, and without it a change of source deletes the relay logs: {}",
+            "the replication applier is not running, so changing the source would delete the \
+             relay logs: {}",
             error.unwrap_or_default()
         )));
     }
@@ -171,8 +180,8 @@ async fn repoint(hands: &mut Hands<'_>, source: &Endpoint) -> Result<(), ActErro
     Ok(())
 }
 
-/// The applier may have died between the look at it and CHANGE. Relay logs that
-/// are gone, or of which nothing is known, end this incarnation.
+/// The applier may have failed just before CHANGE. Renews the incarnation if relay logs were lost
+/// or cannot be checked.
 async fn still_there(hands: &mut Hands<'_>, unapplied: &GtidSet) -> Result<(), ActError> {
     let lost = match hands.observe().await {
         Ok(server) => {
@@ -182,7 +191,7 @@ async fn still_there(hands: &mut Hands<'_>, unapplied: &GtidSet) -> Result<(), A
                 .subtract(&retrieved.unwrap_or_default())
         }
         Err(error) => {
-            tracing::warn!(%error, "what is left after a change of source is not known");
+            tracing::warn!(%error, "failed to check the relay logs after changing the source");
             unapplied.clone()
         }
     };
@@ -191,7 +200,8 @@ async fn still_there(hands: &mut Hands<'_>, unapplied: &GtidSet) -> Result<(), A
     }
     renew_incarnation(hands.agent)?;
     Err(ActError::NotReached(format!(
-        "the change of source deleted relay logs, or may have, that were not applied: {lost}"
+        "changing the replication source may have deleted unapplied transactions from the relay \
+         logs: {lost}"
     )))
 }
 
@@ -212,21 +222,21 @@ fn change(options: &Options, source: &Endpoint) -> String {
     )
 }
 
-/// Waits a little for the receiver, and lets go of a source that is another server.
+/// Waits briefly for the receiver to connect. Stops it if the source has the wrong UUID.
 async fn attached(hands: &mut Hands<'_>, source: &Endpoint) -> Result<Outcome, ActError> {
     let deadline = Instant::now() + ATTACH_BOUND;
     loop {
         let server = hands.observe().await?;
         let Some(replication) = server.replication else {
             return Err(ActError::NotReached(
-                "no source is configured after CHANGE".to_owned(),
+                "no source is configured after CHANGE REPLICATION SOURCE".to_owned(),
             ));
         };
         match (replication.receiver, replication.source) {
             (Receiver::Yes, Some(uuid)) if uuid != source.uuid => {
                 stop_receiver(hands).await?;
                 return Err(ActError::NotReached(format!(
-                    "{}:{} is the server {uuid}, not {}",
+                    "source {}:{} has server UUID {uuid}, expected {}",
                     source.host, source.port, source.uuid
                 )));
             }
@@ -234,23 +244,31 @@ async fn attached(hands: &mut Hands<'_>, source: &Endpoint) -> Result<Outcome, A
             (Receiver::Yes | Receiver::Connecting | Receiver::No, _) => {}
         }
         if Instant::now() >= deadline {
-            // It keeps trying for ever; the state tells why it fails.
+            // The receiver keeps retrying, and the published state includes its error.
             return Ok(Outcome::Done);
         }
         sleep(STEP).await;
     }
 }
 
-/// From now on this instance acknowledges.
+/// Enables semi-sync acknowledgements to `source`.
 pub(crate) async fn admit(hands: &mut Hands<'_>, source: Uuid) -> Result<Outcome, ActError> {
     let server = hands.observe().await?;
     let Some(replication) = server.replication else {
-        return Err(ActError::wrong_state("follows nobody"));
+        return Err(ActError::wrong_state("no replication source is configured"));
     };
     if replication.source != Some(source) || replication.receiver != Receiver::Yes {
+        let status = match replication.receiver {
+            Receiver::Yes => "Yes",
+            Receiver::Connecting => "Connecting",
+            Receiver::No => "No",
+        };
+        let actual = replication
+            .source
+            .map_or("none".to_owned(), |uuid| uuid.to_string());
         return Err(ActError::wrong_state(format!(
-            "the receiver is {:?} at {:?}, not attached to {source}",
-            replication.receiver, replication.source
+            "the replica is not connected to {source} \
+             (Replica_IO_Running: {status}, Source_UUID: {actual})"
         )));
     }
     if replication.semi_sync_enabled && replication.semi_sync_active {

@@ -1,6 +1,6 @@
-//! What an acknowledgement of this server proves (section 3). The level was
-//! fsynced before this is called; here it is made true on the running server.
-//! Never says that what was received before is fsynced because a variable is 1.
+//! Applies the persisted durability level to mysqld and tracks whether acknowledged transactions
+//! are fsynced (clustering.md, section 3). Setting `sync_relay_log=1` does not cover transactions
+//! received earlier.
 
 use std::{fs::File, path::Path};
 
@@ -10,8 +10,8 @@ use wire::{Acknowledge, RelayLog, layout};
 use super::{ActError, Hands};
 use crate::{lock, mysqld::settings::sync_relay_log};
 
-/// Makes `sync_relay_log` agree with the persisted level, if it does not. A
-/// running receiver goes by the new value from its next write on.
+/// Sets `sync_relay_log` to match the persisted level. A running receiver uses the new value from
+/// its next write.
 pub(crate) async fn apply(hands: &mut Hands<'_>) -> Result<(), ActError> {
     let record = hands.agent.record().ok_or_else(ActError::volume_not_ours)?;
     let wanted = sync_relay_log(record.acknowledge);
@@ -30,9 +30,8 @@ pub(crate) async fn apply(hands: &mut Hands<'_>) -> Result<(), ActError> {
     Ok(())
 }
 
-/// Somebody had commits not fsynced: from now on they are, and so is what was
-/// committed meanwhile. What is in the relay log is in doubt too, for it is
-/// purged when it was applied.
+/// Restores fsync on commit and flushes what was committed without it. Relay log durability depends
+/// on this, because relay logs are purged once applied.
 async fn sync_commits(hands: &mut Hands<'_>) -> Result<(), ActError> {
     for statement in [
         "SET GLOBAL sync_binlog=1",
@@ -42,7 +41,7 @@ async fn sync_commits(hands: &mut Hands<'_>) -> Result<(), ActError> {
     }
     let server = hands.observe().await?;
     if server.is_replica() {
-        // Not on a primary, whose commits may wait (fact 8).
+        // Skipped on a primary, where it can block behind waiting commits (fact 8).
         let flush = "FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS";
         hands.session.run(flush).await?;
     }
@@ -60,7 +59,7 @@ async fn sync_commits(hands: &mut Hands<'_>) -> Result<(), ActError> {
     Ok(())
 }
 
-/// Whoever wrote them.
+/// Fsyncs all binary logs and relay logs.
 fn sync_logs(datadir: &Path) -> std::io::Result<()> {
     for entry in std::fs::read_dir(datadir)? {
         let path = entry?.path();
@@ -73,7 +72,7 @@ fn sync_logs(datadir: &Path) -> std::io::Result<()> {
         }
         match File::open(&path) {
             Ok(file) => file.sync_all()?,
-            // Purged meanwhile.
+            // Purged concurrently.
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
             Err(error) => return Err(error),
         }
@@ -81,34 +80,33 @@ fn sync_logs(datadir: &Path) -> std::io::Result<()> {
     Ok(())
 }
 
-/// Settings of one round on which durability rests.
+/// The durability settings read in one poll.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Seen {
     pub(crate) sync_relay_log: u32,
     pub(crate) commits_are_synced: bool,
 }
 
-/// What is known of the relay log of a running server.
+/// Tracks whether the relay log of a running server is fully fsynced.
 #[derive(Debug, Default)]
 pub(crate) struct Relay {
-    /// `sync_relay_log` as it was read last.
+    /// Last known value of `sync_relay_log`.
     seen: Option<u32>,
     since: Since,
-    /// Commits were seen not to be fsynced, and have not been since.
+    /// Fsync on commit was seen disabled, and the logs have not been flushed since.
     commits_unsynced: bool,
 }
 
-/// From when on every write is fsynced.
+/// The point after which every relay log write is fsynced.
 #[derive(Debug)]
 enum Since {
-    /// From before a round of questions with a higher number began.
+    /// Before the start of any poll with a higher number.
     Round(u64),
-    /// What had been received then; it may be in the page cache alone.
+    /// After these transactions, which may still be only in the page cache.
     Received(GtidSet),
 }
 
-/// From the boot, whose command line said so: the first round tells what was
-/// received in an earlier life.
+/// The level applies from startup. The first poll finds the transactions received before it.
 impl Default for Since {
     fn default() -> Self {
         Self::Round(0)
@@ -116,12 +114,12 @@ impl Default for Since {
 }
 
 impl Relay {
-    /// Relay logs are gone: what was received in them is to be waited for no more.
+    /// Restarts tracking after the relay logs were deleted.
     pub(crate) fn begin_anew(&mut self, round: u64) {
         self.since = Since::Round(round);
     }
 
-    /// Takes in a round: what the variable was, what had been received and applied.
+    /// Records a poll and returns the resulting relay log durability.
     pub(crate) fn observe(
         &mut self,
         round: u64,
@@ -133,7 +131,7 @@ impl Relay {
         self.commits_unsynced |= !now.commits_are_synced;
         let fsyncs = now.sync_relay_log == sync_relay_log(Acknowledge::Fsynced);
         if !fsyncs || self.commits_unsynced {
-            // Whenever it becomes 1 again, it does so after this round.
+            // Fsync can only be re-enabled after this poll.
             self.since = Since::Round(round);
             return RelayLog::Written;
         }
@@ -143,7 +141,7 @@ impl Relay {
             self.since = Since::Received(received.clone());
         }
         match &self.since {
-            // Applied is in the binlog, which is fsynced with every transaction.
+            // Applied transactions are in the binlog, which is fsynced on every commit.
             Since::Received(before) if executed.contains(before) => RelayLog::Fsynced,
             Since::Received(_) | Since::Round(_) => RelayLog::Settling,
         }
@@ -174,7 +172,7 @@ mod tests {
             relay.observe(1, at(10_000), &set(5), &set(3)),
             RelayLog::Written
         );
-        // Becomes 1 while round 2 is under way: round 3 reads what was received.
+        // The variable becomes 1 during poll 2, so poll 3 records the received set.
         relay.since = Since::Round(2);
         assert_eq!(
             relay.observe(2, at(1), &set(6), &set(6)),
@@ -217,7 +215,7 @@ mod tests {
             relay.observe(2, unsynced, &set(6), &set(6)),
             RelayLog::Written
         );
-        // Whoever put it back fsynced nothing.
+        // Restoring the variables does not fsync earlier commits.
         assert_eq!(relay.observe(3, at(1), &set(7), &set(7)), RelayLog::Written);
         relay.commits_unsynced = false;
         relay.since = Since::Round(3);

@@ -1,6 +1,5 @@
-//! What an agent can be told to do, one file per act. Each checks its
-//! precondition when it acts and not before, and is done when its effect holds
-//! already. Never decides whether an act is wise.
+//! Handlers for the operator's commands. Each checks its preconditions when it runs and succeeds if
+//! its effect is already in place.
 
 pub(crate) mod app;
 pub(crate) mod archives;
@@ -33,39 +32,34 @@ use crate::{
     volume::{archive::ArchiveError, record::RecordError, trim::TrimError},
 };
 
-/// Before anything that destroys relay logs or data.
+/// Must be called before deleting relay logs or data.
 fn renew_incarnation(agent: &Agent) -> Result<(), ActError> {
     agent.renew_incarnation().map_err(|source| ActError::Io {
-        doing: "renewing the incarnation",
+        doing: "renew the incarnation",
         source,
     })
 }
 
-/// Why an act was not done.
+/// A command was refused or failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ActError {
     /// A precondition does not hold.
     #[error("{message}")]
     Refused { refusal: Refusal, message: String },
-    /// The server.
     #[error(transparent)]
     Sql(#[from] SqlError),
-    /// The agent's own files.
     #[error(transparent)]
     Record(#[from] RecordError),
-    /// The archive.
     #[error(transparent)]
     Archive(#[from] ArchiveError),
-    /// A step of a trim.
     #[error(transparent)]
     Trim(#[from] TrimError),
-    /// Anything else of the operating system.
-    #[error("{doing}: {source}")]
+    #[error("failed to {doing}: {source}")]
     Io {
         doing: &'static str,
         source: io::Error,
     },
-    /// The effect did not show.
+    /// The command ran but did not reach the desired state.
     #[error("{0}")]
     NotReached(String),
 }
@@ -83,11 +77,16 @@ impl ActError {
     }
 
     pub(crate) fn volume_not_ours() -> Self {
-        Self::wrong_state("the volume is locked by another process or its record cannot be read")
+        Self::wrong_state(
+            "the data volume is locked by another process, or the agent's record.json is unreadable",
+        )
     }
 
     pub(crate) fn overtaken(seen: u64) -> Self {
-        Self::refused(Refusal::Stale, format!("version {seen} was seen meanwhile"))
+        Self::refused(
+            Refusal::Stale,
+            format!("the command was superseded by HA record version {seen}"),
+        )
     }
 }
 
@@ -106,7 +105,7 @@ impl From<ActError> for Outcome {
     }
 }
 
-/// The running, answering server of an act, with the connection for orders.
+/// Exclusive use of the command connection to a running mysqld.
 pub(crate) struct Hands<'a> {
     pub(crate) agent: &'a Arc<Agent>,
     pub(crate) running: &'a Running,
@@ -114,12 +113,10 @@ pub(crate) struct Hands<'a> {
 }
 
 impl<'a> Hands<'a> {
-    /// Refused unless mysqld answers.
+    /// Locks the command connection. Refused until mysqld has finished starting.
     pub(crate) async fn on(agent: &'a Arc<Agent>, running: &'a Running) -> Result<Self, ActError> {
         if !lock(&running.facts).answered {
-            return Err(ActError::wrong_state(
-                "mysqld has not answered since its start",
-            ));
+            return Err(ActError::wrong_state("mysqld is still starting"));
         }
         Ok(Self {
             agent,
@@ -128,7 +125,7 @@ impl<'a> Hands<'a> {
         })
     }
 
-    /// For an order: refused if another overtook it while it waited.
+    /// Locks the command connection. Refused if a newer version arrived while waiting.
     pub(crate) async fn under(
         stamp: Stamp,
         agent: &'a Arc<Agent>,
@@ -142,7 +139,7 @@ impl<'a> Hands<'a> {
         Ok(hands)
     }
 
-    /// Asks the server now, and publishes what it says.
+    /// Queries mysqld and publishes its state.
     pub(crate) async fn observe(&mut self) -> Result<Server, SqlError> {
         let begun = self.agent.begin_observation(self.running);
         let datadir = &self.agent.options.datadir;
@@ -163,28 +160,27 @@ impl<'a> Hands<'a> {
     }
 }
 
-/// The mysqld that runs.
 pub(crate) fn running(agent: &Agent) -> Result<Arc<Running>, ActError> {
     agent
         .running()
-        .ok_or_else(|| ActError::wrong_state("mysqld does not run"))
+        .ok_or_else(|| ActError::wrong_state("mysqld is not running"))
 }
 
-/// Refused while mysqld runs or starts.
+/// Refused while mysqld is running or starting.
 pub(crate) fn gated(agent: &Agent) -> Result<(), ActError> {
     if agent.running().is_some() || !matches!(agent.state().mysqld, Mysqld::Gated { .. }) {
-        return Err(ActError::wrong_state("mysqld runs"));
+        return Err(ActError::wrong_state("mysqld must be stopped first"));
     }
     Ok(())
 }
 
-/// Refused while a job is under way; true if it is one of this kind.
+/// Whether a job of this kind is running. Refused if a different job is running.
 pub(crate) fn under_way(agent: &Agent, kind: JobKind) -> Result<bool, ActError> {
     match agent.state().job {
         None => Ok(false),
         Some(job) if job.kind == kind => Ok(true),
         Some(job) => Err(ActError::wrong_state(format!(
-            "{} is under way: {}",
+            "a {} job is in progress: {}",
             job.kind, job.stage
         ))),
     }

@@ -1,15 +1,15 @@
-//! Which instances may replicate from here (section 14). The list was fsynced
-//! before this is called; here it is made true on the running server.
+//! Applies the persisted list of instances that may replicate from this server (clustering.md,
+//! section 14).
 
 use wire::{instance_of, peer_name};
 
 use super::{ActError, Hands};
 use crate::{agent::Agent, lock, sql::accounts};
 
-/// Makes the accounts agree with the persisted list, if they do not.
+/// Updates the replication accounts to match the persisted list.
 pub(crate) async fn apply(hands: &mut Hands<'_>) -> Result<(), ActError> {
-    // Told of no more before the list is read: whoever hears under a newer version
-    // whose accounts are open, hears it before this changes it, or after.
+    // Stop reporting the unlocked accounts before reading the list, so that no state published
+    // under a newer version describes accounts that are being changed.
     let open = lock(&hands.running.facts).peers.take();
     let record = hands.agent.record().ok_or_else(ActError::volume_not_ours)?;
     if open.as_ref() == Some(&record.peers) {
@@ -34,8 +34,8 @@ pub(crate) async fn apply(hands: &mut Hands<'_>) -> Result<(), ActError> {
     Ok(())
 }
 
-/// super_read_only refuses account statements, from everybody. It is lifted
-/// while read_only and offline_mode keep every client out.
+/// `super_read_only` blocks account statements for all users. Disables it temporarily while
+/// `read_only` and `offline_mode` keep clients out.
 async fn through_window(
     hands: &mut Hands<'_>,
     offline: bool,
@@ -52,8 +52,8 @@ async fn through_window(
     let done = opened.await;
     let shut = hands.session.run("SET GLOBAL super_read_only=ON").await;
     if let Err(error) = shut {
-        // Not to be left half open: a boot is read-only again.
-        tracing::error!(%error, "super_read_only did not come back: SIGKILL");
+        // A restart restores `super_read_only`.
+        tracing::error!(%error, "failed to restore super_read_only; killing mysqld");
         hands.running.child.kill().await;
         return Err(ActError::Sql(error));
     }
@@ -72,14 +72,13 @@ async fn keep_only(
     accounts::keep_only(&mut hands.session, peers, past).await
 }
 
-/// More than a cluster ever has (`spec.replicas` is 9 at most).
+/// Upper bound on ordinals (`spec.replicas` is at most 9).
 const ORDINALS: u32 = 64;
-/// More volumes than an instance is given while its former accounts are still here.
+/// Upper bound on the volume generations searched for obsolete accounts.
 const GENERATIONS: u32 = 64;
 
-/// Whether a replication account is of an instance that the cluster wants no more, as far
-/// as this agent was told, or of a volume that was replaced. Any other of such a name may
-/// be a user's own.
+/// Whether a replication account belongs to a scaled-down instance or a replaced volume. Other
+/// accounts with the same prefix may have been created by a user.
 fn is_past(agent: &Agent, user: &str) -> bool {
     let record = agent.record();
     let cluster = agent.options.instance.rsplit_once('-');

@@ -1,6 +1,8 @@
-//! Promote and SemiSync: from replica to source. Never forgets an instance before
-//! everything received from it is applied, and never uses a bare STOP REPLICA
-//! (60 s with a torn transaction, fact 13).
+//! `Promote` and `SemiSync`: turn a replica into a source.
+//!
+//! Replication from a cluster instance is reset only after all received transactions are applied.
+//! Plain `STOP REPLICA` is avoided because it takes 60 s after a partially received transaction
+//! (fact 13).
 
 use std::time::Duration;
 
@@ -19,7 +21,7 @@ const STEP: Duration = Duration::from_millis(5);
 const COORDINATOR: &str = "SELECT processlist_id AS id FROM performance_schema.threads \
      WHERE name='thread/sql/replica_sql' AND processlist_id IS NOT NULL";
 
-/// Still read-only and offline afterwards.
+/// Resets replication and configures semi-sync. Does not enable writes or client access.
 pub(crate) async fn promote(
     hands: &mut Hands<'_>,
     until: &GtidSet,
@@ -27,11 +29,13 @@ pub(crate) async fn promote(
 ) -> Result<Outcome, ActError> {
     let server = hands.observe().await?;
     if !server.read_only {
-        return Err(ActError::wrong_state("open for writes already"));
+        return Err(ActError::wrong_state("the instance is already writable"));
     }
     if !server.executed.contains(until) {
         let missing = until.subtract(&server.executed);
-        return Err(ActError::wrong_state(format!("not applied yet: {missing}")));
+        return Err(ActError::wrong_state(format!(
+            "required transactions are not applied yet: {missing}"
+        )));
     }
     if server.replication.is_some() {
         leave_source(hands, server).await?;
@@ -39,8 +43,8 @@ pub(crate) async fn promote(
     set_semi_sync(hands, k).await
 }
 
-/// What was received from somebody else's server and not applied is there still: whoever
-/// set that up does so again at the next primary.
+/// Stops and resets replication. Unapplied transactions from an external source may be dropped:
+/// that source still has them, and the user can resume on the next primary.
 pub(super) async fn leave_source(
     hands: &mut Hands<'_>,
     mut server: Server,
@@ -51,7 +55,7 @@ pub(super) async fn leave_source(
         .is_none_or(|replication| replication.receiver == Receiver::No);
     if !stopped {
         stop_receiver(hands).await?;
-        // Again, with nothing coming in any more.
+        // Read again now that the receiver is stopped.
         server = hands.observe().await?;
     }
     let Some(replication) = &server.replication else {
@@ -60,15 +64,14 @@ pub(super) async fn leave_source(
     let unapplied = replication.retrieved.subtract(&server.executed);
     if !follows_an_instance(hands).await? {
         let source = &replication.host;
-        tracing::warn!(source, %unapplied, "what somebody had this server replicate from is forgotten");
+        tracing::warn!(source, %unapplied, "resetting replication from an external source");
         if !unapplied.is_empty() {
-            // A person may have pointed a replica there that still had to apply what it had
-            // acknowledged.
+            // A user may have repointed a replica that had acknowledged but unapplied transactions.
             renew_incarnation(hands.agent)?;
         }
     } else if !unapplied.is_empty() {
         return Err(ActError::wrong_state(format!(
-            "received and not applied: {unapplied}"
+            "received transactions are not applied yet: {unapplied}"
         )));
     }
     stop_applier(hands).await?;
@@ -76,20 +79,20 @@ pub(super) async fn leave_source(
     Ok(())
 }
 
-/// By an account that only orders to follow name, of whichever generation.
+/// Whether a channel uses an operator-managed replication account of any volume generation.
 pub(super) async fn follows_an_instance(hands: &mut Hands<'_>) -> Result<bool, ActError> {
     let accounts = replicates_as(hands).await?;
     Ok(accounts.iter().any(|account| is_of_an_instance(account)))
 }
 
-/// The accounts that its channels name.
+/// Returns the `Source_User` of each replication channel.
 pub(super) async fn replicates_as(hands: &mut Hands<'_>) -> Result<Vec<String>, ActError> {
     let channels = hands.session.rows("SHOW REPLICA STATUS").await?;
     let accounts = channels.iter().filter_map(|row| text(row, "Source_User"));
     Ok(accounts.collect())
 }
 
-/// KILL of the coordinator, until Replica_SQL_Running says No.
+/// Kills the coordinator thread until `Replica_SQL_Running` is `No`.
 pub(crate) async fn stop_applier(hands: &mut Hands<'_>) -> Result<(), ActError> {
     let deadline = Instant::now() + STOP_BOUND;
     loop {
@@ -101,7 +104,9 @@ pub(crate) async fn stop_applier(hands: &mut Hands<'_>) -> Result<(), ActError> 
             return Ok(());
         }
         if Instant::now() >= deadline {
-            return Err(ActError::NotReached("the applier did not stop".to_owned()));
+            return Err(ActError::NotReached(
+                "the replication applier did not stop".to_owned(),
+            ));
         }
         let threads = hands.session.rows(COORDINATOR).await?;
         for id in threads.iter().filter_map(|row| text(row, "id")) {
@@ -111,7 +116,7 @@ pub(crate) async fn stop_applier(hands: &mut Hands<'_>) -> Result<(), ActError> 
     }
 }
 
-/// On a primary that stays, or as the last step of a promotion.
+/// Sets the required acknowledgements. Zero disables semi-sync.
 pub(crate) async fn set_semi_sync(hands: &mut Hands<'_>, k: u32) -> Result<Outcome, ActError> {
     let _switch = hands.running.source_switch.lock().await;
     if k == 0 {
@@ -134,6 +139,9 @@ pub(crate) async fn set_semi_sync(hands: &mut Hands<'_>, k: u32) -> Result<Outco
     }
     Err(ActError::refused(
         Refusal::WrongState,
-        format!("semi-sync is {:?}", server.semi_sync),
+        format!(
+            "failed to set required semi-sync acknowledgements to {k} (enabled: {}, current: {})",
+            server.semi_sync.enabled, server.semi_sync.k
+        ),
     ))
 }

@@ -1,6 +1,5 @@
-//! Who may use this server: Open, Freeze, ServeReads, CloseReads. Never
-//! says "frozen" before the SET has returned (fact 9), never opens a server
-//! that fenced itself.
+//! Commands that enable and disable writes and client access. A server counts as read-only only
+//! after `SET GLOBAL super_read_only` has returned (fact 9).
 
 use std::time::Duration;
 
@@ -21,22 +20,22 @@ use crate::{
 };
 
 const LOCK_WAIT_TIMEOUT: u16 = 1205;
-/// What the server may take beyond the bound that it was given itself.
+/// Extra time allowed beyond a server-side timeout.
 const GRACE: Duration = Duration::from_secs(2);
 
-/// A fence holds until a later record names this server as primary all the same: it was
-/// aborted, or rebuilt from what the agents know. Both may keep the epoch, which is a label (R2).
+/// A self-fence lasts until a newer HA record names this server as primary, after an aborted
+/// failover or an adoption. Both may keep the epoch, so versions are compared (R2).
 pub(crate) fn not_fenced(state: &AgentState, stamp: Stamp) -> Result<(), ActError> {
     match state.self_fenced {
         Some(fence) if fence.version >= stamp.version => Err(ActError::wrong_state(format!(
-            "fenced itself under version {}",
+            "the instance fenced itself at HA record version {}",
             fence.version
         ))),
         Some(_) | None => Ok(()),
     }
 }
 
-/// Serves writes.
+/// Enables writes and client access on the primary.
 pub(crate) async fn open(hands: &mut Hands<'_>, stamp: Stamp, k: u32) -> Result<Outcome, ActError> {
     let state = hands.agent.state();
     not_fenced(&state, stamp)?;
@@ -45,12 +44,15 @@ pub(crate) async fn open(hands: &mut Hands<'_>, stamp: Stamp, k: u32) -> Result<
     }
     let server = hands.observe().await?;
     if server.is_replica() {
-        return Err(ActError::wrong_state("still configured as a replica"));
+        return Err(ActError::wrong_state(
+            "the instance is still configured as a replica",
+        ));
     }
     if k > 0 && !(server.semi_sync.enabled && server.semi_sync.k == k) {
         return Err(ActError::wrong_state(format!(
-            "semi-sync is not on with k={k}: {:?}",
-            server.semi_sync
+            "semi-sync must be enabled with {k} required acknowledgements \
+             (enabled: {}, current: {})",
+            server.semi_sync.enabled, server.semi_sync.k
         )));
     }
     let serving = Serving {
@@ -65,10 +67,10 @@ pub(crate) async fn open(hands: &mut Hands<'_>, stamp: Stamp, k: u32) -> Result<
         facts.serving = Some(serving);
         facts.read_only = false;
     }
-    // Both: with super_read_only in the configuration, lifting it leaves read_only on.
+    // Disabling `super_read_only` leaves `read_only` on, so that is disabled separately.
     hands.session.run("SET GLOBAL super_read_only=OFF").await?;
     if k > 0 {
-        // Account statements pass by now, and no client's yet.
+        // Account statements are now allowed, while client writes are still blocked.
         outsiders::keep_out(hands.agent, &mut hands.session).await?;
     }
     hands.session.run("SET GLOBAL read_only=OFF").await?;
@@ -78,8 +80,8 @@ pub(crate) async fn open(hands: &mut Hands<'_>, stamp: Stamp, k: u32) -> Result<
     Ok(Outcome::Done)
 }
 
-/// What CREATE EVENT made on another primary does not run here, and whether it was to run
-/// there is not replicated (`check_originator_id` of MySQL): people have to say it.
+/// Scheduled events created on another primary are disabled here. Their original status is not
+/// replicated (MySQL's `check_originator_id`), so the user must enable them.
 async fn tell_of_events(hands: &mut Hands<'_>) {
     let statement = "SELECT CONCAT(event_schema, '.', event_name) AS event \
          FROM information_schema.events WHERE status LIKE '%SIDE_DISABLED' LIMIT 10";
@@ -88,12 +90,13 @@ async fn tell_of_events(hands: &mut Hands<'_>) {
     if !events.is_empty() {
         tracing::warn!(
             events = events.join(", "),
-            "events of MySQL that another primary made do not run on this one: ALTER EVENT … ENABLE"
+            "scheduled events from a former primary are disabled; enable them with ALTER EVENT \
+             … ENABLE"
         );
     }
 }
 
-/// k of a primary that stays; waits for it in this epoch from now on.
+/// Changes the required acknowledgements on the current primary.
 pub(crate) async fn semi_sync(
     hands: &mut Hands<'_>,
     stamp: Stamp,
@@ -102,11 +105,12 @@ pub(crate) async fn semi_sync(
     let before = lock(&hands.running.facts).serving;
     if let Some(serving) = before.filter(|serving| serving.k > k) {
         if k == 0 {
-            // Before it is off: whoever waits is answered OK by it (fact 6), and whoever
-            // comes later is answered without anybody else having it.
+            // Record this first: disabling semi-sync confirms waiting and later commits without a
+            // replica copy (fact 6).
             hands.agent.note_not_strict(serving)?;
         }
-        // What serves with fewer acknowledgements is not judged by more of them any more.
+        // Lower the expected count first, so that the poll does not treat the change as a
+        // violation.
         serves_with(hands, stamp, k);
     }
     let outcome = set_semi_sync(hands, k).await?;
@@ -123,34 +127,34 @@ fn serves_with(hands: &Hands<'_>, stamp: Stamp, k: u32) {
     }
 }
 
-/// super_read_only within the bound, else as before.
+/// Disables writes and client access. If `super_read_only` times out, the server keeps serving.
 pub(crate) async fn freeze(hands: &mut Hands<'_>, bound: Duration) -> Result<Outcome, ActError> {
     let server = hands.observe().await?;
     if !server.read_only {
-        // Under load there is always somebody who waits, briefly: the bound tells
-        // them from those who wait in vain (fact 23).
+        // Under load some commits are always waiting briefly. The timeout distinguishes them from
+        // stalled ones (fact 23).
         shut(hands, bound).await?;
     }
     {
         let mut facts = lock(&hands.running.facts);
         facts.serving = None;
-        // Of a server that was open; it is read again soon.
+        // This drift applied to a writable server. The poll will refresh it.
         facts.drift.clear();
     }
-    // Nobody logs in any more while the Service still leads here.
+    // Reject new connections while the Service still routes here.
     hands.session.run("SET GLOBAL offline_mode=ON").await?;
     kill_clients(&mut hands.session).await?;
     let server = hands.observe().await?;
     if server.replication.is_some() {
-        // Somebody had the primary follow. An applier writes to a read-only server, too.
+        // The primary replicates from an external source, and the applier ignores read-only mode.
         leave_source(hands, server).await?;
         hands.observe().await?;
     }
     Ok(Outcome::Done)
 }
 
-/// The server gives up by itself at the bound, and is as before. It waits twice, for
-/// read_only and for super_read_only, each time for as long as it may (fact 28).
+/// Sets `super_read_only` with a server-side timeout. MySQL waits separately for `read_only` and
+/// `super_read_only`, so each gets half of the time (fact 28).
 pub(crate) async fn shut(hands: &mut Hands<'_>, bound: Duration) -> Result<(), ActError> {
     let seconds = bound.as_millis().div_ceil(2000).max(1);
     let bounded = format!("SET SESSION lock_wait_timeout={seconds}");
@@ -165,14 +169,17 @@ pub(crate) async fn shut(hands: &mut Hands<'_>, bound: Duration) -> Result<(), A
             lock(&hands.running.facts).read_only = true;
             Ok(restored?)
         }
-        // The server says no, whatever for: it serves on, and whoever asked may give up.
+        // After any server error the primary keeps serving, and the operator may abort.
         Err(error) if error.code().is_some() => {
-            // It stays where only the second wait was in vain.
+            // `read_only` stays on if only the second wait timed out.
             if lock(&hands.running.facts).is_open() {
                 hands.session.run("SET GLOBAL read_only=OFF").await?;
             }
             Err(match error.code() == Some(LOCK_WAIT_TIMEOUT) {
-                true => blocked(&format!("after {seconds} s: {}", blockers(hands).await)),
+                true => blocked(&format!(
+                    "setting super_read_only timed out after {seconds} s, blocked by {}",
+                    blockers(hands).await
+                )),
                 false => blocked(&error.to_string()),
             })
         }
@@ -184,8 +191,8 @@ fn blocked(who: &str) -> ActError {
     ActError::refused(Refusal::Blocked, who)
 }
 
-/// Who writes, commits or holds a table against writes: read_only waits for their locks
-/// on everything (`fix_read_only` of MySQL).
+/// Sessions that hold the global or commit locks for which `read_only` waits (MySQL's
+/// `fix_read_only`).
 const HOLDERS: &str = "SELECT CONCAT('session ', processlist_id, ' of ', processlist_user, \
      ', busy with this for ', MAX(processlist_time), ' s') AS who \
      FROM performance_schema.metadata_locks \
@@ -197,7 +204,7 @@ const HOLDERS: &str = "SELECT CONCAT('session ', processlist_id, ' of ', process
 const TRANSACTIONS: &str = "SELECT CONCAT('session ', trx_mysql_thread_id, ' since ', trx_started) AS who \
      FROM information_schema.innodb_trx ORDER BY trx_started LIMIT 3";
 
-/// Who is in the way, for a human.
+/// Describes the blocking sessions for an error message.
 async fn blockers(hands: &mut Hands<'_>) -> String {
     for statement in [HOLDERS, TRANSACTIONS] {
         match hands.session.rows(statement).await {
@@ -209,10 +216,10 @@ async fn blockers(hands: &mut Hands<'_>) -> String {
             Err(error) => return error.to_string(),
         }
     }
-    "whoever was in the way is gone".to_owned()
+    "a session that has since released its locks".to_owned()
 }
 
-/// Serves reads as a replica.
+/// Enables client access on a replica.
 pub(crate) async fn serve_reads(hands: &mut Hands<'_>) -> Result<Outcome, ActError> {
     let server = hands.observe().await?;
     let Server {
@@ -221,19 +228,8 @@ pub(crate) async fn serve_reads(hands: &mut Hands<'_>) -> Result<Outcome, ActErr
         ..
     } = server;
     if !replication.is_some_and(|replication| replication.applier) || !read_only {
-        return Err(ActError::wrong_state("not replicating"));
-    }
-    hands.session.run("SET GLOBAL offline_mode=OFF").await?;
-    hands.observe().await?;
-    Ok(Outcome::Done)
-}
-
-/// Serves reads as a primary that may not take writes yet (section 9).
-pub(crate) async fn open_reads(hands: &mut Hands<'_>) -> Result<Outcome, ActError> {
-    let server = hands.observe().await?;
-    if server.replication.is_some() || !server.read_only {
         return Err(ActError::wrong_state(
-            "a replica still, or open for writes already",
+            "the instance is not a read-only replica with a running applier",
         ));
     }
     hands.session.run("SET GLOBAL offline_mode=OFF").await?;
@@ -241,7 +237,20 @@ pub(crate) async fn open_reads(hands: &mut Hands<'_>) -> Result<Outcome, ActErro
     Ok(Outcome::Done)
 }
 
-/// No clients.
+/// Enables client access on a primary that cannot accept writes yet (clustering.md, section 9).
+pub(crate) async fn open_reads(hands: &mut Hands<'_>) -> Result<Outcome, ActError> {
+    let server = hands.observe().await?;
+    if server.replication.is_some() || !server.read_only {
+        return Err(ActError::wrong_state(
+            "the instance is still a replica or is already writable",
+        ));
+    }
+    hands.session.run("SET GLOBAL offline_mode=OFF").await?;
+    hands.observe().await?;
+    Ok(Outcome::Done)
+}
+
+/// Sets `offline_mode` and waits briefly for clients to disconnect.
 pub(crate) async fn close_reads(hands: &mut Hands<'_>) -> Result<Outcome, ActError> {
     hands.session.run("SET GLOBAL offline_mode=ON").await?;
     let deadline = Instant::now() + GRACE;
@@ -254,7 +263,7 @@ pub(crate) async fn close_reads(hands: &mut Hands<'_>) -> Result<Outcome, ActErr
             .first()
             .and_then(|row| text(row, "clients"))
             .is_some_and(|count| count == "0");
-        // Those with CONNECTION_ADMIN stay; they are an administrator's.
+        // Sessions with CONNECTION_ADMIN stay connected.
         if none || Instant::now() >= deadline {
             hands.observe().await?;
             return Ok(Outcome::Done);

@@ -1,5 +1,4 @@
-//! PutBack: forced settings that somebody changed, as this server boots with
-//! them. Sets nothing that is not forced, whatever the order says.
+//! `PutBack`: reverts forced variables to their required values. Other variables are refused.
 
 use wire::{Acknowledge, Outcome};
 
@@ -14,11 +13,11 @@ use crate::{
 /// A forced variable and its value.
 type Setting = (&'static str, String);
 
-/// What keeps clients from writing; read_only last, since it may stay behind.
+/// Variables that block writes. `read_only` is last because it outlasts `super_read_only`.
 const CLOSED_BY: [&str; 2] = ["super_read_only", "read_only"];
 
-/// What has to be so on this server now. Of one that is open, nobody but us may close
-/// it: to whoever waits for its next primary it would be open all the same.
+/// The variable values required now. A writable primary must also stay writable, because the
+/// operator would not treat a manual `read_only` as a failure.
 pub(crate) fn wanted(running: &Running, level: Acknowledge) -> Vec<Setting> {
     let mut wanted = forced(level);
     if lock(&running.facts).is_open() {
@@ -27,7 +26,7 @@ pub(crate) fn wanted(running: &Running, level: Acknowledge) -> Vec<Setting> {
     wanted
 }
 
-/// All are looked up before one is set.
+/// Validates all names, then reverts the variables.
 pub(crate) async fn put_back(
     hands: &mut Hands<'_>,
     settings: &[String],
@@ -38,7 +37,7 @@ pub(crate) async fn put_back(
         .iter()
         .map(|name| lookup(name, &forced))
         .collect::<Result<Vec<_>, _>>()?;
-    // gtid_mode does not become ON before consistency is enforced.
+    // `gtid_mode=ON` requires `enforce_gtid_consistency`, so set it last.
     wanted.sort_by_key(|(name, _)| *name == "gtid_mode");
     for (name, value) in &wanted {
         set(hands, name, value).await?;
@@ -49,7 +48,7 @@ pub(crate) async fn put_back(
     match drift.iter().find(|drift| settings.contains(&drift.name)) {
         None => Ok(Outcome::Done),
         Some(drift) => Err(ActError::NotReached(format!(
-            "{} is {} again, not {}: somebody else sets it",
+            "{} was changed to {} again (required: {}); another client is setting it",
             drift.name, drift.have, drift.want
         ))),
     }
@@ -57,18 +56,19 @@ pub(crate) async fn put_back(
 
 fn lookup(name: &str, forced: &[Setting]) -> Result<Setting, ActError> {
     let known = forced.iter().find(|(known, _)| *known == name);
-    let known = known.ok_or_else(|| ActError::wrong_state(format!("{name} is not forced")))?;
+    let known = known.ok_or_else(|| {
+        ActError::wrong_state(format!("{name} is not a variable enforced by the operator"))
+    })?;
     match is_dynamic(name) {
         true => Ok(known.clone()),
         false => Err(ActError::wrong_state(format!(
-            "a running server does not take {name}: it needs a restart"
+            "{name} is not dynamic; changing it requires a restart"
         ))),
     }
 }
 
 async fn set(hands: &mut Hands<'_>, name: &str, value: &str) -> Result<(), ActError> {
-    // Not loaded at a boot (persisted_globals_load), and forgotten all the same:
-    // whoever starts this data by hand would find it there.
+    // `persisted_globals_load` is off, but a manually started mysqld would load the value.
     hands
         .session
         .run(&format!("RESET PERSIST IF EXISTS {name}"))
@@ -86,7 +86,7 @@ async fn set(hands: &mut Hands<'_>, name: &str, value: &str) -> Result<(), ActEr
     }
 }
 
-/// From one neighbour to the next, as the server demands.
+/// MySQL only allows `gtid_mode` to change one step at a time.
 async fn gtid_mode(hands: &mut Hands<'_>) -> Result<(), ActError> {
     const STEPS: [&str; 4] = ["OFF", "OFF_PERMISSIVE", "ON_PERMISSIVE", "ON"];
     let rows = hands
@@ -106,8 +106,8 @@ async fn gtid_mode(hands: &mut Hands<'_>) -> Result<(), ActError> {
     Ok(())
 }
 
-/// Only a stopped applier lets it be set; where it ran it runs again. One that is
-/// left stopped by a crash is started by the order to follow.
+/// Sets a variable that requires a stopped applier, then restarts the applier if it was running. If
+/// this is interrupted, the next `Follow` command restarts it.
 async fn between_applications(
     hands: &mut Hands<'_>,
     name: &str,

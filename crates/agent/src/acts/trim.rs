@@ -1,7 +1,8 @@
-//! Trim: a tail that is proved to be unacknowledged leaves the last binlog
-//! before recovery would commit it (fact 1), so that a former primary returns
-//! with its data. Never serves: what is booted is looked at first (fact 2), and
-//! if anything of the tail is left, mysqld ends and the data goes (Discard).
+//! `Trim`: truncates provably unacknowledged transactions from the last binlog before crash
+//! recovery commits them (fact 1). This lets a former primary rejoin without a clone.
+//!
+//! The result is verified at startup (fact 2). If InnoDB had committed any of them, mysqld is
+//! killed and the data must be discarded.
 
 use std::sync::Arc;
 
@@ -21,7 +22,7 @@ use crate::{
     },
 };
 
-/// Answers Started: the rest is said by mysqld, or by its end.
+/// Truncates the binlog and starts mysqld. The published state shows the result.
 pub(crate) async fn trim(
     agent: &Arc<Agent>,
     version: u64,
@@ -31,18 +32,20 @@ pub(crate) async fn trim(
     let state = agent.state();
     let on_disk = match state.volume {
         Volume::Data { on_disk } => on_disk,
-        Volume::Empty | Volume::Partial { .. } => return Err(ActError::wrong_state("no data")),
+        Volume::Empty | Volume::Partial { .. } => {
+            return Err(ActError::wrong_state("the volume contains no data"));
+        }
         Volume::Unreadable { message } => return Err(ActError::wrong_state(message)),
         Volume::Locked => return Err(ActError::volume_not_ours()),
     };
     if agent.running().is_some() && on_disk.undo.is_some() {
-        // It starts already, as the same order wanted before.
+        // A previous attempt of this command has already started mysqld.
         return Ok(Outcome::Started);
     }
     gated(agent)?;
     if let Some(job) = state.job {
         return Err(ActError::wrong_state(format!(
-            "{} is under way: {}",
+            "a {} job is in progress: {}",
             job.kind, job.stage
         )));
     }
@@ -57,7 +60,7 @@ pub(crate) async fn trim(
             false => Ok(Outcome::Done),
         });
         if booted.is_err() {
-            // Where mysqld starts, it is read after its end.
+            // After a successful start, the volume is rescanned when mysqld exits.
             worker.refresh_volume(&LiveBinlog::default());
         }
         booted
@@ -67,7 +70,7 @@ pub(crate) async fn trim(
         .map_err(|error| ActError::NotReached(error.to_string()))?
 }
 
-/// Everything before the boot; `false` where there is nothing to undo.
+/// Runs the steps that precede startup. Returns `false` if there is nothing to roll back.
 fn cut(agent: &Agent, on_disk: &OnDisk, epoch: u64, kept: &GtidSet) -> Result<bool, ActError> {
     let Some(undo) = begin(agent, on_disk, epoch, kept)? else {
         return Ok(false);
@@ -80,14 +83,14 @@ fn cut(agent: &Agent, on_disk: &OnDisk, epoch: u64, kept: &GtidSet) -> Result<bo
     };
     renew_incarnation(agent)?;
     for step in trim.steps().map_err(refused)? {
-        tracing::info!(?step, uuid = %undo.uuid, epoch = undo.epoch, "trim");
+        tracing::info!(%step, uuid = %undo.uuid, epoch = undo.epoch, "running binlog truncation step");
         trim.take(&step).map_err(refused)?;
     }
     agent.undo_began(&undo);
     Ok(true)
 }
 
-/// The marker, after everything that could be known before was looked at.
+/// Checks the preconditions and writes the rollback marker.
 fn begin(
     agent: &Agent,
     on_disk: &OnDisk,
@@ -98,7 +101,7 @@ fn begin(
         Some(undo) if undo.how == Undoing::Trim => return Ok(Some(undo.clone())),
         Some(undo) => {
             return Err(ActError::wrong_state(format!(
-                "the tail of {} is being undone with all data",
+                "the data of server {} is already being discarded",
                 undo.uuid
             )));
         }
@@ -111,11 +114,11 @@ fn begin(
     trimmable(on_disk, &goes).map_err(ActError::wrong_state)?;
     let uuid = on_disk
         .uuid
-        .ok_or_else(|| ActError::wrong_state("the data directory has no uuid"))?;
+        .ok_or_else(|| ActError::wrong_state("the data directory has no server UUID"))?;
     let (path, cut) = tail(&agent.options.datadir, kept).map_err(refused)?;
     let Some(cut) = cut.filter(|cut| cut.gtids == goes) else {
         return Err(ActError::wrong_state(format!(
-            "{} does not hold {goes} any more",
+            "{} no longer contains {goes}",
             path.display()
         )));
     };
@@ -124,7 +127,7 @@ fn begin(
         return Err(ActError::refused(
             Refusal::NoSpace,
             format!(
-                "archiving {goes} needs {} bytes, free are {free}",
+                "saving transactions {goes} requires {} bytes, but only {free} are free",
                 needed_bytes(&cut)
             ),
         ));
@@ -140,8 +143,7 @@ fn begin(
     Ok(Some(undo))
 }
 
-/// What will be the same the next time is a refusal: the operator then takes
-/// the other way.
+/// Reports permanent errors as refusals, so that the operator falls back to a clone.
 fn refused(error: TrimError) -> ActError {
     let is_full = |source: &std::io::Error| source.kind() == std::io::ErrorKind::StorageFull;
     if matches!(&error, TrimError::Archive(ArchiveError::Keep { source, .. }) if is_full(source)) {
@@ -153,8 +155,8 @@ fn refused(error: TrimError) -> ActError {
     }
 }
 
-/// Once per boot, before anything is said about the server: nothing of the tail
-/// is left (fact 2), or the data goes.
+/// Checks that no truncated transaction survived recovery (fact 2), and otherwise marks the data
+/// for discarding. Runs once per start, before the server state is published.
 pub(crate) async fn verify(
     agent: &Agent,
     running: &Running,
@@ -171,7 +173,7 @@ pub(crate) async fn verify(
         return Ok(());
     };
     let executed = session.gtids(EXECUTED, "executed").await?;
-    let executed = executed.ok_or_else(|| failed("no row".to_owned()))?;
+    let executed = executed.ok_or_else(|| failed("no rows returned".to_owned()))?;
     let left = executed.subtract(&undo.kept);
     if left.is_empty() && undo.how == Undoing::Trim {
         record::remove_undo(agent_dir).map_err(|error| failed(error.to_string()))?;
@@ -180,17 +182,17 @@ pub(crate) async fn verify(
                 on_disk.undo = None;
             }
         });
-        tracing::info!(uuid = %undo.uuid, epoch = undo.epoch, "the tail is undone");
+        tracing::info!(uuid = %undo.uuid, epoch = undo.epoch, "rolled back unacknowledged transactions");
         return Ok(());
     }
-    let why = format!("the engine had committed {left}, which was cut off its binlog");
+    let why = format!("InnoDB had already committed {left}, which was truncated from the binlog");
     let discard = Undo {
         how: Undoing::Discard,
         why: why.clone(),
         ..undo
     };
     record::write_undo(agent_dir, &discard).map_err(|error| failed(error.to_string()))?;
-    tracing::error!(%why, "SIGKILL, and the data goes");
+    tracing::error!(reason = %why, "rollback failed; killing mysqld to re-clone the instance");
     running.child.kill().await;
     Err(failed(why))
 }

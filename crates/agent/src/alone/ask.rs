@@ -1,5 +1,4 @@
-//! One question to one peer, over mutual TLS with our own certificate. Never
-//! takes an answer from anybody but the instance that was meant.
+//! Requests a peer agent's status over mutual TLS and verifies the peer's identity.
 
 use std::{io, sync::Arc, time::Duration};
 
@@ -26,50 +25,46 @@ use crate::{
     tls::{self, TlsError},
 };
 
-/// The whole question: an answer that is older than this is not waited for.
+/// Limits the whole request, and thereby the age of a response.
 const BOUND: Duration = Duration::from_secs(1);
-/// Sets with very many gaps are long.
+/// Allows for GTID sets with many gaps.
 const ANSWER_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// Why there is no answer.
+/// A peer status request failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum AskError {
-    /// Our certificates.
     #[error(transparent)]
     Tls(#[from] TlsError),
-    /// Its name.
-    #[error("{host} is no name for a certificate: {source}")]
+    #[error("{host} is not a valid TLS server name: {source}")]
     Name {
         host: String,
         source: InvalidDnsNameError,
     },
-    /// TCP or TLS.
-    #[error("connecting to {host}:{port}: {source}")]
+    #[error("failed to connect to {host}:{port}: {source}")]
     Connect {
         host: String,
         port: u16,
         source: io::Error,
     },
-    /// HTTP.
-    #[error("talking to it: {0}")]
+    #[error("HTTP request failed: {0}")]
     Http(#[from] hyper::Error),
-    /// The request.
-    #[error("making the request: {0}")]
+    #[error("failed to build the request: {0}")]
     Request(#[from] hyper::http::Error),
-    /// Not 200, not readable, or somebody else's.
+    /// An error status, an invalid body, or a response from the wrong instance.
     #[error("{0}")]
     Answer(String),
-    /// Too late.
-    #[error("no answer in {} ms", BOUND.as_millis())]
+    #[error("no response within {} ms", BOUND.as_millis())]
     Timeout,
 }
 
-/// Asks a member.
 pub(super) async fn ask(options: &Options, member: &Member) -> Result<Peer, AskError> {
     let asked = timeout(BOUND, question(options, member)).await;
     let testimony = asked.unwrap_or(Err(AskError::Timeout))?;
     if testimony.instance != member.instance {
-        return Err(AskError::Answer(format!("it is {}", testimony.instance)));
+        return Err(AskError::Answer(format!(
+            "the response came from a different instance, {}",
+            testimony.instance
+        )));
     }
     Ok(peer(testimony))
 }
@@ -94,7 +89,7 @@ async fn question(options: &Options, member: &Member) -> Result<Testimony, AskEr
     let identity = certificates.and_then(|chain| Identity::of(chain.first()?));
     if !identity.is_some_and(|identity| identity.is_instance(&member.instance)) {
         return Err(AskError::Answer(format!(
-            "its certificate is not that of {}",
+            "the peer's certificate was not issued to {}",
             member.instance
         )));
     }
@@ -104,7 +99,7 @@ async fn question(options: &Options, member: &Member) -> Result<Testimony, AskEr
             cluster_uid: options.cluster_uid.clone(),
         };
         let body = serde_json::to_vec(&question)
-            .map_err(|error| AskError::Answer(format!("the question: {error}")))?;
+            .map_err(|error| AskError::Answer(format!("failed to encode the request: {error}")))?;
         let request = Request::post(wire::PATH_PEER)
             .header(HOST, host)
             .header(CONTENT_TYPE, "application/json")
@@ -118,14 +113,16 @@ async fn question(options: &Options, member: &Member) -> Result<Testimony, AskEr
             .to_bytes();
         if status != StatusCode::OK {
             let text = String::from_utf8_lossy(&body).into_owned();
-            return Err(AskError::Answer(format!("it answers {status}: {text}")));
+            return Err(AskError::Answer(format!(
+                "the peer returned {status}: {text}"
+            )));
         }
         serde_json::from_slice(&body).map_err(|error| AskError::Answer(error.to_string()))
     };
     tokio::select! {
         answer = asked => answer,
         ended = connection => Err(match ended {
-            Ok(()) => AskError::Answer("it hung up".to_owned()),
+            Ok(()) => AskError::Answer("the peer closed the connection".to_owned()),
             Err(error) => error.into(),
         }),
     }

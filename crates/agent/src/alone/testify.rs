@@ -1,15 +1,17 @@
-//! What this agent answers to a peer. Facts only, and the version last: a fence
-//! is on disk before it acts, so what is told beside a version was true before
-//! any fence of a higher one. Never a promise.
+//! Serves this agent's status to its peers. The version is read last: a fence is persisted before
+//! it takes effect, so the reported state predates any fence with a higher version. The status is a
+//! snapshot and can change immediately.
 
 use wire::{Follows, Mysqld, Question, Refusal, Testimony, Volume};
 
 use crate::{acts::ActError, agent::Agent};
 
-/// The answer, or why there is none.
 pub(crate) fn testify(agent: &Agent, question: &Question) -> Result<Testimony, ActError> {
     if question.cluster_uid != agent.options.cluster_uid {
-        let message = format!("this agent serves cluster {}", agent.options.cluster_uid);
+        let message = format!(
+            "this agent belongs to cluster {}",
+            agent.options.cluster_uid
+        );
         return Err(ActError::refused(Refusal::NotMe, message));
     }
     let state = agent.state();

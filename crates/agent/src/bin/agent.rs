@@ -1,5 +1,4 @@
-//! The agent alone, as the mysqld tier starts it. Never shipped: images carry
-//! `katazuke agent run`.
+//! Standalone agent binary for the mysqld test tier. Images use `katazuke agent run`.
 
 use std::process::ExitCode;
 
@@ -7,11 +6,11 @@ use clap::Parser;
 
 #[derive(Parser)]
 enum Command {
-    /// Be the parent of mysqld.
+    /// Supervise mysqld.
     Run(Box<agent::Options>),
-    /// What was archived before it was undone.
+    /// Manage saved rolled-back transactions.
     Archive(agent::ArchiveCommand),
-    /// MySQL's client as the application.
+    /// Run the mysql client with the application account.
     Mysql(agent::ClientCommand),
 }
 

@@ -1,5 +1,4 @@
-//! A file that takes the room of a volume. Never on a file system that others live on as
-//! well: they would have none left either.
+//! Disk-full fault: fills the data volume with a ballast file. Refused on shared file systems.
 
 use std::{fs::File, io, os::unix::fs::MetadataExt, path::Path};
 
@@ -10,22 +9,22 @@ use nix::{
     sys::statvfs::statvfs,
 };
 
-/// The last of the room is taken in pieces down to this size.
+/// Smallest allocation attempted when space runs out.
 const PIECE_BYTES_MIN: i64 = 4096;
-/// A provisioner rounds up; a file system of more than so many times what was asked for is
-/// not this volume's alone.
+/// Provisioners round sizes up. A file system that exceeds the requested size by more than this
+/// factor is assumed to be shared.
 const LARGER_MAX: u64 = 2;
 
-/// Up to so many percent of the volume, which was asked to have so many bytes.
+/// Fills the volume to `percent`. `volume_bytes` is the size requested by the PVC.
 pub(super) fn fill(options: &Options, percent: u8, volume_bytes: u64) -> Result<(), ActError> {
     let io = |source| ActError::Io {
-        doing: "filling the volume",
+        doing: "fill the volume",
         source,
     };
-    // Where the kubelet keeps emptyDirs is where it keeps everything.
+    // The temporary directory is an emptyDir, so it identifies the node's disk.
     let device = |path: &Path| path.metadata().map(|meta| meta.dev()).map_err(io);
     if device(&options.agent_dir)? == device(&options.tmp_dir)? {
-        let message = "the volume is on the node's own disk, and everybody there would suffer";
+        let message = "the volume is on the node's own disk; filling it would affect other Pods";
         return Err(ActError::wrong_state(message));
     }
     let stat = statvfs(&options.agent_dir).map_err(|errno| io(errno.into()))?;
@@ -33,23 +32,23 @@ pub(super) fn fill(options: &Options, percent: u8, volume_bytes: u64) -> Result<
     let (all, free) = (bytes(stat.blocks()), bytes(stat.blocks_available()));
     if all > volume_bytes.saturating_mul(LARGER_MAX) {
         return Err(ActError::wrong_state(format!(
-            "the volume was asked to have {volume_bytes} bytes, and its file system has {all}: \
-             others seem to live there, and would suffer. If it is its own, set \
-             spec.storage.size to what it has"
+            "the PVC requests {volume_bytes} bytes but its file system has {all}, so it may be \
+             shared with other workloads. If it is dedicated, set spec.storage.size to its \
+             actual size"
         )));
     }
     let stays = all / 100 * u64::from(100 - percent.min(100));
     let wanted = free.saturating_sub(stays);
     if wanted == 0 {
         return Err(ActError::wrong_state(format!(
-            "the volume is more than {percent} % full already"
+            "the volume is already more than {percent}% full"
         )));
     }
     let file = File::create(options.ballast()).map_err(io)?;
     take(&file, i64::try_from(wanted).unwrap_or(i64::MAX)).map_err(io)
 }
 
-/// As much of it as there is: a file system needs some of the room that it calls free.
+/// Allocates as much as possible. The file system needs some of its free space for metadata.
 fn take(file: &File, wanted: i64) -> io::Result<()> {
     let (mut taken, mut piece) = (0, wanted);
     while taken < wanted && piece >= PIECE_BYTES_MIN {
@@ -64,15 +63,15 @@ fn take(file: &File, wanted: i64) -> io::Result<()> {
     Ok(())
 }
 
-/// When an agent begins and when it ends: a frozen mysqld dies with its agent, a full
-/// volume outlives it, and there may be no other agent after this one.
+/// Called at agent startup and shutdown, because the ballast file, unlike other faults, outlives
+/// the process.
 pub(crate) fn clear(options: &Options) {
     if let Err(error) = remove(options) {
-        tracing::error!(%error, "the volume is still full of what a game day put there");
+        tracing::error!(%error, "failed to remove the game day ballast file from the volume");
     }
 }
 
-/// Nothing, where there is none.
+/// Succeeds if the file does not exist.
 pub(super) fn remove(options: &Options) -> io::Result<()> {
     durable::remove_file(&options.ballast())
 }

@@ -1,5 +1,5 @@
-//! A brown-out: mysqld stands still for most of the time and is never quite dead. Each
-//! step is taken only while the fault lasts, so that nobody is left standing.
+//! Brownout fault: alternately pauses and resumes mysqld. Signals are sent only while the fault is
+//! active, so mysqld is not left paused.
 
 use std::{sync::Arc, time::Duration};
 

@@ -1,7 +1,6 @@
-//! The link of replication, cut at its source by MySQL's own means: the accounts of the
-//! replicas are locked, and whoever uses one is thrown out. Commits wait, as they do when
-//! a network is cut. What this agent tells of its accounts stays as it was: nobody counts
-//! on one that is open.
+//! Replication fault: locks and disconnects the replication accounts on the primary, so commits
+//! wait as in a network partition. The accounts are still reported as unlocked, which is safe
+//! because no guarantee depends on an account being unlocked.
 
 use std::sync::Arc;
 
@@ -15,14 +14,14 @@ use crate::{
 pub(super) async fn cut(agent: &Arc<Agent>, running: &Running) -> Result<(), ActError> {
     let mut hands = Hands::on(agent, running).await?;
     if lock(&running.facts).serving.is_none() {
-        let message = "nobody replicates from here: it is not the primary";
+        let message = "replication can only be interrupted on the primary";
         return Err(ActError::wrong_state(message));
     }
     let nobody_goes = |_: &str| false;
     Ok(accounts::keep_only(&mut hands.session, &[], nobody_goes).await?)
 }
 
-/// As the last order has them, whoever is the primary by now.
+/// Restores the accounts listed in the last command, even if the primary has changed.
 pub(super) async fn mend(agent: &Arc<Agent>, running: &Running) -> Result<(), ActError> {
     let mut hands = Hands::on(agent, running).await?;
     lock(&running.facts).peers = None;

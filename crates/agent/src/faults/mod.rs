@@ -1,7 +1,6 @@
-//! What a game day breaks in this instance. A fault that lasts has its own timer here,
-//! set before anything is broken, so that it ends whatever becomes of whoever asked for
-//! it. Never breaks another mysqld than the one that was meant, and never two things at
-//! once.
+//! Fault injection for game days. One fault is active at a time, and it targets a specific mysqld
+//! process. Its expiry timer starts before injection, so it is reverted even if the game day
+//! controller fails.
 
 pub(crate) mod ballast;
 mod brown_out;
@@ -27,29 +26,27 @@ use crate::{
     lock,
 };
 
-/// Between two attempts to undo what does not let itself be undone.
 const AGAIN: Duration = Duration::from_secs(1);
-/// Between two looks whether faults are still allowed here.
+/// How often to check that fault injection is still enabled.
 const CONSENT: Duration = Duration::from_secs(1);
 
-/// Whoever breaks things here, and remembers what.
+/// Injects, tracks and reverts faults.
 #[derive(Debug)]
 struct Breaker {
     agent: Arc<Agent>,
-    /// Of this agent: the numbers of processes begin anew in the next container.
+    /// Distinguishes agent processes, because PIDs are reused after a container restart.
     life: uuid::Uuid,
     broken: Mutex<Broken>,
-    /// Held by whoever breaks or undoes: what is over is not broken again by a step that
-    /// came late.
+    /// Held while injecting or reverting, so that a late step cannot reapply a finished fault.
     at_work: tokio::sync::Mutex<()>,
 }
 
 #[derive(Debug, Default)]
 struct Broken {
     active: Option<Active>,
-    /// Ids; a game day has a handful.
+    /// IDs of finished faults. A game day has only a few.
     over: Vec<String>,
-    /// Of these, what nobody else put back.
+    /// Finished faults whose variable changes the operator did not revert.
     neglected: Vec<String>,
 }
 
@@ -58,11 +55,11 @@ struct Active {
     id: String,
     fault: Fault,
     until: Instant,
-    /// The mysqld that is meant.
+    /// The target process.
     running: Arc<Running>,
 }
 
-/// For the one caller who may ask for faults.
+/// Routes for the game day controller.
 pub(crate) fn router(agent: Arc<Agent>) -> Router {
     let breaker = Breaker {
         agent,
@@ -78,13 +75,12 @@ pub(crate) fn router(agent: Arc<Agent>) -> Router {
 async fn take(State(breaker): State<Arc<Breaker>>, body: Bytes) -> Json<FaultReply> {
     let taken = match serde_json::from_slice(&body) {
         Ok(request) => {
-            // A task of its own: a caller that goes away leaves nothing half broken, and
-            // nothing half undone.
+            // Use a separate task, so that a client disconnect cannot cancel the operation midway.
             let worker = Arc::clone(&breaker);
             let answered = tokio::spawn(async move { answer(&worker, request).await }).await;
             answered.unwrap_or_else(|error| {
                 Err(ActError::Io {
-                    doing: "breaking this instance, or undoing that",
+                    doing: "inject or revert the fault",
                     source: io::Error::other(error),
                 })
             })
@@ -94,7 +90,7 @@ async fn take(State(breaker): State<Arc<Breaker>>, body: Bytes) -> Json<FaultRep
     let outcome = match taken {
         Ok(()) => Outcome::Done,
         Err(error) => {
-            tracing::warn!(%error, "what a game day asked for was not done");
+            tracing::warn!(%error, "game day fault request failed");
             Outcome::from(error)
         }
     };
@@ -118,15 +114,18 @@ async fn inject(breaker: &Arc<Breaker>, injection: Injection) -> Result<(), ActE
         fault,
     } = injection;
     let Some(running) = breaker.meant(&cluster_uid, &server) else {
-        let message = format!("meant for {server} of cluster {cluster_uid}, which is not here");
+        let message = format!(
+            "the target mysqld process {server} of cluster {cluster_uid} is not running here"
+        );
         return Err(ActError::refused(Refusal::NotMe, message));
     };
     if breaker.agent.state().terminating {
-        return Err(ActError::wrong_state("its Pod is being deleted"));
+        return Err(ActError::wrong_state("the Pod is being deleted"));
     }
     let lasts = fault.seconds();
     if lasts > FAULT_SECONDS_MAX {
-        let message = format!("{lasts} s is too long: {FAULT_SECONDS_MAX} at most");
+        let message =
+            format!("fault duration {lasts} s exceeds the maximum of {FAULT_SECONDS_MAX} s");
         return Err(ActError::wrong_state(message));
     }
     let active = Active {
@@ -138,7 +137,12 @@ async fn inject(breaker: &Arc<Breaker>, injection: Injection) -> Result<(), ActE
     if !breaker.begin(active.clone())? {
         return Ok(());
     }
-    tracing::warn!(id = active.id, ?fault, "a game day breaks this instance");
+    let fault_json = serde_json::to_string(&fault).unwrap_or_default();
+    tracing::warn!(
+        id = active.id,
+        fault = fault_json,
+        "injecting game day fault"
+    );
     if lasts > 0 {
         tokio::spawn(undo_in_time(Arc::clone(breaker), active.clone()));
     }
@@ -174,7 +178,7 @@ async fn break_it(breaker: &Arc<Breaker>, active: &Active) -> Result<(), ActErro
             let filling = move || ballast::fill(&options, percent, volume_bytes);
             let filled = tokio::task::spawn_blocking(filling).await;
             filled.map_err(|error| ActError::Io {
-                doing: "filling the volume",
+                doing: "fill the volume",
                 source: io::Error::other(error),
             })??;
         }
@@ -191,8 +195,8 @@ async fn break_it(breaker: &Arc<Breaker>, active: &Active) -> Result<(), ActErro
     Ok(())
 }
 
-/// The dead man's switch. Whoever takes back what let faults in ends them as well: nobody
-/// else can be told to undo them from then on.
+/// Reverts the fault when it expires or when the game day certificate is removed, after which the
+/// controller can no longer request that.
 async fn undo_in_time(breaker: Arc<Breaker>, active: Active) {
     while Instant::now() < active.until && breaker.is_active(&active) && breaker.is_armed() {
         sleep_until(active.until.min(Instant::now() + CONSENT)).await;
@@ -228,7 +232,7 @@ impl Breaker {
         }
     }
 
-    /// Takes note of it; false where that was done before.
+    /// Registers the fault. Returns `false` if it is already active or finished.
     fn begin(&self, begun: Active) -> Result<bool, ActError> {
         let mut broken = lock(&self.broken);
         if broken.over.contains(&begun.id) {
@@ -237,7 +241,7 @@ impl Breaker {
         match &broken.active {
             Some(active) if active.id == begun.id => Ok(false),
             Some(other) => Err(ActError::wrong_state(format!(
-                "{} is not over yet",
+                "fault {} is still active",
                 other.id
             ))),
             None => {
@@ -259,7 +263,7 @@ impl Breaker {
         self.agent.options.tls(layout::TLS_GAMEDAY).exists()
     }
 
-    /// What could not be broken did not bite: told as over, it would seem that it had.
+    /// Forgets a failed injection. Reporting it as finished would imply that it took effect.
     fn never_was(&self, id: &str) {
         let mut broken = lock(&self.broken);
         broken.over.retain(|over| over != id);
@@ -275,13 +279,13 @@ impl Breaker {
     async fn undo_until_done(&self, active: &Active) {
         while self.is_active(active) {
             if let Err(error) = self.undo(active).await {
-                tracing::error!(%error, id = active.id, "what a game day broke is not undone yet");
+                tracing::error!(%error, id = active.id, "failed to revert game day fault; retrying");
                 sleep(AGAIN).await;
             }
         }
     }
 
-    /// Nothing, where it was undone before: another fault may be here by now.
+    /// Does nothing if already reverted, because another fault may be active by now.
     async fn undo(&self, active: &Active) -> Result<(), ActError> {
         let _at_work = self.at_work.lock().await;
         if !self.is_active(active) {
@@ -297,19 +301,19 @@ impl Breaker {
                 let removed = tokio::task::spawn_blocking(move || ballast::remove(&options)).await;
                 let removed = removed.map_err(io::Error::other).flatten();
                 removed.map_err(|source| ActError::Io {
-                    doing: "emptying the volume",
+                    doing: "remove the ballast file",
                     source,
                 })?;
             }
             Fault::Silence { .. } => agent.audience.attend(),
-            // The next mysqld begins with accounts and settings as they have to be.
+            // Restarting mysqld restores its accounts and variables.
             Fault::Cut { .. } | Fault::Change { .. } if running.child.ended().is_some() => {}
             Fault::Cut { .. } => link::mend(agent, running).await?,
             Fault::Change { .. } => is_neglected = settings::put_back(agent, running).await?,
         }
         let mut broken = lock(&self.broken);
         if let Some(ended) = broken.active.take_if(|one| one.id == active.id) {
-            tracing::warn!(id = ended.id, "what a game day broke is undone");
+            tracing::warn!(id = ended.id, "reverted game day fault");
             if is_neglected {
                 broken.neglected.push(ended.id.clone());
             }

@@ -1,6 +1,5 @@
-//! Settings changed as by hand, to see whether somebody puts them back. Never one on which
-//! an acknowledgement rests: what was promised meanwhile would be worth less. Clients
-//! write no more than before, for read_only stays as it is.
+//! Configuration drift fault: changes variables to test that the operator reverts them. It does not
+//! change `read_only` or any variable that affects durability.
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,10 +12,9 @@ use crate::{
     sql::session::{Session, SqlError, text},
 };
 
-/// Between two looks whether they are as before.
 const LOOK: Duration = Duration::from_millis(500);
 
-/// A forced setting, how it is changed and put back, and whether it is as it has to be.
+/// SQL to change, revert and check a forced variable.
 struct Setting {
     change: &'static str,
     put_back: &'static str,
@@ -24,13 +22,13 @@ struct Setting {
 }
 
 const SETTINGS: [Setting; 2] = [
-    // Relay logs stay for longer than they are needed.
+    // Only delays the removal of relay logs.
     Setting {
         change: "SET GLOBAL relay_log_purge=OFF",
         put_back: "SET GLOBAL relay_log_purge=ON",
         is_changed: "NOT @@global.relay_log_purge",
     },
-    // Only where read_only is on: the primary is open on purpose.
+    // Counts as changed only if `read_only` is on, which excludes the primary.
     Setting {
         change: "SET GLOBAL super_read_only=OFF",
         put_back: "SET GLOBAL super_read_only=ON",
@@ -46,9 +44,9 @@ pub(super) async fn change(agent: &Arc<Agent>, running: &Running) -> Result<(), 
     Ok(())
 }
 
-/// Whether there was anything to put back.
+/// Reverts the variables. Returns whether any was still changed.
 pub(super) async fn put_back(agent: &Arc<Agent>, running: &Running) -> Result<bool, ActError> {
-    // With the connection for orders, so that no promotion is under way.
+    // Holding the command connection excludes a concurrent promotion.
     let mut hands = Hands::on(agent, running).await?;
     let mut any = false;
     for setting in &SETTINGS {
@@ -67,9 +65,9 @@ async fn is_changed(session: &mut Session, setting: &Setting) -> Result<bool, Sq
     Ok(answer.as_deref() != Some("0"))
 }
 
-/// Whoever put them back ended the fault.
+/// Ends the fault once the variables have been reverted.
 pub(super) async fn until_put_back(breaker: Arc<Breaker>, active: Active) {
-    // Of its own: no order waits for these questions.
+    // Use a separate connection to avoid blocking commands.
     let mut session = Session::closed(active.running.login.clone());
     while breaker.is_active(&active) {
         sleep(LOOK).await;
@@ -79,7 +77,7 @@ pub(super) async fn until_put_back(breaker: Arc<Breaker>, active: Active) {
     }
 }
 
-/// What is not known is not put back.
+/// A variable that cannot be read counts as not reverted.
 async fn are_as_before(session: &mut Session) -> bool {
     for setting in &SETTINGS {
         if is_changed(session, setting).await.unwrap_or(true) {

@@ -1,28 +1,27 @@
-//! What mysqld counts, under the names, types and labels of mysqld_exporter, so
-//! that dashboards and alerts made for it need no exporter. Values in, text out:
-//! never asks mysqld, never shows a variable that may hold a secret.
+//! Renders MySQL statistics with mysqld_exporter's names, types and labels, so that existing
+//! dashboards and alerts work. Variables that may hold secrets are omitted.
 
 use super::{
     text::{Family, Kind, Labels, Text},
     value::number,
 };
 
-/// Names and what stands beside them, as mysqld answered.
+/// Names and values returned by mysqld.
 pub(super) type Pairs = Vec<(String, String)>;
 
-/// One round of questions.
+/// One sample of MySQL's status and variables.
 #[derive(Debug)]
 pub(super) struct Answers {
     /// `SHOW GLOBAL STATUS`.
     pub(super) status: Pairs,
     /// `SHOW GLOBAL VARIABLES`.
     pub(super) variables: Pairs,
-    /// `SHOW REPLICA STATUS`: the columns of the channel without a name.
+    /// `SHOW REPLICA STATUS` for the default channel.
     pub(super) replica: Option<Pairs>,
 }
 
-/// Status variables that are one family with a label: how their names begin, the
-/// family, the label. The pages of the buffer pool are told apart further.
+/// Status variables grouped into labeled families: (prefix, family, label). Buffer pool pages are
+/// handled separately.
 const GROUPS: [(&str, &str, &str); 5] = [
     ("com_", "commands", "command"),
     ("handler_", "handlers", "handler"),
@@ -36,8 +35,7 @@ const GROUPS: [(&str, &str, &str); 5] = [
 ];
 const BUFFER_POOL_PAGES: &str = "innodb_buffer_pool_pages_";
 
-/// How the names of variables end that may hold a secret; one of digits only would
-/// look like a number.
+/// Suffixes of variables that may hold secrets. A numeric secret would otherwise be exported.
 const SECRETS: [&str; 6] = [
     "report_password",
     "_pwd",
@@ -47,10 +45,10 @@ const SECRETS: [&str; 6] = [
     "_token",
 ];
 
-/// Without answers mysqld does not run, or does not say anything.
+/// Adds the MySQL metrics. `None` means that mysqld is stopped or unresponsive.
 pub(super) fn add(text: &mut Text, answers: Option<&Answers>) {
     let up = u8::from(answers.is_some());
-    text.gauge("mysql_up", "1 while mysqld answers", up);
+    text.gauge("mysql_up", "1 if mysqld responds to queries", up);
     let Some(answers) = answers else { return };
     let Answers {
         status,
@@ -119,7 +117,7 @@ fn add_variables(text: &mut Text, variables: &Pairs) {
     );
     info(
         "mysql_transaction_isolation",
-        "Level of isolation of new sessions",
+        "Default transaction isolation level",
         &[("level", "transaction_isolation")],
     );
 }
@@ -143,8 +141,7 @@ fn add_replica(text: &mut Text, columns: &Pairs) {
     }
 }
 
-/// What a column was called before MySQL 8.4, as most dashboards and alerts still
-/// call it.
+/// The column name before MySQL 8.4, which most dashboards and alerts still use.
 fn former_name(column: &str) -> String {
     let former = |word| match word {
         "replica" => "slave",
@@ -155,7 +152,7 @@ fn former_name(column: &str) -> String {
     words.join("_")
 }
 
-/// Those that have one, with names as metrics may have them.
+/// Returns the numeric values with sanitized metric names.
 fn numbers(pairs: &Pairs) -> impl Iterator<Item = (String, f64)> {
     let allowed = |letter: char| match letter.is_ascii_alphanumeric() {
         true => letter.to_ascii_lowercase(),
@@ -167,7 +164,7 @@ fn numbers(pairs: &Pairs) -> impl Iterator<Item = (String, f64)> {
     })
 }
 
-/// Empty where there is none.
+/// Returns an empty string if `name` is missing.
 fn value_of(pairs: &Pairs, name: &str) -> String {
     let found = pairs.iter().find(|(key, _)| key == name);
     found.map(|(_, value)| value.clone()).unwrap_or_default()

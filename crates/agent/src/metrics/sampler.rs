@@ -1,8 +1,7 @@
-//! Asks mysqld what it counts, for those who scrape; without a scrape it is not
-//! asked. Anybody on the network may scrape, so there is one connection for it, one
-//! round at a time, and a pause after each. A round that hangs is never given up:
-//! its thread would stay in the server, and the next round would take another.
-//! Never waits for the poll or for an order, and neither waits for this.
+//! Samples MySQL statistics on demand, independently of polling and commands.
+//!
+//! Scrapes are unauthenticated, so they share one connection, one query at a time and a cached
+//! result. A hanging query is not abandoned, because each retry would leak a server thread.
 
 use std::{
     sync::{Arc, Weak},
@@ -21,27 +20,25 @@ use crate::{
     sql::session::{Login, Session, SqlError, text},
 };
 
-/// What a round gave is told again for so long.
 const PAUSE: Duration = Duration::from_secs(5);
-/// So long a scrape waits for a round.
+/// How long a scrape waits for a sample.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// One for all servers that the agent starts, one after the other.
+/// Caches samples. One sampler is used across mysqld restarts.
 #[derive(Debug)]
 pub(crate) struct Sampler {
-    /// Held by the round that is under way.
+    /// Locked while a sample is being collected.
     kept: Arc<Mutex<Option<Kept>>>,
     last: watch::Sender<Option<Round>>,
 }
 
-/// The connection between two rounds.
+/// The connection reused between samples.
 #[derive(Debug)]
 struct Kept {
     server: Weak<Running>,
     session: Session,
 }
 
-/// A round that has ended.
 #[derive(Debug)]
 struct Round {
     server: Weak<Running>,
@@ -57,8 +54,7 @@ impl Sampler {
         }
     }
 
-    /// What this server counts, a few seconds old at most; `None` if it does not
-    /// answer in time.
+    /// Returns a sample at most a few seconds old, or `None` if mysqld does not respond in time.
     pub(super) async fn answers(&self, running: &Arc<Running>) -> Option<Arc<Answers>> {
         let server = Arc::downgrade(running);
         let is_recent = |last: &Option<Round>| {
@@ -77,7 +73,7 @@ impl Sampler {
     }
 }
 
-/// As long as it takes. It ends at the latest when its mysqld does.
+/// Has no timeout, but returns when mysqld exits.
 async fn round(
     mut kept: OwnedMutexGuard<Option<Kept>>,
     server: Weak<Running>,
@@ -94,7 +90,7 @@ async fn round(
             Some(Arc::new(answers))
         }
         Err(error) => {
-            tracing::debug!(%error, "mysqld did not say what it counts");
+            tracing::debug!(%error, "failed to collect MySQL metrics");
             None
         }
     };
@@ -105,7 +101,7 @@ async fn round(
     }));
 }
 
-/// Only statements that answer while commits are stuck (fact 8).
+/// Uses only statements that do not block behind stalled commits (fact 8).
 async fn ask(session: Option<Session>, login: Login) -> Result<(Session, Answers), SqlError> {
     let mut session = match session {
         Some(session) => session,

@@ -1,4 +1,4 @@
-//! The page in docs, compared with what is given.
+//! Checks the agent's metrics against the documentation and the baseline.
 
 use serde_json::json;
 
@@ -7,7 +7,7 @@ use super::*;
 const PAGE: &str = include_str!("../../../../docs/metrics.md");
 const A: &str = "3e11fa47-71ca-11e1-9e33-c80aa9429562";
 
-/// A replica of which everything is known.
+/// A replica state that produces every metric.
 fn replica() -> AgentState {
     let position = json!({"file": 3, "offset": 400});
     let server = json!({

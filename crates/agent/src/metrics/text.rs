@@ -1,35 +1,31 @@
-//! Metrics as OpenMetrics text. Never says a name twice: the same sample again
-//! takes the place of the former one.
+//! OpenMetrics text encoder. A duplicate sample replaces the earlier one.
 
 use std::{
     collections::BTreeMap,
     fmt::{self, Display, Formatter},
 };
 
-/// What kind of number it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// Only rises; its samples end with `_total`.
+    /// Sample names get the suffix `_total`.
     Counter,
-    /// Rises and falls.
     Gauge,
-    /// Nobody says.
     Unknown,
 }
 
-/// All metrics of one name.
+/// Metadata shared by all samples of a metric.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Family<'a> {
-    /// Without the end that a counter's samples have.
+    /// Excludes the `_total` suffix.
     pub(super) name: &'a str,
     pub(super) kind: Kind,
     pub(super) help: &'static str,
 }
 
-/// In the order in which they are written.
+/// Label names and values, in output order.
 pub(super) type Labels = Vec<(&'static str, String)>;
 
-/// By name and in that order: what is of one family stands together.
+/// Samples grouped by family and sorted by name.
 #[derive(Debug, Default)]
 pub(super) struct Text(BTreeMap<String, Written>);
 
@@ -51,7 +47,7 @@ impl Text {
         written.samples.insert(labels, value.to_string());
     }
 
-    /// One that stands for itself.
+    /// Adds a gauge without labels.
     pub(super) fn gauge(&mut self, name: &str, help: &'static str, value: impl Display) {
         let kind = Kind::Gauge;
         self.add(Family { name, kind, help }, Labels::new(), value);

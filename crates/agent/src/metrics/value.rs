@@ -1,12 +1,11 @@
-//! What mysqld says of a variable, as a number, by the rules of mysqld_exporter.
-//! Never guesses: a text without a number in it has none.
+//! Converts MySQL variable values to numbers, following mysqld_exporter's rules.
 
 use jiff::{civil::DateTime, tz::TimeZone};
 
-/// The dates that mysqld writes; all are UTC.
+/// Date formats used by mysqld, all in UTC.
 const DATES: [&str; 2] = ["%b %d %H:%M:%S %Y GMT", "%Y-%m-%d %H:%M:%S"];
 
-/// The number, if it is one.
+/// Parses a boolean, number or date.
 pub(super) fn number(text: &str) -> Option<f64> {
     match text.to_ascii_lowercase().as_str() {
         "yes" | "on" => Some(1.0),

@@ -1,5 +1,5 @@
-//! Children of PID 1. One reaper takes every exit, of mysqld and of orphans
-//! that the kernel gave to us; nobody else waits for a process.
+//! Child process management for PID 1. A single task reaps mysqld and any orphans; no other code
+//! may call `waitpid`.
 
 use std::{
     collections::BTreeMap,
@@ -27,33 +27,42 @@ use tokio::{
 
 use crate::{lock, mysqld::log::Log, volume::durable};
 
-/// How a child ended.
+/// The exit code or terminating signal of a child process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Ended {
     pub(crate) code: Option<i32>,
     pub(crate) signal: Option<i32>,
 }
 
+impl std::fmt::Display for Ended {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match (self.code, self.signal) {
+            (Some(code), _) => write!(formatter, "exit code {code}"),
+            (None, Some(signal)) => write!(formatter, "signal {signal}"),
+            (None, None) => formatter.write_str("unknown exit status"),
+        }
+    }
+}
+
 type Waiters = Mutex<BTreeMap<i32, watch::Sender<Option<Ended>>>>;
 
-/// Starts children and takes their exits.
+/// Spawns and reaps child processes.
 #[derive(Debug, Clone)]
 pub(crate) struct Children {
     waiters: Arc<Waiters>,
 }
 
-/// A child that was started.
+/// A handle to a child process.
 #[derive(Debug)]
 pub(crate) struct Child {
     pid: Pid,
     ended: watch::Receiver<Option<Ended>>,
     is_asked_to_end: AtomicBool,
-    /// What it logs.
     pub(crate) log: Log,
 }
 
 impl Children {
-    /// Begins to reap.
+    /// Starts the reaper task.
     pub(crate) fn reap() -> io::Result<Self> {
         let waiters = Arc::new(Waiters::default());
         let mut exits = signal(SignalKind::child())?;
@@ -66,10 +75,9 @@ impl Children {
         Ok(Self { waiters })
     }
 
-    /// Starts a mysqld that serves this socket. One that was killed leaves the
-    /// socket's lock with its number in it; in another container that number may be
-    /// anybody's, and as long as it is mysqld refuses to start (MY-010268). The
-    /// volume is ours, so nobody else serves it.
+    /// Starts mysqld after removing a stale socket lock file. In a new container, the PID in that
+    /// file may belong to another process, which prevents startup (MY-010268). The volume lock
+    /// guarantees that no other mysqld uses the socket.
     pub(crate) fn serve(&self, socket: &Path, command: &mut Command) -> io::Result<Child> {
         let mut lock = socket.as_os_str().to_owned();
         lock.push(".lock");
@@ -77,14 +85,14 @@ impl Children {
         self.start(command)
     }
 
-    /// Starts a program whose standard error is mysqld's log.
+    /// Spawns a process and forwards its standard error as a MySQL error log.
     pub(crate) fn start(&self, command: &mut Command) -> io::Result<Child> {
         command
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::piped());
         let (sender, ended) = watch::channel(None);
-        // Held until the pid is known, so that the reaper cannot come first.
+        // Hold the lock until the PID is registered, so that the reaper cannot miss it.
         let mut waiters = lock(&self.waiters);
         let mut process = command.spawn()?;
         let pid = i32::try_from(process.id()).map_err(io::Error::other)?;
@@ -121,7 +129,7 @@ fn reap_all(waiters: &Waiters) {
             Ok(WaitStatus::StillAlive) | Err(Errno::ECHILD) => return,
             Ok(_) | Err(Errno::EINTR) => continue,
             Err(error) => {
-                tracing::error!(%error, "reaping");
+                tracing::error!(%error, "failed to reap child processes");
                 return;
             }
         };
@@ -149,7 +157,7 @@ impl Child {
                 code: None,
                 signal: None,
             }),
-            // The reaper is gone: the agent is ending.
+            // The reaper has stopped because the agent is exiting.
             Err(_) => Ended {
                 code: None,
                 signal: None,
@@ -157,27 +165,27 @@ impl Child {
         }
     }
 
-    /// Sends a signal, unless the child was reaped: its number may be another's.
+    /// Sends a signal, unless the child was reaped and its PID may have been reused.
     pub(crate) fn signal(&self, signal: Signal) {
         if self.ended().is_none()
             && let Err(error) = kill(self.pid, signal)
         {
-            tracing::warn!(pid = self.pid(), %signal, %error, "signal not sent");
+            tracing::warn!(pid = self.pid(), %signal, %error, "failed to send signal");
         }
     }
 
-    /// SIGTERM, by which mysqld shuts down in order.
+    /// Requests a clean shutdown with SIGTERM.
     pub(crate) fn ask_to_end(&self) {
         self.is_asked_to_end.store(true, Ordering::Relaxed);
         self.signal(Signal::SIGTERM);
     }
 
-    /// We asked it to; who else did does not count.
+    /// Whether the agent itself requested a shutdown.
     pub(crate) fn is_asked_to_end(&self) -> bool {
         self.is_asked_to_end.load(Ordering::Relaxed)
     }
 
-    /// SIGKILL; returns once it is dead and reaped.
+    /// Sends SIGKILL and waits until the child is reaped.
     pub(crate) async fn kill(&self) -> Ended {
         self.signal(Signal::SIGKILL);
         self.wait().await

@@ -1,6 +1,5 @@
-//! The statements that run at every boot before anybody can log in (fact 18).
-//! Never binlogged; the agent's password lives only in memory and in a file
-//! that is removed once mysqld answers.
+//! The init file, which mysqld runs at each start before accepting logins (fact 18). Its statements
+//! are not binlogged. It holds the agent's password and is removed after startup.
 
 use std::{
     fs::{self, OpenOptions},
@@ -14,9 +13,8 @@ use crate::sql::{
     session::OWN_SETTINGS,
 };
 
-/// Statements of the init file: the agent's account, the peers' accounts.
-/// All replication accounts are locked first, so that what the list does not
-/// name stays locked, whoever made it (section 14).
+/// Returns the statements that set up the agent and peer accounts. All replication accounts are
+/// locked first, so unlisted ones stay locked (clustering.md, section 14).
 pub(crate) fn statements(password: &str, peers: &[Account]) -> Vec<String> {
     let mut statements = vec![
         OWN_SETTINGS.to_owned(),
@@ -27,7 +25,7 @@ pub(crate) fn statements(password: &str, peers: &[Account]) -> Vec<String> {
              REQUIRE NONE PASSWORD EXPIRE NEVER ACCOUNT UNLOCK"
         ),
         format!("GRANT ALL ON *.* TO {AGENT} WITH GRANT OPTION"),
-        // Made without a password by --initialize-insecure.
+        // --initialize-insecure creates root without a password.
         "ALTER USER IF EXISTS root@localhost ACCOUNT LOCK".to_owned(),
         format!("UPDATE mysql.user SET account_locked='Y' WHERE {REPLICATES}"),
         "FLUSH PRIVILEGES".to_owned(),
@@ -36,8 +34,8 @@ pub(crate) fn statements(password: &str, peers: &[Account]) -> Vec<String> {
     statements
 }
 
-/// Statements that make the account of people. Whoever may exec into the Pod could read
-/// the data and mysqld's memory as well: this gives nobody more than that.
+/// Returns the statements that set up the administrator account. This grants no new access: a user
+/// who can exec into the Pod can already read the data files and mysqld's memory.
 pub(crate) fn administrator(password: &str) -> [String; 3] {
     let account = format!("{ADMINISTRATOR}@localhost");
     [
@@ -49,12 +47,12 @@ pub(crate) fn administrator(password: &str) -> [String; 3] {
     ]
 }
 
-/// Writes them where only this user can read them.
+/// Writes the init file with mode 0600.
 pub(crate) fn write(path: &Path, statements: &[String]) -> io::Result<()> {
     write_secret(path, &(statements.join(";\n") + ";\n"))
 }
 
-/// The same with any text.
+/// Replaces a file with one that has mode 0600.
 pub(crate) fn write_secret(path: &Path, text: &str) -> io::Result<()> {
     match fs::remove_file(path) {
         Ok(()) => {}

@@ -1,5 +1,4 @@
-//! mysqld's error log: read from its standard error, given on as JSON lines.
-//! Never drops a line, whatever it looks like.
+//! Forwards mysqld's error log as structured logs. Unparsable lines are forwarded verbatim.
 
 use std::{
     io::{BufRead, BufReader},
@@ -13,12 +12,12 @@ use tokio::{sync::watch, time::timeout};
 
 use crate::lock;
 
-/// From mysqld's exit to the end of its log.
+/// How long to wait for the rest of the log after mysqld exits.
 const END_BOUND: Duration = Duration::from_millis(500);
 
-/// ERRORs that follow from the one before: "Aborting", that the data directory just made is
-/// of no use, that plugins, their options or the data dictionary could not be initialized,
-/// and that a setting of a plugin is unknown, whose value was wrong.
+/// Follow-up errors that must not hide the root cause: "Aborting", an unusable new data directory,
+/// failed initialization of plugins, their options or the data dictionary, and an unknown plugin
+/// variable after an invalid value.
 const CONSEQUENCES: [&str; 6] = [
     "MY-010119",
     "MY-013455",
@@ -28,9 +27,8 @@ const CONSEQUENCES: [&str; 6] = [
     "MY-000067",
 ];
 
-/// "Received SHUTDOWN from user …", also by SIGTERM, and RESTART: from here on
-/// commits that wait for an acknowledgement may be answered OK without one
-/// (fact 5), whether or not the shutdown comes to its end.
+/// Logged on SHUTDOWN, SIGTERM and RESTART. From then on, waiting commits may succeed without an
+/// acknowledgement, even if the shutdown does not complete (fact 5).
 const SHUTDOWN_BEGINS: [&str; 2] = ["MY-013172", "MY-013171"];
 
 /// One line in mysqld's traditional format.
@@ -44,8 +42,8 @@ struct Line<'a> {
     message: &'a str,
 }
 
-/// A line of mysqld's, at the level that is mysqld's own for it.
-macro_rules! tell {
+/// Logs a parsed line at the given level.
+macro_rules! forward_line {
     ($level:ident, $line:ident) => {
         tracing::$level!(
             target: "mysqld",
@@ -59,7 +57,7 @@ macro_rules! tell {
     };
 }
 
-/// What of the log is kept.
+/// State extracted from the error log.
 #[derive(Debug, Clone)]
 pub(crate) struct Log {
     last_error: Arc<Mutex<Option<String>>>,
@@ -68,8 +66,7 @@ pub(crate) struct Log {
 }
 
 impl Log {
-    /// Reads to the end, in a thread of its own: a stuck runtime must not
-    /// stop mysqld on a full pipe.
+    /// Reads on a dedicated thread, so that a stalled runtime cannot block mysqld on a full pipe.
     pub(crate) fn follow(stderr: Option<ChildStderr>) -> Self {
         let (end, ended) = watch::channel(false);
         let log = Self {
@@ -91,20 +88,19 @@ impl Log {
                 end.send_replace(true);
             });
         if let Err(error) = started {
-            tracing::error!(%error, "mysqld's log is not read");
+            tracing::error!(%error, "failed to start the mysqld error log reader");
         }
         log
     }
 
-    /// Returns when everything was read, or after a while: the program that
-    /// ended may have left somebody who holds the other end.
+    /// Waits for end of file, with a timeout because another process may still hold the pipe.
     pub(crate) async fn read_to_end(&self) {
         let mut ended = self.ended.clone();
         if timeout(END_BOUND, ended.wait_for(|ended| *ended))
             .await
             .is_err()
         {
-            tracing::warn!("mysqld's log has no end");
+            tracing::warn!("timed out waiting for the end of mysqld's error log");
         }
     }
 
@@ -113,7 +109,7 @@ impl Log {
         lock(&self.last_error).clone()
     }
 
-    /// Whether a shutdown has begun, as far as was read.
+    /// Whether the log so far shows the start of a shutdown.
     pub(crate) fn shutdown_has_begun(&self) -> bool {
         *self.shutdown.borrow()
     }
@@ -121,7 +117,7 @@ impl Log {
     /// Returns when a shutdown begins.
     pub(crate) async fn shutdown_begins(&self) {
         let mut begun = self.shutdown.subscribe();
-        // The sender is ours: it lives as long as this.
+        // Cannot fail, because `self` owns the sender.
         let _begun = begun.wait_for(|begun| *begun).await;
     }
 
@@ -141,10 +137,10 @@ impl Log {
                 if last.is_none() || !CONSEQUENCES.contains(&line.code) {
                     *last = Some(format!("{} {}", line.code, line.message));
                 }
-                tell!(error, line);
+                forward_line!(error, line);
             }
-            "Warning" => tell!(warn, line),
-            _ => tell!(info, line),
+            "Warning" => forward_line!(warn, line),
+            _ => forward_line!(info, line),
         }
     }
 }

@@ -1,5 +1,4 @@
-//! The mysqld process: how it is started, what it is given, what it logs, how
-//! it ends. Never decides whether it may run: that is the start gate's.
+//! The mysqld process: configuration, startup, supervision and logs.
 
 pub(crate) mod child;
 pub(crate) mod init_file;

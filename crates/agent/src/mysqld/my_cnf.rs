@@ -1,8 +1,8 @@
-//! Which my.cnf mysqld reads. The one that is mounted changes under a running Pod as soon
-//! as the spec does, long before it is this instance's turn; a server that ended by itself
-//! would come back with settings that nobody has tried, and a mistake in them would take
-//! one instance after the other. So a Pod goes on with the file with which its mysqld
-//! answered. Never keeps one with which it did not: what is corrected shall be read.
+//! Selects the my.cnf that mysqld reads.
+//!
+//! The mounted file changes with the spec, before the rolling restart reaches this Pod. A crashed
+//! server would then restart with untested settings. Each Pod therefore keeps the first file with
+//! which mysqld started successfully. A failing file is not kept, so fixes take effect.
 
 use std::{fs, io, path::PathBuf};
 
@@ -10,17 +10,16 @@ use wire::layout;
 
 use crate::{options::Options, volume::durable};
 
-/// What is mounted.
 fn given(options: &Options) -> PathBuf {
     options.config_dir.join(layout::MY_CNF_FILE)
 }
 
-/// What worked. Gone with the Pod, and there after a reboot of the node.
+/// The known-good copy. It survives a node reboot but not Pod deletion.
 fn kept(options: &Options) -> PathBuf {
     options.tmp_dir.join("katazuke-my.cnf")
 }
 
-/// What is being tried.
+/// The copy used for the current start attempt.
 fn tried(options: &Options) -> PathBuf {
     options.run_dir.join("my.cnf")
 }
@@ -29,12 +28,12 @@ fn there(path: PathBuf) -> Option<PathBuf> {
     path.is_file().then_some(path)
 }
 
-/// For a server that makes data, and ends.
+/// The file for initialization and for the clone recipient.
 pub(crate) fn for_a_while(options: &Options) -> Option<PathBuf> {
     there(kept(options)).or_else(|| there(given(options)))
 }
 
-/// For the server on the data.
+/// The file for the main server.
 pub(crate) fn to_serve(options: &Options) -> io::Result<Option<PathBuf>> {
     if let Some(kept) = there(kept(options)) {
         return Ok(Some(kept));
@@ -47,7 +46,7 @@ pub(crate) fn to_serve(options: &Options) -> io::Result<Option<PathBuf>> {
     Ok(Some(tried))
 }
 
-/// The server on the data answers.
+/// Keeps the current file after a successful start.
 pub(crate) fn worked(options: &Options) -> io::Result<()> {
     let kept = kept(options);
     match there(tried(options)) {

@@ -1,6 +1,5 @@
-//! mysqld's command line: what depends on the instance, and what is forced
-//! whatever my.cnf says (clustering.md, section 15; the command line wins).
-//! Never holds what is switched at run time: k, semi-sync ON, writes.
+//! mysqld's command line: instance-specific options and the forced variables, which override my.cnf
+//! (clustering.md, section 15). Semi-sync and writes are enabled later by commands.
 
 use std::{path::Path, process::Command};
 
@@ -26,12 +25,12 @@ const FORCED: [(&str, &str, &str); 25] = [
     ("relay_log_purge", "ON", "1"),
     ("skip_replica_start", "ON", "1"),
     ("replica_preserve_commit_order", "ON", "1"),
-    // IDEMPOTENT passes over rows that differ, init_replica may write to a replica.
+    // IDEMPOTENT would hide row conflicts, and init_replica could write to a replica.
     ("replica_exec_mode", "STRICT", "STRICT"),
     ("init_replica", "", ""),
     ("replication_sender_observe_commit_only", "OFF", "0"),
     ("binlog_transaction_compression", "ON", "1"),
-    // The agent reads them, running and behind the gate.
+    // The agent must be able to parse the binlogs.
     ("binlog_encryption", "OFF", "0"),
     ("disabled_storage_engines", ENGINES, ENGINES),
     (
@@ -48,7 +47,7 @@ const FORCED: [(&str, &str, &str); 25] = [
     ("persisted_globals_load", "OFF", "0"),
     ("secure_file_priv", "NULL", "NULL"),
 ];
-/// Those of them that a running server does not take.
+/// Forced variables that cannot be changed at run time.
 const FIXED: [&str; 7] = [
     "log_replica_updates",
     "persisted_globals_load",
@@ -58,14 +57,14 @@ const FIXED: [&str; 7] = [
     "disabled_storage_engines",
     "secure_file_priv",
 ];
-/// Writes to these are outside every guarantee (fact 3).
+/// The durability guarantees do not hold for these engines (fact 3).
 const ENGINES: &str = "MyISAM,ARCHIVE,CSV,BLACKHOLE,MRG_MYISAM,FEDERATED";
 const PLUGINS: [&str; 3] = [
     "rpl_semi_sync_source=semisync_source.so",
     "rpl_semi_sync_replica=semisync_replica.so",
     "clone=mysql_clone.so",
 ];
-/// Every boot begins like this; orders change it.
+/// Initial state after every start, until commands change it.
 const AT_BOOT: [&str; 5] = [
     "--super-read-only=ON",
     "--read-only=ON",
@@ -74,7 +73,7 @@ const AT_BOOT: [&str; 5] = [
     "--rpl-semi-sync-replica-enabled=OFF",
 ];
 
-/// `sync_relay_log` of a level (section 3).
+/// The `sync_relay_log` value for a durability level (clustering.md, section 3).
 pub(crate) const fn sync_relay_log(level: Acknowledge) -> u32 {
     match level {
         Acknowledge::Received => 10_000,
@@ -82,7 +81,7 @@ pub(crate) const fn sync_relay_log(level: Acknowledge) -> u32 {
     }
 }
 
-/// A forced variable and its value as the server shows it, at this level.
+/// The forced variables for a durability level, with values as `SELECT @@` shows them.
 pub(crate) fn forced(level: Acknowledge) -> Vec<(&'static str, String)> {
     let mut forced: Vec<_> = FORCED
         .iter()
@@ -92,16 +91,16 @@ pub(crate) fn forced(level: Acknowledge) -> Vec<(&'static str, String)> {
     forced
 }
 
-/// Whether a running server takes another value of it.
+/// Whether a forced variable can be changed at run time.
 pub(crate) fn is_dynamic(name: &str) -> bool {
     !FIXED.contains(&name)
 }
 
-/// The log stays on standard error: `--log-error` cannot name it (a file
-/// `stderr.err` would be made), so the key is one that my.cnf must not hold.
+/// The error log must stay on standard error. `--log-error` cannot force that (it would create
+/// `stderr.err`), so my.cnf must not set it.
 fn program(options: &Options, my_cnf: Option<&Path>) -> Command {
     let mut command = Command::new(&options.mysqld);
-    // Nothing of the agent's environment is meant for mysqld.
+    // This variable would make mysqld expect its parent to restart it.
     command.env_remove("MYSQLD_PARENT_PID");
     match my_cnf {
         Some(file) => command.arg(format!("--defaults-file={}", file.display())),
@@ -113,7 +112,7 @@ fn program(options: &Options, my_cnf: Option<&Path>) -> Command {
     command.arg(format!("--tmpdir={}", options.tmp_dir.display()));
     let slow_log = options.slow_log();
     command.arg(format!("--slow-query-log-file={}", slow_log.display()));
-    // my.cnf may switch it on. Nobody made the file, so nobody reads it.
+    // Without the file there is no reader, so disable the log even if my.cnf enables it.
     if !slow_log.is_file() {
         command.arg("--slow-query-log=OFF");
     }
@@ -130,7 +129,7 @@ fn tls(command: &mut Command, options: &Options, prefix: &str) {
     }
 }
 
-/// What every server is started with, whoever it is.
+/// Returns the mysqld arguments common to all instances.
 pub fn forced_arguments(level: Acknowledge) -> Vec<String> {
     let plugins = PLUGINS.map(|plugin| format!("--plugin-load-add={plugin}"));
     let forced = FORCED.map(|(name, value, _)| format!("--{}={value}", name.replace('_', "-")));
@@ -142,7 +141,7 @@ pub fn forced_arguments(level: Acknowledge) -> Vec<String> {
         .collect()
 }
 
-/// The server, at the level that the agent's record holds.
+/// Builds the command for the main server.
 pub(crate) fn server(
     options: &Options,
     my_cnf: Option<&Path>,
@@ -170,8 +169,8 @@ pub(crate) fn server(
     command
 }
 
-/// Makes a new data directory. Not synced while it is made: it is worth
-/// nothing until the agent has synced it as a whole.
+/// Builds the command that initializes a data directory. Fsync is disabled because the agent syncs
+/// the whole directory afterwards.
 pub(crate) fn initialise(options: &Options, datadir: &Path) -> Command {
     let mut command = program(options, my_cnf::for_a_while(options).as_deref());
     command
@@ -191,7 +190,7 @@ pub(crate) fn initialise(options: &Options, datadir: &Path) -> Command {
     command
 }
 
-/// Only reads these settings, and says what is wrong with them.
+/// Builds the command that validates `my_cnf`.
 pub(crate) fn trial(options: &Options, my_cnf: &Path) -> Command {
     let mut command = program(options, Some(my_cnf));
     command
@@ -201,7 +200,7 @@ pub(crate) fn trial(options: &Options, my_cnf: &Path) -> Command {
     command
 }
 
-/// A server without a network that receives a clone into another directory.
+/// Builds the command for the temporary clone recipient, which does not listen on TCP.
 pub(crate) fn recipient(options: &Options, socket: &Path, init_file: &Path) -> Command {
     let mut command = program(options, my_cnf::for_a_while(options).as_deref());
     command

@@ -1,7 +1,6 @@
-//! mysqld's slow log, given on as JSON lines: read from a file in the run directory
-//! (mysqld refuses a FIFO: fact 26), whose read part is given back to the system.
-//! mysqld writes a file and waits for nobody. Never decides what is slow, never
-//! switches the log on, and never leaves a line out without saying how many.
+//! Forwards the slow query log as structured logs. mysqld rejects a FIFO (fact 26), so it writes a
+//! file in the run directory, which the agent drains without blocking it. Skipped entries are
+//! counted and reported.
 
 mod budget;
 mod entry;
@@ -19,13 +18,11 @@ use budget::Budget;
 use entry::{Entry, Parser};
 use tail::Tail;
 
-/// Between two looks at a file that has nothing new.
 const PAUSE: Duration = Duration::from_millis(250);
-/// So many looks later, what has no end will get none: its writer died.
+/// Idle polls after which an incomplete entry is flushed, assuming that mysqld crashed.
 const PATIENCE_LOOKS: u32 = 4;
 
-/// Begins to read, in a thread of its own, for ever. Without a file nothing is read,
-/// and mysqld is started with the log off.
+/// Starts the reader thread. If that fails, mysqld is started with the slow log disabled.
 pub(crate) fn follow(options: &Options) {
     let path = options.slow_log();
     let started = Tail::open(&path).and_then(|tail| {
@@ -34,16 +31,16 @@ pub(crate) fn follow(options: &Options) {
             .spawn(move || Reader::new(tail).run())
     });
     if let Err(error) = started {
-        tracing::warn!(%error, file = %path.display(), "the slow log is not read");
+        tracing::warn!(%error, file = %path.display(), "failed to start the slow log reader");
         remove(&path);
     }
 }
 
-/// A file that nobody reads would grow in memory.
+/// Without a reader, the in-memory file would grow indefinitely.
 fn remove(path: &Path) {
     match std::fs::remove_file(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
-            tracing::warn!(%error, file = %path.display(), "not removed");
+            tracing::warn!(%error, file = %path.display(), "failed to remove the slow log");
         }
         Ok(()) | Err(_) => {}
     }
@@ -53,9 +50,9 @@ struct Reader {
     tail: Tail,
     parser: Parser,
     budget: Budget,
-    /// Looks since something came.
+    /// Polls since data was last read.
     quiet: u32,
-    /// The last look failed, and that was said.
+    /// The last read failed, and the error was logged.
     failed: bool,
 }
 
@@ -74,11 +71,11 @@ impl Reader {
         loop {
             let is_quiet = self.look();
             if let Some(skipped) = self.budget.skipped(Instant::now()) {
-                tracing::warn!(target: "mysqld.slow", skipped, "entries of the slow log were skipped: there were too many");
+                tracing::warn!(target: "mysqld.slow", skipped, "skipped slow log entries over the rate limit");
             }
             let strange = self.parser.take_strange();
             if strange > 0 {
-                tracing::warn!(target: "mysqld.slow", lines = strange, "lines of the slow log were skipped: they are of no entry");
+                tracing::warn!(target: "mysqld.slow", lines = strange, "skipped unparsable slow log lines");
             }
             if is_quiet {
                 thread::sleep(PAUSE);
@@ -86,13 +83,13 @@ impl Reader {
         }
     }
 
-    /// Whether there was nothing.
+    /// Forwards new entries. Returns `true` if no data was read.
     fn look(&mut self) -> bool {
         let bytes = match self.tail.read() {
             Ok(bytes) => bytes,
             Err(error) => {
                 if !self.failed {
-                    tracing::warn!(%error, "reading the slow log");
+                    tracing::warn!(%error, "failed to read the slow log");
                 }
                 self.failed = true;
                 return true;
@@ -107,7 +104,7 @@ impl Reader {
             return false;
         }
         self.quiet = self.quiet.saturating_add(1);
-        // mysqld writes an entry at once: after a pause the last one is whole.
+        // mysqld writes each entry at once, so the last one is complete after a pause.
         let entry = match self.quiet {
             1 => None,
             looks if looks <= PATIENCE_LOOKS => self.parser.whole(),

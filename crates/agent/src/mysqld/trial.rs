@@ -1,6 +1,5 @@
-//! Settings that are tried before any server is restarted for them, by mysqld itself
-//! (`--validate-config`, Reference Manual 7.1.3; a tenth of a second). Never touches the
-//! server that runs, nor its data.
+//! Validates a my.cnf before a rolling restart, using `mysqld --validate-config` (Reference Manual
+//! 7.1.3; about 0.1 s). The running server is only queried, not changed.
 
 use std::{collections::BTreeSet, fmt::Write, fs, sync::Arc, time::Duration};
 
@@ -16,17 +15,17 @@ use crate::{
 
 const BOUND: Duration = Duration::from_secs(10);
 
-/// Those that are loaded from files.
+/// Dynamically loaded plugins.
 const PLUGINS: &str =
     "SELECT plugin_name AS name FROM information_schema.plugins WHERE plugin_library IS NOT NULL";
 
-/// Without one that is named mysqld does not start.
+/// mysqld fails to start if a configured default engine is unavailable.
 const ENGINES: &str =
     "SELECT engine AS name FROM information_schema.engines WHERE support IN ('YES', 'DEFAULT')";
 const AUTHENTICATION: &str = "SELECT plugin_name AS name FROM information_schema.plugins \
      WHERE plugin_type = 'AUTHENTICATION' AND plugin_status = 'ACTIVE'";
 
-/// What mysqld makes of a my.cnf.
+/// Checks whether mysqld would accept `my_cnf`.
 pub(crate) async fn try_out(agent: &Arc<Agent>, my_cnf: &str) -> Result<Tried, ActError> {
     let plugins = {
         let running = running(agent)?;
@@ -41,40 +40,41 @@ pub(crate) async fn try_out(agent: &Arc<Agent>, my_cnf: &str) -> Result<Tried, A
     };
     let io = |doing| move |source| ActError::Io { doing, source };
     let file = agent.options.run_dir.join("trial.cnf");
-    fs::write(&file, loosened(my_cnf, &plugins)).map_err(io("writing settings to be tried"))?;
+    fs::write(&file, loosened(my_cnf, &plugins))
+        .map_err(io("write the configuration to validate"))?;
     let child = agent
         .children
         .start(&mut settings::trial(&agent.options, &file))
-        .map_err(io("starting mysqld --validate-config"))?;
+        .map_err(io("start mysqld --validate-config"))?;
     let Ok(ended) = timeout(BOUND, child.wait()).await else {
         child.kill().await;
         return Err(ActError::NotReached(
-            "mysqld --validate-config did not end".to_owned(),
+            "mysqld --validate-config timed out".to_owned(),
         ));
     };
     child.log.read_to_end().await;
-    // What a plugin calls wrong of a setting that may be unknown is an error in the log, and
-    // mysqld ends well.
-    let failed = (ended.code != Some(0)).then(|| format!("{ended:?}"));
+    // An invalid value for a `loose_` plugin option logs an error, but mysqld exits with 0.
+    let failed =
+        (ended.code != Some(0)).then(|| format!("mysqld --validate-config failed ({ended})"));
     Ok(Tried {
         refused: child.log.last_error().or(failed),
     })
 }
 
-/// What a trial cannot know, since it has neither data nor tables, and starts no engine.
+/// Checks settings that `--validate-config` cannot, because it loads no data or engines.
 async fn refused_by_the_server(
     session: &mut Session,
     my_cnf: &str,
 ) -> Result<Option<String>, SqlError> {
     for (name, value) in settings_in(my_cnf) {
         let refused = match name.as_str() {
-            // Chosen when a data directory is made (Reference Manual, `lower_case_table_names`,
-            // `innodb_page_size`, `innodb_data_file_path`).
+            // These are fixed when the data directory is initialized.
             "lower_case_table_names" | "innodb_page_size" | "innodb_data_file_path" => {
                 other_data(session, &name, value).await?
             }
             "default_time_zone" if !knows_time_zone(session, value).await? => Some(format!(
-                "default_time_zone = {value} is not known to this server: write an offset such as +09:00"
+                "default_time_zone = {value} is not known to this server; use an offset such as \
+                 +09:00"
             )),
             "default_storage_engine" | "default_tmp_storage_engine" => {
                 unknown(session, ENGINES, &[value]).await?.map(|engine| {
@@ -109,11 +109,14 @@ async fn other_data(
     let made_with = made_with.first().and_then(|row| text(row, "value"));
     let another = made_with.filter(|it| it.to_ascii_lowercase() != bytes(unquoted(value)));
     Ok(another.map(|made_with| {
-        format!("the data was made with {name} = {made_with}, and cannot be read with {value}")
+        format!(
+            "the data directory was initialized with {name} = {made_with}, which cannot be \
+             changed to {value}"
+        )
     }))
 }
 
-/// `*`, `*:plugin` or `plugin`, as a factor of `authentication_policy` names it.
+/// Extracts the plugin from an `authentication_policy` factor: `*`, `*:plugin` or `plugin`.
 fn plugin_of(factor: &str) -> &str {
     let factor = factor.trim();
     factor
@@ -122,7 +125,7 @@ fn plugin_of(factor: &str) -> &str {
         .trim_matches('*')
 }
 
-/// The first of them that the server does not list. An empty name is nobody's.
+/// Returns the first non-empty name that the query does not list.
 async fn unknown(
     session: &mut Session,
     list: &str,
@@ -139,7 +142,7 @@ async fn unknown(
     Ok(unknown.next().map(str::to_owned))
 }
 
-/// Names of zones are in tables, which are empty where nobody filled them.
+/// Named time zones work only if the time zone tables have been loaded.
 async fn knows_time_zone(session: &mut Session, zone: &str) -> Result<bool, SqlError> {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "/_+-:".contains(letter);
     let zone = unquoted(zone);
@@ -151,7 +154,7 @@ async fn knows_time_zone(session: &mut Session, zone: &str) -> Result<bool, SqlE
     Ok(rows.first().is_some_and(|row| text(row, "value").is_some()))
 }
 
-/// Every setting in a file, by the name that the server has for it.
+/// Returns each setting with its canonical variable name.
 fn settings_in(my_cnf: &str) -> impl Iterator<Item = (String, &str)> {
     let pairs = my_cnf.lines().filter_map(|line| line.split_once('='));
     pairs.map(|(name, value)| (canonical(name), value.trim()))
@@ -165,7 +168,7 @@ fn canonical(name: &str) -> String {
     name.trim().to_ascii_lowercase().replace('-', "_")
 }
 
-/// `16k` as the server says it.
+/// Expands a size such as `16k` to bytes, as the server reports it.
 fn bytes(value: &str) -> String {
     let value = value.to_ascii_lowercase();
     let thousands = value
@@ -174,8 +177,7 @@ fn bytes(value: &str) -> String {
     thousands.map_or(value, |number| (number * 1024).to_string())
 }
 
-/// Plugins and components are not loaded for a trial, and their settings would be unknown:
-/// they are marked as such that may be.
+/// Adds `loose_` to plugin and component options, which validation would reject as unknown.
 fn loosened(my_cnf: &str, plugins: &BTreeSet<String>) -> String {
     let mut trial = String::new();
     for line in my_cnf.lines() {

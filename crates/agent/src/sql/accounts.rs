@@ -1,5 +1,5 @@
-//! System accounts. Never binlogged; an instance's account opens only with that
-//! instance's certificate, and has no password worth knowing.
+//! Manages system accounts without binlogging. Replication accounts authenticate with the
+//! instance's certificate and have no password.
 
 use std::{collections::BTreeSet, fmt::Write, time::Duration};
 
@@ -10,13 +10,12 @@ use crate::certificate::SubjectPattern;
 
 /// The agent's own account.
 pub(crate) const AGENT: &str = "katazuke_agent@localhost";
-/// Its user name.
 pub(crate) const AGENT_USER: &str = "katazuke_agent";
-/// The account of people, for what the application's may not.
+/// The account for interactive administration.
 pub(crate) const ADMINISTRATOR: &str = "katazuke_admin";
-/// Whether a row of mysql.user is a replication account.
+/// SQL condition that selects replication accounts in `mysql.user`.
 pub(crate) const REPLICATES: &str = "LEFT(user, 3) = 'kz_'";
-/// Longest user name of MySQL.
+/// MySQL's limit on user name length.
 const USER_LENGTH_MAX: usize = 32;
 
 /// The replication account of one instance.
@@ -27,7 +26,7 @@ pub(crate) struct Account {
 }
 
 impl Account {
-    /// By its name as a peer. The certificate is the instance's, whatever volume it has.
+    /// The user name depends on the volume generation; the certificate subject does not.
     pub(crate) fn new(peer: &str, subjects: &SubjectPattern) -> Self {
         Self {
             user: user(peer),
@@ -35,9 +34,8 @@ impl Account {
         }
     }
 
-    /// Statements after which the instance can replicate and clone from here,
-    /// also while this server is offline (fact 10). No password, given as its hash: rules
-    /// for passwords (`validate_password`) are for those that are typed.
+    /// Returns statements that allow the instance to replicate and clone, even in `offline_mode`
+    /// (fact 10). The empty password is given as a hash, which `validate_password` does not check.
     pub(crate) fn open(&self) -> [String; 3] {
         let Self { user, subject } = self;
         let subject = subject.replace('\\', "\\\\").replace('\'', "''");
@@ -57,8 +55,8 @@ impl Account {
     }
 }
 
-/// A new one. The end is there for rules for passwords, which may be strict: it has letters
-/// of both cases, digits and other signs, none of them special to a shell or an option file.
+/// Generates a random password. The fixed suffix satisfies strict password policies, using no
+/// characters that are special in a shell or an option file.
 pub(crate) fn password() -> String {
     format!("{}-QzXvKwJq.QzXvKwJq:7391_7391", uuid::Uuid::new_v4())
 }
@@ -79,14 +77,13 @@ pub(crate) fn user(peer: &str) -> String {
     short
 }
 
-/// Whether an account is named like one of ours, of whichever instance.
+/// Whether `user` has the prefix of operator-managed replication accounts.
 pub(crate) fn is_of_an_instance(user: &str) -> bool {
     user.starts_with("kz_")
 }
 
-/// Opens these accounts and locks all others that are named like one of ours;
-/// those of instances that are not wanted any more go. Whoever replicates with one
-/// of either is cut off. The session must be allowed to write; nothing is binlogged.
+/// Unlocks the accounts of `peers`. Other replication accounts are locked, or dropped if obsolete,
+/// and disconnected. The session must be able to write. Nothing is binlogged.
 pub(crate) async fn keep_only(
     session: &mut Session,
     peers: &[Account],
@@ -98,7 +95,7 @@ pub(crate) async fn keep_only(
     done
 }
 
-/// Whether the replication accounts that are not locked are those of these peers.
+/// Whether exactly the accounts of `peers` are unlocked.
 pub(crate) async fn open_to_only(
     session: &mut Session,
     peers: &[Account],
@@ -141,19 +138,19 @@ async fn keep_only_unlogged(
     cut_off(session, &others).await
 }
 
-/// How often it is looked whether locked users are gone, and after how many looks whoever
-/// is still logging in is cut off: a login takes milliseconds, and most are of clients.
+/// Polls to wait for locked users to disconnect, and polls before unfinished logins are killed.
+/// Logins take milliseconds, and most come from applications.
 const LOOKS_MAX: u32 = 100;
 const LOOKS_AT_LOGINS: u32 = 25;
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
-/// Who is logging in and has no name yet.
+/// Connections that have not authenticated yet.
 const NAMELESS: &str = "SELECT processlist_id AS id FROM performance_schema.threads \
      WHERE name='thread/sql/one_connection' AND processlist_id IS NOT NULL \
      AND processlist_user IS NULL";
 
-/// Whoever is not seen is not proved to be gone: without `performance_schema`, or with too
-/// few places in it, a connection has no row and acknowledges all the same.
+/// Fails if `performance_schema` is disabled or has lost threads. An unlisted connection could
+/// still acknowledge commits.
 async fn sees_everybody(session: &mut Session) -> Result<(), SqlError> {
     const SIGHT: &str = "SELECT (SELECT COUNT(*) FROM performance_schema.threads \
          WHERE processlist_id = CONNECTION_ID()) AS own, variable_value AS lost \
@@ -166,15 +163,17 @@ async fn sees_everybody(session: &mut Session) -> Result<(), SqlError> {
         (own, lost) => Err(SqlError::Answer {
             statement: SIGHT.to_owned(),
             what: format!(
-                "own connection {own:?}, connections without a row {lost:?}: nobody can tell who is connected. Remove performance_schema* from the settings"
+                "performance_schema does not list all connections (rows for this connection: {}, \
+                 lost threads: {}). Remove the performance_schema* settings from spec.config",
+                own.unwrap_or("unknown"),
+                lost.unwrap_or("unknown")
             ),
         }),
     }
 }
 
-/// Ends the connections of these users, and confirms that they are gone. Whoever is just
-/// logging in may have found its account open still, so it is waited for until it has a
-/// name; whoever comes later finds the account locked.
+/// Kills the connections of `users` and confirms that they are closed. Also waits for logins in
+/// progress, which may have passed the account lock check already.
 async fn cut_off(session: &mut Session, users: &[String]) -> Result<(), SqlError> {
     if users.is_empty() {
         return Ok(());
@@ -187,7 +186,7 @@ async fn cut_off(session: &mut Session, users: &[String]) -> Result<(), SqlError
     );
     let mut logging_in = ids(session, NAMELESS).await?;
     for look in 0..LOOKS_MAX {
-        // After the nameless: a name that one of them got meanwhile is seen here.
+        // Query this second, to include connections that have just authenticated.
         let mut to_end = ids(session, &named).await?;
         if logging_in.is_empty() && to_end.is_empty() {
             return Ok(());
@@ -204,7 +203,7 @@ async fn cut_off(session: &mut Session, users: &[String]) -> Result<(), SqlError
     }
     Err(SqlError::Answer {
         statement: named,
-        what: "locked users stay connected".to_owned(),
+        what: "locked accounts are still connected".to_owned(),
     })
 }
 
@@ -213,12 +212,11 @@ async fn ids(session: &mut Session, statement: &str) -> Result<BTreeSet<String>,
     Ok(rows.iter().filter_map(|row| text(row, "id")).collect())
 }
 
-/// KILL.
 pub(crate) async fn kill(session: &mut Session, id: &str) -> Result<(), SqlError> {
     ignore_gone(session.run(&format!("KILL {id}")).await)
 }
 
-/// A thread that is gone already is as good as killed.
+/// Treats an unknown thread ID as a successful KILL.
 pub(crate) fn ignore_gone(killed: Result<(), SqlError>) -> Result<(), SqlError> {
     const NO_SUCH_THREAD: u16 = 1094;
     match killed {
@@ -227,7 +225,7 @@ pub(crate) fn ignore_gone(killed: Result<(), SqlError>) -> Result<(), SqlError> 
     }
 }
 
-/// Ends every client session: not the system's, not the agent's, not the peers'.
+/// Kills all sessions except those of the system, the agent and peers.
 pub(crate) async fn kill_clients(session: &mut Session) -> Result<(), SqlError> {
     sees_everybody(session).await?;
     let clients = session
@@ -239,7 +237,7 @@ pub(crate) async fn kill_clients(session: &mut Session) -> Result<(), SqlError> 
     Ok(())
 }
 
-/// The clients, as the FROM of a query.
+/// FROM and WHERE clauses that select client sessions.
 pub(crate) const CLIENTS: &str = "FROM performance_schema.threads WHERE type='FOREGROUND' \
      AND processlist_id IS NOT NULL AND processlist_user IS NOT NULL \
      AND processlist_user NOT IN ('katazuke_agent','event_scheduler','system user') \

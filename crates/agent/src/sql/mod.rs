@@ -1,5 +1,4 @@
-//! The agent's statements. Never waits without a bound, never asks anything
-//! that hangs behind waiting commits (fact 8).
+//! SQL access to the local mysqld: sessions, state queries and account management.
 
 pub(crate) mod accounts;
 pub(crate) mod observe;

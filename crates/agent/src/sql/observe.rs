@@ -1,5 +1,5 @@
-//! What a running server says, in one round. Only statements that answer while
-//! commits are stuck (fact 8). Never decides anything.
+//! Reads the state of a running server, using only statements that do not block behind stalled
+//! commits (fact 8).
 
 use std::{collections::BTreeMap, path::Path, time::Duration};
 
@@ -26,64 +26,62 @@ const REPLICA: &str = "SHOW REPLICA STATUS";
 const HEARTBEATS: &str = "SELECT count_received_heartbeats AS heartbeats \
      FROM performance_schema.replication_connection_status WHERE channel_name=''";
 
-/// What holds an applier up is asked for when it is so far behind.
+/// Replication lag above which the applier's lock waits are queried.
 const LAG_SECONDS: u64 = 10;
 const APPLIER_WAITS: &str = "SELECT processlist_state AS lock_waited_for \
      FROM performance_schema.threads \
      WHERE name IN ('thread/sql/replica_worker', 'thread/sql/replica_sql') \
      AND processlist_state LIKE 'Waiting for % lock' LIMIT 1";
 
-/// Attempts at the last binlog after the first, and the pause between them.
 const BINLOG_RETRIES: u32 = 5;
 const BINLOG_RETRY: Duration = Duration::from_millis(5);
 
-/// What one round gave.
+/// The result of one poll.
 #[derive(Debug)]
 pub(crate) struct Observation {
     pub(crate) number: u64,
-    /// `read_only` is the variable; whether it counts is decided by who knows
-    /// which SET returned (fact 9).
+    /// `read_only` is the raw variable. The caller must check that the SET has returned (fact 9).
     pub(crate) server: Server,
-    /// What it proves of what was received is decided by who knows since when.
+    /// The current value, which does not cover transactions received earlier.
     pub(crate) sync_relay_log: u32,
-    /// Whatever commits here is fsynced before it is a commit.
+    /// `sync_binlog` and `innodb_flush_log_at_trx_commit` are both 1.
     pub(crate) commits_are_synced: bool,
-    /// A write of a client is refused, or will be: the variables, whoever set them.
+    /// `read_only` or `super_read_only` is set.
     pub(crate) refuses_writes: bool,
-    /// Replicas that acknowledge to this source, as it believes.
+    /// Connected semi-sync replicas, according to this source.
     pub(crate) ackers: u32,
-    /// What its applier leaves out, in the server's words.
+    /// The first replication filter found, as `name=value`.
     pub(crate) filter: Option<String>,
-    /// Changes when the receiver hears from its source.
+    /// Changes when the receiver gets an event or heartbeat.
     pub(crate) source_pulse: Option<Pulse>,
 }
 
-/// The life sign of a source.
+/// Counters that show whether the replication source is alive.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Pulse {
     /// The receiver is connected.
     pub(crate) attached: bool,
-    /// Heartbeats received, position reached.
+    /// The heartbeat count and the received position.
     pub(crate) beat: (Option<String>, BinlogPosition),
 }
 
-/// What was so when a round began.
+/// Agent state captured at the start of a poll.
 #[derive(Debug, Clone)]
 pub(crate) struct Begun {
-    /// Rounds of one server, in order.
+    /// Sequence number within one mysqld process.
     pub(crate) number: u64,
-    /// The highest version whose order had been obeyed.
+    /// Highest version of any successful command.
     pub(crate) as_of: Stamp,
-    /// Whose replication accounts were open; `None` while that changed.
+    /// Peers with unlocked replication accounts, or `None` during a change.
     pub(crate) open_to: Option<Vec<String>>,
 }
 
-/// How long to wait for each answer.
+/// How long to wait for each query.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Patience {
-    /// As long as it takes: the kept connection of the poll.
+    /// For the polling connection, which must not be dropped.
     Endless,
-    /// The ordinary bound.
+    /// The default statement timeout.
     Bounded,
 }
 
@@ -98,8 +96,8 @@ pub(crate) async fn rows(
     }
 }
 
-/// R at this moment. What was applied is read last: an order of ours forgets a source,
-/// and what was received from it, when all of it is there.
+/// Returns the union of retrieved and executed GTIDs. The executed set is read last, because a
+/// concurrent command may reset the retrieved set once it is applied.
 pub(crate) async fn received(
     session: &mut Session,
     patience: Patience,
@@ -115,8 +113,8 @@ pub(crate) async fn received(
     Ok(received)
 }
 
-/// A rotation or a purge under way is over soon. Never a position that was not
-/// read: every replica would seem to have received what is before it.
+/// Reads the end of the binlog, retrying during a rotation or purge. There is no fallback position,
+/// because it would make every replica appear caught up.
 async fn binlog_end(
     datadir: &Path,
     binlog: &std::sync::Mutex<LiveBinlog>,
@@ -129,14 +127,14 @@ async fn binlog_end(
             Err(error) if attempts == BINLOG_RETRIES => {
                 return Err(SqlError::Binlog(error));
             }
-            Err(error) => tracing::debug!(%error, "the last binlog was not read"),
+            Err(error) => tracing::debug!(%error, "failed to read the current binlog; retrying"),
         }
         attempts += 1;
         tokio::time::sleep(BINLOG_RETRY).await;
     }
 }
 
-/// One round of questions.
+/// Polls the server once.
 pub(crate) async fn observe(
     session: &mut Session,
     patience: Patience,
@@ -148,7 +146,7 @@ pub(crate) async fn observe(
     let variables = Answer::first(VARIABLES, &variables)?;
     let status = status(&rows(session, STATUS, patience).await?);
     let replica = rows(session, REPLICA, patience).await?;
-    // After `executed`: a waiter is in the one or in the other.
+    // Read after `gtid_executed`, so that a waiting commit is in at least one of the sets.
     let (binlog_end, last_binlog_gtids) = binlog_end(datadir, binlog).await?;
     let count = format!("SELECT COUNT(*) AS clients {CLIENTS}");
     let clients = rows(session, &count, patience).await?;
@@ -240,7 +238,7 @@ fn replication_of(
     let receiver = match row.required("Replica_IO_Running")?.as_str() {
         "Yes" => Receiver::Yes,
         "No" => Receiver::No,
-        // Anything else is not stopped.
+        // Treat unknown states as not stopped.
         _ => Receiver::Connecting,
     };
     let error = |number: &str, message: &str| {
@@ -295,8 +293,8 @@ fn filter_of(row: &Answer<'_>) -> Option<String> {
     FILTERS.into_iter().find_map(set)
 }
 
-/// "Error connecting to source '…'. This was attempt 7/0, with a delay of 1 seconds
-/// between attempts. Message: …": what ticks is no news, and would wake the operator.
+/// Removes "This was attempt 7/0, …" from a receiver error. The changing counter would trigger a
+/// reconciliation on every retry.
 fn without_count(error: String) -> String {
     let counted = error.split_once(" This was attempt ");
     let parts = counted.and_then(|(before, rest)| {
@@ -306,7 +304,7 @@ fn without_count(error: String) -> String {
     parts.unwrap_or(error)
 }
 
-/// One row of an answer, with the statement for messages.
+/// A result row, with its statement for error messages.
 struct Answer<'a> {
     statement: &'static str,
     row: &'a Row,
@@ -318,7 +316,7 @@ impl<'a> Answer<'a> {
             Some(row) => Ok(Self { statement, row }),
             None => Err(SqlError::Answer {
                 statement: statement.to_owned(),
-                what: "no row".to_owned(),
+                what: "no rows returned".to_owned(),
             }),
         }
     }
@@ -353,7 +351,7 @@ impl<'a> Answer<'a> {
     }
 }
 
-/// Forced settings that are not as forced.
+/// Returns the forced variables that differ from their required values.
 pub(crate) async fn drift(
     session: &mut Session,
     forced: &[(&'static str, String)],

@@ -1,6 +1,5 @@
-//! One connection to our own mysqld, every statement with a bound. A statement
-//! that did not come back leaves the connection unusable: it is dropped, and
-//! the session connects again when it is needed.
+//! A connection to the local mysqld with statement timeouts. After a timeout the connection is
+//! dropped, and the next statement reconnects.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -10,45 +9,40 @@ use tokio::time::timeout;
 
 use crate::volume::live_binlog::LiveBinlogError;
 
-/// Ordinary statements of the agent.
+/// Default statement timeout.
 pub(crate) const BOUND: Duration = Duration::from_secs(5);
-/// A login; longer means alive but stuck (fact 7).
+/// A slower login indicates that mysqld is running but blocked (fact 7).
 const LOGIN_BOUND: Duration = Duration::from_secs(2);
-/// What `spec.config`, or somebody's SET GLOBAL, may have changed for every new session,
-/// and what our statements mean rests on: with NO_BACKSLASH_ESCAPES a pattern matches
-/// nobody, without autocommit our own transaction stands in the way of a freeze, and a
-/// limit hides those who are to be locked out. A session has its own.
+/// Overrides user-configurable defaults that would break the agent's statements. For example,
+/// NO_BACKSLASH_ESCAPES changes patterns, disabled autocommit would block `super_read_only`, and a
+/// select limit would hide accounts that must be locked.
 pub(crate) const OWN_SETTINGS: &str = "SET SESSION \
      sql_mode='ONLY_FULL_GROUP_BY,STRICT_TRANS_TABLES,NO_ENGINE_SUBSTITUTION', \
      SESSION autocommit=1, SESSION completion_type=0, SESSION transaction_read_only=0, \
      SESSION transaction_isolation='REPEATABLE-READ', SESSION sql_safe_updates=0, \
      SESSION sql_select_limit=18446744073709551615, SESSION sql_big_selects=1, \
      SESSION max_execution_time=0, SESSION sql_require_primary_key=0";
-/// As long as it takes.
+/// Effectively unlimited.
 const ENDLESS: Duration = Duration::from_hours(8760);
 
-/// What the server, or its silence, answered.
+/// A login or query failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SqlError {
-    /// New logins do not come through.
-    #[error("logging in: no answer within {} ms", LOGIN_BOUND.as_millis())]
+    #[error("login to mysqld timed out after {} ms", LOGIN_BOUND.as_millis())]
     LoginUnanswered,
-    /// Login refused.
-    #[error("logging in: {0}")]
+    #[error("failed to log in to mysqld: {0}")]
     Login(mysql_async::Error),
-    /// No answer within the bound.
-    #[error("`{statement}`: no answer within {} ms", .bound.as_millis())]
+    #[error("`{statement}` timed out after {} ms", .bound.as_millis())]
     Unanswered { statement: String, bound: Duration },
-    /// An error of the server or of the connection.
-    #[error("`{statement}`: {source}")]
+    /// A server or connection error.
+    #[error("`{statement}` failed: {source}")]
     Statement {
         statement: String,
         source: mysql_async::Error,
     },
-    /// The answer has not the form that was expected.
-    #[error("`{statement}`: unexpected answer, {what}")]
+    #[error("unexpected result from `{statement}`: {what}")]
     Answer { statement: String, what: String },
-    /// The binlog's end, which is read from the files.
+    /// The binlog position could not be read from disk.
     #[error(transparent)]
     Binlog(LiveBinlogError),
 }
@@ -71,7 +65,7 @@ impl SqlError {
     }
 }
 
-/// How to log in.
+/// The socket and credentials for a session.
 #[derive(Debug, Clone)]
 pub(crate) struct Login {
     pub(crate) socket: PathBuf,
@@ -79,7 +73,7 @@ pub(crate) struct Login {
     pub(crate) password: String,
 }
 
-/// One connection, kept.
+/// A persistent connection that reconnects on demand.
 #[derive(Debug)]
 pub(crate) struct Session {
     login: Login,
@@ -87,18 +81,18 @@ pub(crate) struct Session {
 }
 
 impl Session {
-    /// Logs in when it is first used.
+    /// Creates a session that connects on first use.
     pub(crate) const fn closed(login: Login) -> Self {
         Self { login, conn: None }
     }
 
-    /// Logs in.
+    /// Connects immediately.
     pub(crate) async fn open(login: Login) -> Result<Self, SqlError> {
         Self::open_within(login, LOGIN_BOUND).await
     }
 
-    /// Logs in, as long as it takes: a login that is given up keeps its place among
-    /// the server's connections until what holds it up is over.
+    /// Connects without a timeout. An abandoned login would occupy a server connection until it is
+    /// unblocked.
     pub(crate) async fn open_patiently(login: Login) -> Result<Self, SqlError> {
         Self::open_within(login, ENDLESS).await
     }
@@ -114,7 +108,7 @@ impl Session {
             .socket(Some(self.login.socket.to_string_lossy()))
             .user(Some(&self.login.user))
             .pass(Some(&self.login.password))
-            // Given, so that the driver asks nothing at login.
+            // Set explicitly so that the driver does not query them at login.
             .max_allowed_packet(Some(64 * 1024 * 1024))
             .wait_timeout(Some(31_536_000))
             .prefer_socket(false);
@@ -131,7 +125,7 @@ impl Session {
         Ok(conn)
     }
 
-    /// Rows of a statement.
+    /// Runs a query with the given timeout.
     pub(crate) async fn rows_within(
         &mut self,
         statement: &str,
@@ -162,18 +156,17 @@ impl Session {
         }
     }
 
-    /// Rows of a statement that is never let go, for the connection that must
-    /// not be lost while the server is stuck. Waits as long as it takes.
+    /// Runs a query without a timeout, to keep the connection while mysqld is blocked.
     pub(crate) async fn rows_patiently(&mut self, statement: &str) -> Result<Vec<Row>, SqlError> {
         self.rows_within(statement, ENDLESS).await
     }
 
-    /// Rows within the ordinary bound.
+    /// Runs a query with the default timeout.
     pub(crate) async fn rows(&mut self, statement: &str) -> Result<Vec<Row>, SqlError> {
         self.rows_within(statement, BOUND).await
     }
 
-    /// The set in a column of the first row; `None` without a row or a value.
+    /// Parses a GTID set from the first row. Returns `None` if there is no row or value.
     pub(crate) async fn gtids(
         &mut self,
         statement: &str,
@@ -188,12 +181,12 @@ impl Session {
         })
     }
 
-    /// A statement without rows.
+    /// Executes a statement with the default timeout.
     pub(crate) async fn run(&mut self, statement: &str) -> Result<(), SqlError> {
         self.rows_within(statement, BOUND).await.map(drop)
     }
 
-    /// A statement without rows, with a bound of its own.
+    /// Executes a statement with the given timeout.
     pub(crate) async fn run_within(
         &mut self,
         statement: &str,
@@ -203,7 +196,7 @@ impl Session {
     }
 }
 
-/// Passwords do not belong in messages.
+/// Removes the password from a statement for use in error messages.
 fn redacted(statement: &str) -> String {
     let upper = statement.to_uppercase();
     match upper.find(" BY '") {

@@ -1,8 +1,8 @@
-//! Keeps what holds a tail before the tail is undone; mysqlbinlog reads it.
-//! Files that go with all data are kept as hard links: no space, no copying. Of
-//! a file that is cut the tail is copied: a second name of it would be cut too.
-//! Never removes anything: what is dropped is dropped by [`removal`], for a
-//! human or for its age.
+//! Rollback archives: transactions saved before a rollback, in files that mysqlbinlog can read.
+//!
+//! Logs that will be deleted are hard-linked, which needs no space. Transactions in a binlog that
+//! will be truncated are copied, because a link would be truncated too. See [`removal`] for
+//! deletion.
 
 mod manifest;
 pub(crate) mod removal;
@@ -26,21 +26,18 @@ use super::{
 };
 use manifest::{Lock, MANIFEST, describe};
 
-/// Could not keep the tail.
+/// A rollback archive could not be written.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ArchiveError {
-    /// Which files.
     #[error(transparent)]
     Index(#[from] OnDiskError),
-    /// A file.
-    #[error("archiving {path}: {source}")]
+    #[error("failed to archive {path}: {source}")]
     Keep { path: PathBuf, source: io::Error },
-    /// The description.
-    #[error("encoding the manifest: {0}")]
+    #[error("failed to encode the archive manifest: {0}")]
     Encode(#[from] serde_json::Error),
 }
 
-/// Whose tail goes, what of its server stays, and how it goes.
+/// The server, retained GTIDs and method of a rollback.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Undone<'a> {
     pub(crate) uuid: Uuid,
@@ -74,7 +71,7 @@ impl Undone<'_> {
     }
 }
 
-/// Which of the logs hold the tail.
+/// The logs to include in an archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Logs {
     /// Binlogs and relay logs.
@@ -83,7 +80,7 @@ pub(crate) enum Logs {
     Relay,
 }
 
-/// Keeps the logs that hold `tail`, fsynced; the same tail twice is once.
+/// Hard-links and fsyncs the logs that hold the transactions to roll back. Idempotent.
 pub(crate) fn keep(
     datadir: &Path,
     archive_dir: &Path,
@@ -114,8 +111,7 @@ pub(crate) fn keep(
     describe(archive_dir, undone.manifest(name, tail, bytes))
 }
 
-/// Keeps the tail of a binlog that is to be cut, fsynced: a binlog of its own,
-/// with the head of the whole one. Where it is kept already, nothing is done.
+/// Copies the binlog header and the range to truncate into a new, fsynced binlog. Idempotent.
 pub(crate) fn keep_cut(
     binlog: &Path,
     archive_dir: &Path,
@@ -139,7 +135,7 @@ pub(crate) fn keep_cut(
     describe(archive_dir, undone.manifest(name, &cut.gtids, bytes))
 }
 
-/// The head of a binlog and its tail, one after the other.
+/// Reads the binlog header followed by the range to truncate.
 fn tail(binlog: &Path, cut: &Cut) -> io::Result<impl Read + use<>> {
     let head = File::open(binlog)?.take(cut.head);
     let mut tail = File::open(binlog)?;
@@ -176,8 +172,7 @@ fn within(directory: &Path, path: &Path) -> PathBuf {
     directory.join(path.file_name().unwrap_or(path.as_os_str()))
 }
 
-/// The first directory of this name that holds nothing else: no other tail, and
-/// no other file under the name of one of these.
+/// Picks the first directory `name`, `name-2`, … without a conflicting manifest or file.
 fn place(
     archive_dir: &Path,
     name: &str,
@@ -198,11 +193,11 @@ fn place(
     }
 }
 
-/// No other tail's.
+/// Whether the directory has no manifest, or one for the same GTIDs.
 fn is_of(directory: &Path, tail: &GtidSet) -> Result<bool, ArchiveError> {
     let manifest = directory.join(MANIFEST);
     match fs::read(&manifest) {
-        // What cannot be read is somebody else's.
+        // Treat an unparsable manifest as belonging to another archive.
         Ok(content) => {
             Ok(serde_json::from_slice::<Archive>(&content)
                 .is_ok_and(|archive| archive.gtids == *tail))
@@ -236,7 +231,8 @@ fn are_absent_or_linked(directory: &Path, files: &[PathBuf]) -> Result<bool, Arc
     Ok(true)
 }
 
-/// The last two binlogs, or all of them when the tail is older; all relay logs.
+/// Returns all relay logs and, if requested, the last two binlogs. Includes all binlogs if the
+/// transactions to roll back are older.
 fn files(
     datadir: &Path,
     on_disk: &OnDisk,

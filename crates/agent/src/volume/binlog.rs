@@ -1,8 +1,8 @@
-//! GTIDs of a binlog or relay log, from event headers. Bytes in, values out;
-//! never trusts a length, never holds more than one small event in memory.
+//! Extracts GTIDs from a binlog or relay log. Lengths are validated, and at most one event is
+//! buffered.
 //!
-//! A transaction counts once its last event is there: a torn one at the end is
-//! cut off by mysqld itself and was never sent as a whole.
+//! A transaction counts only once its last event is present. mysqld truncates a partial transaction
+//! at the end of a file, and no replica can have received it in full.
 
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
 
@@ -11,14 +11,14 @@ use gtid::{Gtid, GtidSet, Interval, Uuid};
 const MAGIC: [u8; 4] = [0xfe, b'b', b'i', b'n'];
 const MAGIC_ENCRYPTED: [u8; 4] = [0xfd, b'b', b'i', b'n'];
 const HEADER: usize = 19;
-/// Where the flags are in it.
+/// Offset of the flags in the event header.
 const FLAGS: usize = 17;
 /// Enough of a Query event to see whether it is BEGIN, for every database name.
 const QUERY_PREFIX: u64 = 4 * 1024;
-/// Largest Previous_gtids or Gtid event that is believed.
+/// Maximum bytes read from a Previous_gtids event.
 const GTID_EVENT_BYTES_MAX: u64 = 256 * 1024 * 1024;
 const IN_USE: u8 = 1;
-/// A file in which more intervals alternate is nobody's tail.
+/// The order is not reported for files with more GTID intervals than this.
 const ORDER_MAX: usize = 64;
 
 /// Event types, as numbered in the file format.
@@ -36,39 +36,37 @@ mod kind {
     pub(super) const GTID_TAGGED: u8 = 42;
 }
 
-/// Why a file proves nothing.
+/// A log file could not be parsed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum BinlogError {
-    /// fact 19
-    #[error("encrypted")]
+    /// The agent cannot read encrypted logs (fact 19).
+    #[error("the file is encrypted")]
     Encrypted,
-    /// Neither magic.
-    #[error("not a binlog")]
+    /// The magic number is unknown.
+    #[error("the file is not a binlog")]
     NotABinlog,
-    /// An event that does not hold what its type says.
-    #[error("damaged event of type {kind} at {at}")]
+    #[error("corrupt event of type {kind} at offset {at}")]
     Damaged { kind: u8, at: u64 },
-    /// The file system.
     #[error("{0}")]
     Io(#[from] io::Error),
 }
 
-/// What one file holds, and how far it was read: reading can go on from here.
+/// The resumable state of a scan of one file.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Scan {
-    /// Previous_gtids: what was in the files before.
+    /// The Previous_gtids event: transactions in earlier files.
     pub(crate) previous: GtidSet,
     /// Transactions that are complete in this file.
     pub(crate) gtids: GtidSet,
-    /// The same in the order of the file.
+    /// The same transactions in file order.
     pub(crate) order: FileOrder,
-    /// The format description's flag (fact 4).
+    /// The in-use flag of the format description event, which stays set after a crash (fact 4).
     pub(crate) in_use: bool,
     /// There is a Stop event: a clean shutdown.
     pub(crate) stopped: bool,
     /// End of the last complete transaction, or of the last event outside one.
     pub(crate) complete: u64,
-    /// Next event to read.
+    /// Offset of the next event.
     next: u64,
     open: Option<Open>,
 }
@@ -80,7 +78,7 @@ struct Open {
     began: bool,
 }
 
-/// Transactions as they follow one another.
+/// GTID intervals in file order.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct FileOrder {
     intervals: Vec<GtidSet>,
@@ -88,7 +86,7 @@ pub(crate) struct FileOrder {
 }
 
 impl FileOrder {
-    /// An interval each; none where there are too many to tell.
+    /// Returns one set per interval, or nothing if there are too many.
     pub(crate) fn intervals(self) -> Vec<GtidSet> {
         match self.intervals.len() > ORDER_MAX {
             true => Vec::new(),
@@ -120,7 +118,7 @@ struct Event {
 }
 
 impl Scan {
-    /// Everything from the beginning of the file.
+    /// Scans a whole file.
     #[cfg(test)]
     pub(crate) fn of(file: impl Read + Seek) -> Result<Self, BinlogError> {
         let mut scan = Self::default();
@@ -128,12 +126,12 @@ impl Scan {
         Ok(scan)
     }
 
-    /// What was added since; a torn event at the end is left for the next time.
+    /// Scans newly appended events. A partial event at the end is left for the next call.
     pub(crate) fn go_on(&mut self, file: impl Read + Seek) -> Result<(), BinlogError> {
         self.go_on_watched(file, |_, _| {})
     }
 
-    /// The same, and `watch` is told of every event, with the GTID that it begins.
+    /// Resumes the scan, passing each event and the open transaction's GTID to the callback.
     fn go_on_watched(
         &mut self,
         mut file: impl Read + Seek,
@@ -144,7 +142,7 @@ impl Scan {
             *self = Self::default();
         }
         if self.next > MAGIC.len() as u64 {
-            // A clean end clears the flag of the first event.
+            // Reread the in-use flag, which mysqld clears when it closes the file.
             let mut header = [0; HEADER];
             file.seek(SeekFrom::Start(MAGIC.len() as u64))?;
             file.read_exact(&mut header)?;
@@ -181,7 +179,7 @@ impl Scan {
         Ok(())
     }
 
-    /// Returns how much of the event was not read.
+    /// Processes an event and returns the number of its bytes left unread.
     fn take(&mut self, event: &Event, file: &mut impl Read) -> Result<u64, BinlogError> {
         let body_bytes = event.size - HEADER as u64;
         let damaged = || BinlogError::Damaged {
@@ -193,7 +191,7 @@ impl Scan {
                 if event.at == 4 {
                     self.in_use = event.flags & IN_USE != 0;
                 }
-                // In a relay log: the source began anew, a torn group is rolled back.
+                // In a relay log this restarts the stream and rolls back a partial transaction.
                 self.open = None;
             }
             kind::PREVIOUS_GTIDS => {
@@ -223,8 +221,8 @@ impl Scan {
                 self.stopped = true;
             }
             kind::ROTATE => {
-                // In a relay log the source's rotation may stand inside a torn
-                // group, which is then rolled back: not received.
+                // In a relay log, a rotation can interrupt a transaction. It is rolled back and
+                // does not count as received.
                 self.open = None;
             }
             _ => {}
@@ -242,7 +240,7 @@ impl Scan {
             || is(text, b"ROLLBACK")
             || text.starts_with(b"XA ROLLBACK")
         {
-            // A statement that is a transaction of its own, or the end of one.
+            // A single-statement transaction, or the end of a transaction.
             self.close();
         }
     }
@@ -255,7 +253,7 @@ impl Scan {
     }
 }
 
-/// `None` at the end of the file or before a torn event.
+/// Returns `None` at end of file or at a partial event.
 fn next_event(file: &mut impl Read, at: u64, length: u64) -> Result<Option<Event>, BinlogError> {
     if at + HEADER as u64 > length {
         return Ok(None);
@@ -282,7 +280,7 @@ fn read(file: &mut impl Read, bytes: u64, bytes_max: u64) -> io::Result<Vec<u8>>
     Ok(body)
 }
 
-/// A checksum of four bytes may follow.
+/// Compares query text, allowing for a trailing four-byte checksum.
 fn is(text: &[u8], word: &[u8]) -> bool {
     text.starts_with(word) && text.len() <= word.len() + 4
 }
@@ -375,7 +373,10 @@ impl<'a> Bytes<'a> {
         Some(u64::from_le_bytes(raw) >> (more + 1))
     }
 
-    #[expect(clippy::option_option, reason = "damaged, no tag, a tag")]
+    #[expect(
+        clippy::option_option,
+        reason = "distinguishes corrupt, untagged and tagged"
+    )]
     fn tag(&mut self) -> Option<Option<gtid::Tag>> {
         let length = usize::try_from(self.varlen()?).ok()?;
         if length == 0 {

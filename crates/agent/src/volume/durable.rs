@@ -1,5 +1,5 @@
-//! File operations that are on disk when they return. Never leaves a file half
-//! written under its final name.
+//! Crash-safe file operations. Changes are fsynced before returning, and a partial file never has
+//! the final name.
 
 use std::{
     fs::{self, File},
@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-/// Files that take turns are of a multiple of this size, so that a record has room to grow.
+/// Files are padded to a multiple of this size, so that content can grow without allocation.
 const SPARE_BYTES: usize = 16 * 1024;
 
 /// Replaces the file: temporary, fsync, rename, fsync of the directory.
@@ -15,10 +15,8 @@ pub(crate) fn write(path: &Path, content: &[u8]) -> io::Result<()> {
     write_from(path, content)
 }
 
-/// Replaces the file without needing room for it: two files of the same size take
-/// turns, and the one that is not in use is overwritten where it lies. `padding`
-/// fills them up, and must mean nothing at the end of the content. On a file
-/// system that copies on write it needs room after all.
+/// Replaces a file even on a full disk, by overwriting a spare file and swapping the two. Readers
+/// must ignore trailing `padding`. Copy-on-write file systems still need free space.
 pub(crate) fn replace(path: &Path, content: &[u8], padding: u8) -> io::Result<()> {
     let (spare, former) = (path.with_extension("spare"), path.with_extension("former"));
     take_up(&spare, &former)?;
@@ -46,22 +44,22 @@ pub(crate) fn replace(path: &Path, content: &[u8], padding: u8) -> io::Result<()
     sync_parent(path)
 }
 
-/// What a crash between the steps of a replacement left.
+/// Cleans up after an interrupted replacement.
 fn take_up(spare: &Path, former: &Path) -> io::Result<()> {
     match (spare.exists(), former.exists()) {
         (_, false) => Ok(()),
-        // Another name of the file in use.
+        // A leftover hard link to the current file.
         (true, true) => fs::remove_file(former),
         (false, true) => fs::rename(former, spare),
     }
 }
 
-/// The same as `write`, with what is read from there.
+/// Like `write`, but streams the content from a reader.
 pub(crate) fn write_from(path: &Path, mut content: impl Read) -> io::Result<()> {
     let temporary = path.with_extension("tmp");
     let mut file = File::create(&temporary)?;
     if let Err(error) = io::copy(&mut content, &mut file) {
-        // A full disk needs its space.
+        // Free the space, since the disk may be full.
         fs::remove_file(&temporary)?;
         return Err(error);
     }
@@ -70,14 +68,14 @@ pub(crate) fn write_from(path: &Path, mut content: impl Read) -> io::Result<()> 
     sync_parent(path)
 }
 
-/// Makes a file shorter.
+/// Truncates and fsyncs a file.
 pub(crate) fn truncate(path: &Path, bytes: u64) -> io::Result<()> {
     let file = File::options().write(true).open(path)?;
     file.set_len(bytes)?;
     file.sync_all()
 }
 
-/// Renames, and the new name survives a power loss.
+/// Renames a path and fsyncs both parent directories.
 pub(crate) fn rename(from: &Path, to: &Path) -> io::Result<()> {
     fs::rename(from, to)?;
     sync_parent(from)?;

@@ -1,14 +1,15 @@
-//! What tells one life of this volume's page cache from the next: kernel boot
-//! id and a token in memory, never stored on the volume. Behind them stands how often
-//! something received was lost here for another reason than such an end: that is on the
-//! volume, and counts where acknowledgements are fsynced.
+//! The incarnation, `<boot ID>:<token>[+<losses>]`, changes whenever received transactions may have
+//! been lost.
+//!
+//! The kernel boot ID and an in-memory token identify the lifetime of the page cache. The loss
+//! counter is stored on the volume and covers other causes, which also affect fsynced data.
 
 use std::{fs, io, path::Path};
 
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 const TOKEN: &str = "incarnation";
 
-/// The present incarnation; makes the token if there is none.
+/// Returns the current incarnation, creating the token if needed.
 pub(crate) fn read(run_dir: &Path) -> io::Result<String> {
     let path = run_dir.join(TOKEN);
     match fs::read_to_string(&path) {
@@ -19,7 +20,7 @@ pub(crate) fn read(run_dir: &Path) -> io::Result<String> {
     }
 }
 
-/// Before anything that destroys relay logs or data.
+/// Replaces the token. Must be called before deleting relay logs or data.
 pub(crate) fn renew(run_dir: &Path) -> io::Result<String> {
     let token = uuid::Uuid::new_v4().to_string();
     let temporary = run_dir.join("incarnation.tmp");
@@ -32,7 +33,7 @@ fn boot_id() -> io::Result<String> {
     Ok(fs::read_to_string(BOOT_ID)?.trim().to_owned())
 }
 
-/// The same life, with so many losses.
+/// Replaces the loss counter of an incarnation.
 pub(crate) fn after(incarnation: &str, losses: u64) -> String {
     let life = incarnation.split('+').next().unwrap_or_default();
     match losses {

@@ -1,6 +1,6 @@
-//! Follows the last binlog of a running mysqld: its end and its GTIDs, waiters
-//! included (fact 24). Reads the files itself, because every statement that
-//! names the binlog's end can hang behind a stuck rotation (fact 8).
+//! Tracks the position and GTIDs of a running server's last binlog, including commits that await
+//! acknowledgement (fact 24). Reads the files directly, because the equivalent SQL can block behind
+//! a stalled rotation (fact 8).
 
 use std::{
     collections::BTreeMap,
@@ -16,35 +16,31 @@ use super::{
     on_disk::{OnDiskError, index},
 };
 
-/// Cannot follow it.
+/// The current binlog could not be read.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LiveBinlogError {
-    /// The index.
     #[error(transparent)]
     Index(#[from] OnDiskError),
-    /// A running mysqld always has one.
-    #[error("no binlog is named in the index")]
+    #[error("the binlog index is empty")]
     NoFile,
-    /// The file.
-    #[error("reading {path}: {source}")]
+    #[error("failed to read {path}: {source}")]
     Scan { path: PathBuf, source: BinlogError },
 }
 
-/// How far the last two files were read. After an exit only their ends are
-/// read, however large they are: an exit is told at once.
+/// Scan state of the last two binlogs. Reusing it lets the agent report an exit of mysqld quickly,
+/// regardless of file size.
 #[derive(Debug, Default)]
 pub(crate) struct LiveBinlog {
     scans: BTreeMap<PathBuf, Scan>,
 }
 
 impl LiveBinlog {
-    /// What is known of a file.
+    /// Returns the cached scan of a file, or an empty one.
     pub(crate) fn scan(&self, path: &Path) -> Scan {
         self.scans.get(path).cloned().unwrap_or_default()
     }
 
-    /// Reads what was added since the last time: the end of the last file and
-    /// its GTIDs.
+    /// Scans new events and returns the end position and GTIDs of the last binlog.
     pub(crate) fn read(
         &mut self,
         datadir: &Path,

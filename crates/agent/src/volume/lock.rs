@@ -1,5 +1,5 @@
-//! One volume, one agent. Never unlocks: the lock ends when the last process
-//! that inherited it has ended, so an orphaned mysqld keeps it.
+//! Exclusive lock on the data volume. Child processes inherit it, so an orphaned mysqld keeps the
+//! volume locked until it exits.
 
 use std::{
     fs::{self, File, OpenOptions, TryLockError},
@@ -9,14 +9,14 @@ use std::{
 
 use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 
-/// Proof that no other agent and no other mysqld works on this volume.
+/// Guarantees that no other agent or its mysqld is using the volume.
 #[derive(Debug)]
 pub(crate) struct VolumeLock {
     _file: File,
 }
 
 impl VolumeLock {
-    /// `None` when somebody else holds it.
+    /// Returns `None` if another process holds the lock.
     pub(crate) fn take(agent_dir: &Path) -> io::Result<Option<Self>> {
         fs::create_dir_all(agent_dir)?;
         let file = OpenOptions::new()

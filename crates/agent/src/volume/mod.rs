@@ -1,6 +1,4 @@
-//! The data volume: its lock, the agent's own files, and facts read from
-//! mysqld's files while mysqld does not run. Never starts a process, never asks
-//! a server.
+//! The data volume: locking, the agent's own files, MySQL's log files, and disk monitoring.
 
 pub(crate) mod archive;
 pub(crate) mod binlog;

@@ -1,5 +1,5 @@
-//! Facts of a data directory, read while mysqld does not run. Never writes;
-//! what cannot be read is an error or `unparsable`, never "nothing there".
+//! Scans the data directory of a stopped mysqld. Unreadable files are reported as errors or as
+//! `unparsable`, never as empty.
 
 use std::{
     fs::{self, File},
@@ -16,37 +16,32 @@ use super::{
     record::{RecordError, read_undo},
 };
 
-/// What could not be read.
+/// The data directory could not be scanned.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum OnDiskError {
-    /// A file of mysqld's.
-    #[error("reading {path}: {source}")]
+    #[error("failed to read {path}: {source}")]
     Read { path: PathBuf, source: io::Error },
-    /// Logs of which nobody says which count.
-    #[error("{path} is missing, and {file} is there")]
+    #[error("index file {path} is missing although log file {file} exists")]
     NoIndex { path: PathBuf, file: PathBuf },
-    /// auto.cnf without a uuid in it.
-    #[error("{path} holds no server-uuid")]
+    #[error("{path} contains no server-uuid")]
     NoUuid { path: PathBuf },
-    /// A relay log that may hold anything; binlogs have `unparsable` instead.
-    #[error("reading relay log {path}: {source}")]
+    /// A relay log is unreadable. Binlogs are flagged as `unparsable` instead.
+    #[error("failed to read relay log {path}: {source}")]
     RelayLog { path: PathBuf, source: BinlogError },
-    /// The marker.
     #[error(transparent)]
     Undo(#[from] RecordError),
 }
 
-/// What was found.
+/// The result of a volume scan.
 #[derive(Debug)]
 pub(crate) struct Found {
-    /// As the state names it.
     pub(crate) volume: Volume,
-    /// What is damaged of the relay logs; what follows it is not counted.
+    /// The first relay log corruption. Transactions after it are not counted.
     pub(crate) damage: Option<OnDiskError>,
 }
 
-/// The volume as the state names it. What is known of its binlogs is read on;
-/// `unlogged` is what its data holds without a binlog of it.
+/// Scans the volume, resuming from the cached binlog scans. `unlogged` lists transactions that are
+/// in the data but in no binlog.
 pub(crate) fn volume(
     datadir: &Path,
     agent_dir: &Path,
@@ -72,8 +67,8 @@ pub(crate) fn volume(
     }
 }
 
-/// `None` when there is no data. Data directories appear by rename, so one
-/// that exists is whole.
+/// Returns `None` if there is no data. Data directories are created by an atomic rename, so an
+/// existing one is complete.
 fn read(
     datadir: &Path,
     agent_dir: &Path,
@@ -147,7 +142,7 @@ fn tail_of(path: &Path, mut scan: Scan) -> Result<(GtidSet, Tail), OnDiskError> 
     Ok((scan.previous, facts))
 }
 
-/// Up to the first damage: there a boot cuts them off (fact 25).
+/// Reads relay logs up to the first corruption, where mysqld truncates them at startup (fact 25).
 fn relay(datadir: &Path) -> Result<(GtidSet, Option<OnDiskError>), OnDiskError> {
     let mut gtids = GtidSet::default();
     for path in index(datadir, layout::RELAY_LOG_BASENAME)? {
@@ -167,12 +162,12 @@ fn relay(datadir: &Path) -> Result<(GtidSet, Option<OnDiskError>), OnDiskError> 
     Ok((gtids, None))
 }
 
-/// The files named in `<basename>.index`, oldest first; none without an index
-/// and without a file. mysqld changes an index by removing it and renaming its
-/// successor, at boot too when it crashed between the two.
+/// Returns the files in `<basename>.index`, oldest first. A missing index is an error only if log
+/// files exist. Falls back to the `_crash_safe` copy, because mysqld updates the index by deleting
+/// it and renaming that copy.
 pub(crate) fn index(datadir: &Path, basename: &str) -> Result<Vec<PathBuf>, OnDiskError> {
     let name = format!("{basename}.index");
-    // The last one again: the successor may have got its name meanwhile.
+    // Try the index again last, in case the rename happened in between.
     for name in [&name, &format!("{name}_crash_safe"), &name] {
         let path = datadir.join(name);
         match fs::read_to_string(&path) {
@@ -196,7 +191,7 @@ pub(crate) fn index(datadir: &Path, basename: &str) -> Result<Vec<PathBuf>, OnDi
     }
 }
 
-/// One of the files `<basename>.<digits>`.
+/// Finds any file named `<basename>.<digits>`.
 fn numbered(datadir: &Path, basename: &str) -> Result<Option<PathBuf>, OnDiskError> {
     let failed = |source| OnDiskError::Read {
         path: datadir.to_owned(),
@@ -217,7 +212,7 @@ fn numbered(datadir: &Path, basename: &str) -> Result<Option<PathBuf>, OnDiskErr
     Ok(None)
 }
 
-/// From auto.cnf; `None` without the file.
+/// Reads the server UUID from auto.cnf, if that file exists.
 pub(crate) fn uuid(datadir: &Path) -> Result<Option<Uuid>, OnDiskError> {
     let path = datadir.join("auto.cnf");
     let text = match fs::read_to_string(&path) {
@@ -233,7 +228,7 @@ pub(crate) fn uuid(datadir: &Path) -> Result<Option<Uuid>, OnDiskError> {
     uuid.map(Some).ok_or(OnDiskError::NoUuid { path })
 }
 
-/// Gives a data directory a new identity.
+/// Writes a new server UUID to auto.cnf.
 pub(crate) fn write_uuid(datadir: &Path) -> io::Result<()> {
     let uuid = uuid::Uuid::new_v4();
     super::durable::write(

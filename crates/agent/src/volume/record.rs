@@ -1,6 +1,5 @@
-//! What the agent must not forget: versions, fences, peers. The file in use is
-//! never written to; a record that cannot be read is an error, not an empty record, for a
-//! forgotten fence would be a lost write.
+//! The agent's persistent state. Updates are atomic. An unreadable record is an error and is not
+//! treated as empty, because forgetting a fence could lose writes.
 
 use std::{
     fs, io,
@@ -13,84 +12,77 @@ use wire::{Acknowledge, Stamp, Topology, Undo};
 
 use super::durable;
 
-/// The persisted part of an agent.
+/// The contents of `record.json`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Record {
-    /// Highest version seen (R2).
+    /// Highest HA record version seen. Older commands are rejected (R2).
     pub(crate) seen: Stamp,
-    /// Never resume or open under a version at or below it.
+    /// The server must not resume or accept writes at or below this version.
     #[serde(default)]
     pub(crate) self_fenced: Option<Stamp>,
-    /// Epochs in which an OK may have been given without acknowledgement.
+    /// Epochs in which a commit may have succeeded without the required acknowledgements.
     #[serde(default)]
     pub(crate) not_strict: Vec<u64>,
     /// Instances whose accounts may replicate from here.
     #[serde(default)]
     pub(crate) peers: Vec<String>,
-    /// What an acknowledgement has to prove: every boot is told. Nobody has said
-    /// so: as much as there is.
+    /// The durability level applied at each start. Defaults to the strongest.
     #[serde(default)]
     pub(crate) acknowledge: Acknowledge,
-    /// The data came by clone, with the donor's replication settings in it:
-    /// they are reset before this server says anything.
+    /// The data was cloned and still has the donor's replication settings, which must be reset
+    /// before the server state is published.
     #[serde(default)]
     pub(crate) cloned: bool,
-    /// What this data holds without ever having logged it: the donor's set. A
-    /// cloned server's first binlog has an empty Previous_gtids, so the files
-    /// alone would tell of less than there is.
+    /// Transactions that are in the data but in no binlog. After a clone, the first binlog has an
+    /// empty Previous_gtids event.
     #[serde(default)]
     pub(crate) unlogged: GtidSet,
-    /// The filter that this data was replicated through: rows are missing that its GTIDs
-    /// speak of, also when the filter is gone.
+    /// A replication filter that was applied to this data. Rows may be missing despite their GTIDs,
+    /// even after the filter is removed.
     #[serde(default)]
     pub(crate) filtered: Option<String>,
-    /// How often relay logs or data that were received are gone: a restart and a loss of
-    /// power are none of these.
+    /// How often received transactions were lost or deleted, excluding restarts and power failures.
     #[serde(default)]
     pub(crate) losses: u64,
-    /// What the order of the highest version told of the record (section 12).
-    #[serde(default)]
+    /// The topology from the newest command, for autonomous recovery.
+    #[serde(default, rename = "told")]
     pub(crate) told: Option<Told>,
-    /// An order ended mysqld, and none has started it.
+    /// A command stopped mysqld, and no command has restarted it.
     #[serde(default)]
     pub(crate) stopped: bool,
-    /// It was opened under this version without an order.
+    /// Set if the primary resumed autonomously under this version.
     #[serde(default)]
     pub(crate) resumed: Option<Resumed>,
 }
 
-/// The record, and whose: a volume may come from another cluster.
+/// A topology and its cluster UID, since a volume may come from another cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Told {
     pub(crate) cluster_uid: String,
     pub(crate) topology: Topology,
 }
 
-/// A primary that served again by itself.
+/// When a primary resumed writes without an operator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Resumed {
     pub(crate) stamp: Stamp,
-    /// Since 1970.
+    /// Unix timestamp.
     pub(crate) at_seconds: u64,
 }
 
 /// Could not read or write the agent's own files.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RecordError {
-    /// Reading.
-    #[error("reading {path}: {source}")]
+    #[error("failed to read {path}: {source}")]
     Read { path: PathBuf, source: io::Error },
-    /// The content is not what an agent wrote.
-    #[error("{path} is damaged: {source}")]
+    #[error("{path} is corrupt: {source}")]
     Damaged {
         path: PathBuf,
         source: serde_json::Error,
     },
-    /// Writing.
-    #[error("writing {path}: {source}")]
+    #[error("failed to write {path}: {source}")]
     Write { path: PathBuf, source: io::Error },
-    /// Turning into JSON.
-    #[error("encoding {path}: {source}")]
+    #[error("failed to encode {path}: {source}")]
     Encode {
         path: PathBuf,
         source: serde_json::Error,
@@ -122,12 +114,12 @@ fn write<T: Serialize>(path: PathBuf, value: &T) -> Result<(), RecordError> {
 }
 
 impl Record {
-    /// The record of this volume; a volume without one is new.
+    /// Reads the record, or returns the default on a new volume.
     pub(crate) fn read(agent_dir: &Path) -> Result<Self, RecordError> {
         Ok(read(agent_dir.join("record.json"))?.unwrap_or_default())
     }
 
-    /// What it tells of the cluster's record.
+    /// Returns the stored topology in wire format.
     pub(crate) fn told(&self) -> Option<Box<wire::Told>> {
         let Told {
             cluster_uid,
@@ -140,27 +132,25 @@ impl Record {
         }))
     }
 
-    /// On disk when it returns.
+    /// Writes and fsyncs the record.
     pub(crate) fn write(&self, agent_dir: &Path) -> Result<(), RecordError> {
         let path = agent_dir.join("record.json");
         let content = encode(&path, self)?;
-        // A server whose volume is full must still be fenced.
+        // Fencing must work even when the volume is full.
         durable::replace(&path, &content, b' ')
             .map_err(|source| RecordError::Write { path, source })
     }
 }
 
-/// The marker of an undo under way, in a file of its own.
+/// Reads the marker that exists while a rollback is in progress.
 pub(crate) fn read_undo(agent_dir: &Path) -> Result<Option<Undo>, RecordError> {
     read(agent_dir.join("undo.json"))
 }
 
-/// Begins an undo.
 pub(crate) fn write_undo(agent_dir: &Path, undo: &Undo) -> Result<(), RecordError> {
     write(agent_dir.join("undo.json"), undo)
 }
 
-/// Ends an undo.
 pub(crate) fn remove_undo(agent_dir: &Path) -> Result<(), RecordError> {
     let path = agent_dir.join("undo.json");
     durable::remove_file(&path).map_err(|source| RecordError::Write { path, source })

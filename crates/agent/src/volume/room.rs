@@ -1,10 +1,10 @@
-//! Room on the data volume. Never says what it is worth.
+//! Disk space on the data volume.
 
 use std::path::Path;
 
 use wire::Disk;
 
-/// What can be written still; nothing is known of a volume that does not say it.
+/// Returns total and available space, or zeros if `statvfs` fails.
 pub(crate) fn on_volume(path: &Path) -> Disk {
     match nix::sys::statvfs::statvfs(path) {
         Ok(stat) => Disk {

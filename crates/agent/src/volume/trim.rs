@@ -1,7 +1,6 @@
-//! The steps of cutting a tail off the last binlog (clustering.md, re-3). Which
-//! are left is read from the volume, so that a crash between any two is gone on
-//! after. Each is on disk when it returns. Never starts mysqld; never
-//! cuts what is not archived.
+//! The file operations of a binlog truncation (clustering.md, re-3). Transactions are saved before
+//! they are removed. Each step is fsynced, and the remaining steps are derived from the volume, so
+//! truncation can resume after a crash.
 
 use std::{
     fs::File,
@@ -20,32 +19,27 @@ use super::{
     on_disk::{OnDiskError, index, uuid},
 };
 
-/// A step was not done.
+/// A truncation step failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TrimError {
-    /// mysqld's files.
     #[error(transparent)]
     Files(#[from] OnDiskError),
-    /// The last binlog cannot be cut.
-    #[error("{path} cannot be cut: {source}")]
+    #[error("cannot truncate {path}: {source}")]
     Cut { path: PathBuf, source: CutError },
-    /// It would be cut under its other name too.
-    #[error("{path} has another name, under which it would be cut too")]
+    #[error("cannot truncate {path}: it has another hard link, which would also be truncated")]
     Linked { path: PathBuf },
-    /// A file.
-    #[error("{doing} {path}: {source}")]
+    #[error("failed to {doing} {path}: {source}")]
     Io {
         doing: &'static str,
         path: PathBuf,
         source: io::Error,
     },
-    /// The archive.
     #[error(transparent)]
     Archive(#[from] ArchiveError),
 }
 
 impl TrimError {
-    /// The volume is not one that can be trimmed; trying again changes nothing.
+    /// Whether a retry would fail in the same way.
     pub(crate) fn is_lasting(&self) -> bool {
         match self {
             Self::Cut {
@@ -60,17 +54,26 @@ impl TrimError {
     }
 }
 
-/// What is next; after the last one mysqld is started.
+/// A truncation step. mysqld is started after the last one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// The tail is copied into the archive, and auto.cnf removed: a GTID of
-    /// the tail will be given again, by another server (fact 21).
+    /// Saves the transactions and deletes auto.cnf. With its old UUID, the server would reuse their
+    /// GTIDs (fact 21).
     Keep(Cut),
-    /// The last binlog is cut.
+    /// Truncates the last binlog.
     Cut(Cut),
 }
 
-/// A volume on which a trim was begun.
+impl std::fmt::Display for Step {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Keep(range) => write!(formatter, "save {}", range.gtids),
+            Self::Cut(range) => write!(formatter, "truncate at offset {}", range.at),
+        }
+    }
+}
+
+/// A binlog truncation in progress.
 pub(crate) struct Trim<'a> {
     pub(crate) datadir: &'a Path,
     pub(crate) archive: &'a Path,
@@ -87,7 +90,7 @@ impl Trim<'_> {
         }
     }
 
-    /// Reads what is left to do: once, for a binlog may be large.
+    /// Returns all remaining steps from a single scan, because the binlog may be large.
     pub(crate) fn steps(&self) -> Result<Vec<Step>, TrimError> {
         let (_, cut) = tail(self.datadir, &self.undo.kept)?;
         let is_old = uuid(self.datadir)? == Some(self.undo.uuid);
@@ -98,7 +101,6 @@ impl Trim<'_> {
         })
     }
 
-    /// Does it.
     pub(crate) fn take(&self, step: &Step) -> Result<(), TrimError> {
         let binlog = last_binlog(self.datadir)?;
         match step {
@@ -106,13 +108,13 @@ impl Trim<'_> {
                 keep_cut(&binlog, self.archive, (self.undone(), cut))?;
                 let path = self.datadir.join("auto.cnf");
                 durable::remove_file(&path).map_err(|source| TrimError::Io {
-                    doing: "removing",
+                    doing: "remove",
                     path,
                     source,
                 })
             }
             Step::Cut(cut) => durable::truncate(&binlog, cut.at).map_err(|source| TrimError::Io {
-                doing: "cutting",
+                doing: "truncate",
                 path: binlog,
                 source,
             }),
@@ -120,11 +122,11 @@ impl Trim<'_> {
     }
 }
 
-/// The last binlog and what of it does not stay, if it can be cut off.
+/// Returns the last binlog and the range to truncate from it, if any.
 pub(crate) fn tail(datadir: &Path, kept: &GtidSet) -> Result<(PathBuf, Option<Cut>), TrimError> {
     let path = last_binlog(datadir)?;
     let io = |source| TrimError::Io {
-        doing: "reading",
+        doing: "read",
         path: path.clone(),
         source,
     };
@@ -145,36 +147,38 @@ fn last_binlog(datadir: &Path) -> Result<PathBuf, TrimError> {
     files.into_iter().next_back().ok_or_else(|| {
         let path = datadir.join(format!("{}.index", layout::BINLOG_BASENAME));
         TrimError::Io {
-            doing: "reading",
+            doing: "read",
             path,
             source: io::ErrorKind::NotFound.into(),
         }
     })
 }
 
-/// Whether a tail can be cut off, as far as the facts of the volume tell; else why not.
+/// Checks against the volume scan that truncation can remove the given transactions.
 pub(crate) fn trimmable(on_disk: &OnDisk, tail: &GtidSet) -> Result<(), String> {
     let Some(last) = on_disk.tail.last() else {
-        return Err("it has no binlog".to_owned());
+        return Err("the instance has no binlog".to_owned());
     };
     let elsewhere = tail
         .subtract(&last.gtids)
         .union(&tail.intersect(&on_disk.relay));
     if !elsewhere.is_empty() {
-        return Err(format!("{elsewhere} is not in its last binlog alone"));
+        return Err(format!(
+            "GTID set {elsewhere} is not confined to the last binlog"
+        ));
     }
     let foreign = on_disk
         .uuid
         .map_or_else(|| tail.clone(), |own| tail.subtract(&tail.only(own)));
     if !foreign.is_empty() {
         return Err(format!(
-            "{foreign} was written elsewhere first, so it is committed here"
+            "GTID set {foreign} originated on another server and is already committed here"
         ));
     }
     Ok(())
 }
 
-/// The space that the archive of a tail needs, roughly.
+/// Estimates the disk space needed for the rollback archive.
 pub(crate) fn needed_bytes(cut: &Cut) -> u64 {
     cut.head + (cut.end - cut.at) + 1024 * 1024
 }

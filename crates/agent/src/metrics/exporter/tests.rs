@@ -1,4 +1,4 @@
-//! Small answers of mysqld, and all that is made of them.
+//! Tests for the mysqld_exporter-compatible metrics.
 
 use super::*;
 
@@ -7,7 +7,7 @@ fn pairs(all: &[(&str, &str)]) -> Pairs {
     all.iter().map(owned).collect()
 }
 
-/// Types and samples whose names begin like this.
+/// Renders the types and samples whose names have the given prefix.
 fn told(answers: Option<&Answers>, begin: &str) -> String {
     let mut text = Text::default();
     add(&mut text, answers);

@@ -1,13 +1,13 @@
-//! How many entries of the slow log are told in a while: they share the Pod's log
-//! with everything that the agent says, and the kubelet keeps a few megabytes of it.
+//! Rate limit for slow log entries. They share the container log with the agent's messages, and the
+//! kubelet keeps only a few megabytes.
 
 use std::time::{Duration, Instant};
 
-/// This many in this time.
+/// Entries forwarded per window.
 const ENTRIES_MAX: u32 = 200;
 const WINDOW: Duration = Duration::from_secs(10);
 
-/// What was told in the present window, and what was not.
+/// Counts forwarded and skipped entries in the current window.
 #[derive(Debug)]
 pub(super) struct Budget {
     began: Instant,
@@ -24,7 +24,7 @@ impl Budget {
         }
     }
 
-    /// Whether one more is told; if not, it is counted.
+    /// Whether another entry may be forwarded. If not, counts it as skipped.
     pub(super) fn admits(&mut self, now: Instant) -> bool {
         if now.duration_since(self.began) >= WINDOW && self.skipped == 0 {
             *self = Self::new(now);
@@ -37,7 +37,7 @@ impl Budget {
         false
     }
 
-    /// How many were skipped, once their window is over.
+    /// Returns and resets the skipped count once the window has ended.
     pub(super) fn skipped(&mut self, now: Instant) -> Option<u64> {
         if now.duration_since(self.began) < WINDOW {
             return None;
@@ -58,9 +58,12 @@ mod tests {
         let mut budget = Budget::new(begun);
         let admitted = (0..205).filter(|_| budget.admits(begun)).count();
         assert_eq!(admitted, 200);
-        assert_eq!(budget.skipped(begun), None, "its window is not over");
+        assert_eq!(budget.skipped(begun), None, "the window has not ended");
         let later = begun + WINDOW;
-        assert!(!budget.admits(later), "not before it was told");
+        assert!(
+            !budget.admits(later),
+            "skipped entries must be reported first"
+        );
         assert_eq!(budget.skipped(later), Some(6));
         assert_eq!(budget.skipped(later + WINDOW), None);
         assert!(budget.admits(later + WINDOW));

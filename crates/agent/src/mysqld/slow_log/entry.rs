@@ -1,13 +1,12 @@
-//! An entry of the slow log, from the lines that MySQL 9.7 writes
-//! (`File_query_log::write_slow` in sql/log.cc). The format quotes nothing: a
-//! statement whose lines look like the begin of an entry is taken for one, here as
-//! by MySQL's own mysqldumpslow. So an entry is a report, never a proof. Never keeps
-//! more of a statement than is told.
+//! Parser for the MySQL 9.7 slow log (`File_query_log::write_slow` in sql/log.cc).
+//!
+//! The format has no quoting, so a statement can imitate an entry header, as it can with
+//! mysqldumpslow. Entries are therefore not suitable for auditing.
 
-/// Of a statement; the rest is left out and said to be.
+/// Longer statements are truncated and flagged.
 pub(super) const STATEMENT_BYTES_MAX: usize = 4096;
 
-/// As much of a statement as is told.
+/// Statement text, possibly truncated.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Statement {
     kept: Vec<u8>,
@@ -15,7 +14,7 @@ pub(super) struct Statement {
     cut: bool,
 }
 
-/// One.
+/// One slow log entry.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Entry {
     pub(super) mysqld_time: String,
@@ -26,15 +25,15 @@ pub(super) struct Entry {
     pub(super) lock_time_seconds: Option<f64>,
     pub(super) rows_sent: Option<u64>,
     pub(super) rows_examined: Option<u64>,
-    /// What log_slow_extra adds.
+    /// Fields added by `log_slow_extra`.
     pub(super) details: Option<String>,
-    /// As the log last named it: it names one only when it is another.
+    /// The last schema logged. mysqld logs it only when it changes.
     pub(super) schema: Option<String>,
     pub(super) statement: Statement,
     pub(super) statement_bytes: u64,
 }
 
-/// Puts entries together out of bytes.
+/// Incrementally parses bytes into entries.
 #[derive(Debug, Default)]
 pub(super) struct Parser {
     line: Line,
@@ -44,19 +43,18 @@ pub(super) struct Parser {
     strange: u64,
 }
 
-/// Where in an entry.
+/// The parser's position within an entry.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 enum Part {
     #[default]
     Head,
     /// After `SET timestamp=…;`.
     Statement,
-    /// After a line of it that ends with a semicolon.
+    /// After a statement line that ends with a semicolon.
     Whole,
 }
 
-/// A line that may be longer than what is kept of it. With log_slow_extra, one of a
-/// head has about 600 bytes.
+/// A line, possibly truncated. Header lines reach about 600 bytes with `log_slow_extra`.
 #[derive(Debug, Default)]
 struct Line {
     kept: Vec<u8>,
@@ -81,7 +79,7 @@ impl Parser {
         entries
     }
 
-    /// The entry that seems to be at its end.
+    /// Takes the pending entry if it appears complete.
     pub(super) fn whole(&mut self) -> Option<Entry> {
         match self.part {
             Part::Whole if self.line.bytes == 0 => self.rest(),
@@ -89,7 +87,7 @@ impl Parser {
         }
     }
 
-    /// The entry, as far as it came.
+    /// Takes the pending entry, even if incomplete.
     pub(super) fn rest(&mut self) -> Option<Entry> {
         if self.line.bytes > 0 {
             let line = std::mem::take(&mut self.line);
@@ -102,12 +100,12 @@ impl Parser {
         self.entry.take().map(|entry| entry.ended_at(part))
     }
 
-    /// Lines of no entry since the last call.
+    /// Returns the number of unparsable lines since the last call.
     pub(super) fn take_strange(&mut self) -> u64 {
         std::mem::take(&mut self.strange)
     }
 
-    /// The former entry, where this line begins another.
+    /// Parses a line. Returns the previous entry if this line ends it.
     fn end_of(&mut self, line: &Line) -> Option<Entry> {
         let text = String::from_utf8_lossy(&line.kept);
         let is_between = self.entry.is_none() || self.part == Part::Whole;
@@ -169,7 +167,7 @@ impl Line {
 }
 
 impl Entry {
-    /// Whether the line was understood.
+    /// Returns whether the line is a known header.
     fn head(&mut self, text: &str) -> bool {
         if let Some(who) = text.strip_prefix("# User@Host: ") {
             self.who(who);
@@ -221,7 +219,7 @@ impl Entry {
         kept.truncate(STATEMENT_BYTES_MAX);
     }
 
-    /// Without the semicolon that mysqld adds.
+    /// Finalizes the entry, removing the semicolon that mysqld appends.
     fn ended_at(mut self, part: Part) -> Self {
         if part == Part::Whole {
             self.statement_bytes -= 1;

@@ -1,6 +1,5 @@
-//! The file of the slow log, from where it was last read. What was read is given
-//! back by punching a hole: mysqld appends and need not be told, and a line that it
-//! writes meanwhile is not lost, as it would be if the file were cut.
+//! Tails the slow log file and frees consumed data by punching holes. Unlike truncation, this
+//! cannot lose lines that mysqld appends concurrently.
 
 use std::{
     fs::{File, OpenOptions},
@@ -15,9 +14,8 @@ use nix::{
     unistd::{Whence, lseek},
 };
 
-/// At a time.
 const BYTES: usize = 64 * 1024;
-/// Where holes cannot be made the file is cut at this size, once all was read.
+/// Without hole punching, the file is truncated once it has this size and is fully read.
 const CUT_AT_BYTES: u64 = 4 * 1024 * 1024;
 
 #[derive(Debug)]
@@ -25,13 +23,13 @@ pub(super) struct Tail {
     file: File,
     read: u64,
     given_back: u64,
-    /// A hole ends with a page: what was read of the page behind it is zeros.
+    /// Skip leading zeros: holes are page-aligned, so a partly consumed page starts with them.
     in_hole: bool,
     holes: bool,
 }
 
 impl Tail {
-    /// A former agent may have left something unread; where it had read is a hole.
+    /// Opens the file and resumes after the hole left by a previous agent.
     pub(super) fn open(path: &Path) -> io::Result<Self> {
         let file = OpenOptions::new()
             .read(true)
@@ -40,7 +38,7 @@ impl Tail {
             .mode(0o600)
             .open(path)?;
         if !file.metadata()?.is_file() {
-            return Err(io::Error::other("it is no regular file"));
+            return Err(io::Error::other("not a regular file"));
         }
         let read = match lseek(&file, 0, Whence::SeekData) {
             Ok(first) => u64::try_from(first).unwrap_or_default(),
@@ -56,7 +54,7 @@ impl Tail {
         })
     }
 
-    /// The next bytes; none at the end.
+    /// Returns the next chunk, which is empty at end of file.
     pub(super) fn read(&mut self) -> io::Result<Vec<u8>> {
         loop {
             let mut bytes = self.read_on()?;
@@ -72,7 +70,7 @@ impl Tail {
 
     fn read_on(&mut self) -> io::Result<Vec<u8>> {
         if self.file.metadata()?.size() < self.read {
-            // Somebody cut it.
+            // The file was truncated externally.
             (self.read, self.given_back) = (0, 0);
         }
         let mut bytes = vec![0; BYTES];
@@ -85,7 +83,7 @@ impl Tail {
         Ok(bytes)
     }
 
-    /// Frees what was read.
+    /// Frees the consumed part of the file.
     pub(super) fn give_back(&mut self) {
         if self.given_back == self.read {
             return;
@@ -97,12 +95,12 @@ impl Tail {
                     return;
                 }
                 Err(error) => {
-                    tracing::warn!(%error, "what was read of the slow log is cut off from time to time: no holes can be made");
+                    tracing::warn!(%error, "failed to punch a hole in the slow log; falling back to truncation");
                     self.holes = false;
                 }
             }
         }
-        // What mysqld writes in between is lost; a look before makes that unlikely.
+        // A write between the size check and the truncation is lost, but that is unlikely.
         let all = self.file.metadata().map(|of| of.size() == self.read);
         if self.read >= CUT_AT_BYTES && matches!(all, Ok(true)) && self.file.set_len(0).is_ok() {
             (self.read, self.given_back) = (0, 0);
@@ -156,7 +154,7 @@ mod tests {
         drop(tail);
         let mut tail = Tail::open(&path).unwrap();
         assert_eq!(all(&mut tail), b"unread\n");
-        // Somebody cuts it.
+        // Truncate the file externally.
         std::fs::File::create(&path).unwrap();
         text.truncate(14);
         append(&path, &text);

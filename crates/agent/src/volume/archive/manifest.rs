@@ -1,5 +1,4 @@
-//! What an archive says of itself, in a file that is written last: what has a
-//! manifest is whole. Never decides what is kept.
+//! Rollback archive manifests. The manifest is written last, so it marks a complete archive.
 
 use std::{
     fs::{self, File},
@@ -15,15 +14,14 @@ use crate::volume::durable;
 
 pub(super) const MANIFEST: &str = "manifest.json";
 
-/// Held while an archive is made or dropped: a person's command in the Pod is
-/// another process than the agent. Given back when its holder ends, however.
+/// Serializes archive changes between the agent and the CLI. Released when its process exits.
 #[derive(Debug)]
 pub(super) struct Lock {
     _file: File,
 }
 
 impl Lock {
-    /// Waits for whoever has it: neither takes long.
+    /// Blocks until the lock is free. It is only held briefly.
     pub(super) fn take(archive_dir: &Path) -> Result<Self, ArchiveError> {
         let path = archive_dir.with_extension("lock");
         let failed = |source| ArchiveError::Keep {
@@ -44,8 +42,7 @@ impl Lock {
     }
 }
 
-/// Written last, fsynced. An archive that was described before keeps its time:
-/// whoever died in between goes on with the same one.
+/// Writes and fsyncs the manifest. A retry keeps the original timestamp.
 pub(super) fn describe(archive_dir: &Path, manifest: Archive) -> Result<(), ArchiveError> {
     let directory = archive_dir.join(&manifest.name);
     let path = directory.join(MANIFEST);
@@ -62,34 +59,33 @@ pub(super) fn describe(archive_dir: &Path, manifest: Archive) -> Result<(), Arch
     durable::sync_tree(archive_dir).map_err(keep)
 }
 
-/// The manifest of a directory; `None` where there is none that can be read.
+/// Returns `None` if the manifest is missing or unreadable.
 pub(super) fn read(directory: &Path) -> Option<Archive> {
     let path = directory.join(MANIFEST);
     let content = match fs::read(&path) {
         Ok(content) => content,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return None,
         Err(error) => {
-            tracing::warn!(%error, path = %path.display(), "a manifest was not read");
+            tracing::warn!(%error, path = %path.display(), "failed to read archive manifest");
             return None;
         }
     };
     let mut archive: Archive = match serde_json::from_slice(&content) {
         Ok(archive) => archive,
         Err(error) => {
-            tracing::warn!(%error, path = %path.display(), "a manifest is damaged");
+            tracing::warn!(%error, path = %path.display(), "archive manifest is corrupt");
             return None;
         }
     };
     if archive.at_seconds.is_none() {
-        // Of an older agent, which wrote it when it archived.
+        // Older agents stored no timestamp, so use the modification time.
         let written = fs::metadata(&path).and_then(|metadata| metadata.modified());
         archive.at_seconds = written.ok().and_then(seconds_of);
     }
     Some(archive)
 }
 
-/// What is in the archive, oldest first; entries whose manifest cannot be read
-/// are left out.
+/// Lists the archives that have a readable manifest, oldest first.
 pub(crate) fn list(archive_dir: &Path) -> io::Result<Vec<Archive>> {
     let entries = match fs::read_dir(archive_dir) {
         Ok(entries) => entries,
@@ -105,7 +101,7 @@ pub(crate) fn list(archive_dir: &Path) -> io::Result<Vec<Archive>> {
     Ok(archives)
 }
 
-/// The same with the files of each.
+/// Lists the archives together with their files.
 pub(crate) fn listings(archive_dir: &Path) -> io::Result<Vec<ArchiveListing>> {
     let with_files = |archive: Archive| {
         let mut files = Vec::new();

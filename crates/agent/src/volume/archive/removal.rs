@@ -1,6 +1,5 @@
-//! An archive that is dropped: a person said so, or it is as old as the spec
-//! says. Whoever drops names what is in it, and only that goes. Never while a
-//! tail is being undone: what is archived then is not undone yet.
+//! Deletes rollback archives on request or after expiry. The caller must supply the matching GTID
+//! set. Deletion is refused during a rollback, which may depend on the archive.
 
 use std::{
     path::{Path, PathBuf},
@@ -19,41 +18,35 @@ use crate::volume::{
     record::{RecordError, read_undo},
 };
 
-/// Name that an archive has while it is removed.
+/// Temporary name of an archive that is being deleted.
 pub(crate) const DROPPED: &str = "dropped";
 
-/// An archive was not dropped.
+/// An archive could not be deleted.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RemovalError {
-    /// The lock.
     #[error(transparent)]
     Archive(#[from] ArchiveError),
-    /// The marker.
     #[error(transparent)]
     Record(#[from] RecordError),
-    /// A tail that may be this one is not undone yet.
-    #[error("the tail of {uuid} is being undone; nothing is dropped meanwhile")]
+    #[error("archives cannot be deleted while a rollback is in progress on server {uuid}")]
     UnderWay { uuid: gtid::Uuid },
-    /// Another one than was named.
-    #[error("{name} holds {has}, not {named}")]
+    #[error("archive {name} holds GTIDs {has}, not the specified {named}")]
     Another {
         name: String,
         has: GtidSet,
         named: GtidSet,
     },
-    /// By our own clock.
-    #[error("{name} is not {} s old by the clock here", older_than.as_secs())]
+    #[error("archive {name} is less than {} s old according to the agent's clock", older_than.as_secs())]
     TooYoung { name: String, older_than: Duration },
-    /// A file.
-    #[error("dropping {path}: {source}")]
+    #[error("failed to delete {path}: {source}")]
     Io {
         path: PathBuf,
         source: std::io::Error,
     },
 }
 
-/// Drops it, durably; `None` where there is none of this name. With an age,
-/// only what is at least as old by our own clock.
+/// Durably deletes an archive, or returns `None` if it does not exist. `older_than` is checked
+/// against the local clock.
 pub(crate) fn remove(
     agent_dir: &Path,
     archive_dir: &Path,
@@ -69,9 +62,9 @@ pub(crate) fn remove(
         let path = path.to_owned();
         move |source| RemovalError::Io { path, source }
     };
-    // Of one who died in between.
+    // Clean up after an interrupted deletion.
     durable::remove_directory(&dropped).map_err(io(&dropped))?;
-    // The name comes from outside: only what is listed under it, nothing above.
+    // Accept only listed names, to prevent path traversal.
     let listed = super::list(archive_dir).map_err(io(archive_dir))?;
     let Some(archive) = listed.into_iter().find(|archive| archive.name == name) else {
         return Ok(None);
@@ -95,7 +88,7 @@ pub(crate) fn remove(
     Ok(Some(archive))
 }
 
-/// An archive from the future is as young as can be.
+/// Returns `false` for a missing or future timestamp.
 fn is_older(archive: &Archive, than: Duration) -> bool {
     let Some(at) = archive.at_seconds else {
         return false;

@@ -1,5 +1,4 @@
-//! What is kept is kept once, read whoever wrote it, and dropped only by name,
-//! content and age.
+//! Tests for creating, reading and deleting rollback archives.
 
 use super::*;
 
@@ -43,7 +42,7 @@ fn the_same_tail_is_kept_once_and_nothing_that_was_kept_is_overwritten() {
     kept("5");
     kept("5");
     assert_eq!(list(&archive).unwrap().len(), 1);
-    // Another file of the same name, and another tail.
+    // A different file with the same name, then a different GTID set.
     write("two");
     kept("5");
     kept("6");
@@ -58,7 +57,7 @@ fn the_same_tail_is_kept_once_and_nothing_that_was_kept_is_overwritten() {
     );
 }
 
-/// A volume with one archive, of transaction 5, as the agent leaves it.
+/// A volume with one archive, which holds transaction 5.
 struct Kept {
     volume: tempfile::TempDir,
     archive: Archive,
@@ -144,7 +143,7 @@ fn only_what_is_named_and_old_enough_is_dropped_and_nothing_while_a_tail_is_undo
     refused(kept.remove(&format!("{UUID}:5-6"), None), "holds");
     refused(
         kept.remove(&five, Some(3600)),
-        "is not 3600 s old by the clock here",
+        "is less than 3600 s old according to the agent's clock",
     );
     let undo = wire::Undo {
         uuid: UUID.parse().unwrap(),
@@ -154,17 +153,17 @@ fn only_what_is_named_and_old_enough_is_dropped_and_nothing_while_a_tail_is_undo
         why: String::new(),
     };
     crate::volume::record::write_undo(kept.volume.path(), &undo).unwrap();
-    refused(kept.remove(&five, None), "is being undone");
+    refused(kept.remove(&five, None), "a rollback is in progress");
     crate::volume::record::remove_undo(kept.volume.path()).unwrap();
 
-    // One that died after the renaming.
+    // Simulate a deletion that was interrupted after the rename.
     let half = kept.volume.path().join(removal::DROPPED);
     fs::create_dir_all(half.join("rest")).unwrap();
     assert_eq!(kept.remove(&five, None), Ok(Some(kept.archive.clone())));
     assert!(!kept.is_listed() && !half.exists());
-    assert_eq!(kept.remove(&five, None), Ok(None), "it is gone already");
+    assert_eq!(kept.remove(&five, None), Ok(None), "already deleted");
 
-    // A name is one that is listed, never a path.
+    // A path is not accepted as an archive name.
     fs::create_dir_all(kept.volume.path().join("data")).unwrap();
     let gtids = GtidSet::default();
     let away = removal::remove(kept.volume.path(), &kept.at(), ("../data", &gtids), None);

@@ -1,5 +1,5 @@
-//! Where the last binlog is cut so that a tail goes and what is before it stays
-//! (facts 1, 3 and 4). Only reads; what it does not know is an error, never cut.
+//! Finds the offset at which to truncate the last binlog to roll back its final transactions (facts
+//! 1, 3 and 4). Unsupported content is an error.
 
 use std::io::{Read, Seek};
 
@@ -7,41 +7,37 @@ use gtid::{Gtid, GtidSet};
 
 use super::{BinlogError, Event, Scan, kind};
 
-/// The tail of a binlog.
+/// The range of a binlog to truncate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Cut {
-    /// End of what every binlog begins with: format description, Previous_gtids.
+    /// End of the file header: the format description and Previous_gtids events.
     pub(crate) head: u64,
-    /// Where the tail's first transaction begins.
+    /// Offset of the first transaction to remove.
     pub(crate) at: u64,
-    /// End of its last complete one; a torn one may follow.
+    /// End of the last complete transaction. A partial one may follow.
     pub(crate) end: u64,
-    /// Its transactions.
+    /// The transactions to remove.
     pub(crate) gtids: GtidSet,
 }
 
-/// Why a binlog cannot be cut.
+/// Why a binlog cannot be truncated.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CutError {
-    /// It cannot be read.
     #[error(transparent)]
     Binlog(#[from] BinlogError),
-    /// Recovery has run, which commits the tail, or a rotation or shutdown had ended the file.
-    #[error("its in-use flag is not set: its transactions are committed already")]
+    /// Crash recovery, a rotation or a shutdown has closed the file.
+    #[error("the in-use flag is not set, so its transactions are already committed")]
     NotInUse,
-    /// A clean end inside.
-    #[error("a Stop or Rotate event ends it")]
+    #[error("the file ends with a Stop or Rotate event")]
     Ended,
-    /// Not parsed for cutting.
-    #[error("it holds transactions with tags, or without GTIDs")]
+    #[error("the file contains transactions with tagged GTIDs or without GTIDs")]
     NotPlain,
-    /// The tail is not its end.
-    #[error("{0}, which stays, follows what would be cut off")]
+    #[error("transaction {0} must be kept but follows the truncation point")]
     NotAtTheEnd(Gtid),
 }
 
 impl Cut {
-    /// `None` when nothing but what stays is in the file.
+    /// Returns `None` if all transactions in the file are in `kept`.
     pub(crate) fn of(file: impl Read + Seek, kept: &GtidSet) -> Result<Option<Self>, CutError> {
         let mut scan = Scan::default();
         let mut found = Found::default();
@@ -63,7 +59,7 @@ impl Cut {
     }
 }
 
-/// What was seen on the way through the file.
+/// State accumulated during the scan.
 #[derive(Default)]
 struct Found {
     head: Option<u64>,

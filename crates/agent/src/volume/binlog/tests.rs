@@ -1,4 +1,4 @@
-//! Files made of bytes, and bytes that mysqld wrote.
+//! Scanner tests using synthetic files and events captured from mysqld.
 
 use std::io::Cursor;
 
@@ -92,7 +92,7 @@ fn a_clean_end_shows_and_an_encrypted_file_proves_nothing() {
         Scan::of(Cursor::new(b"ABCD")),
         Err(BinlogError::NotABinlog)
     ));
-    assert_eq!(scan(b""), Scan::default(), "created this moment");
+    assert_eq!(scan(b""), Scan::default(), "a new file is empty");
 }
 
 #[test]
@@ -210,7 +210,7 @@ proptest! {
     }
 
     #[test]
-    fn any_cut_reads_a_prefix_and_going_on_reads_the_rest(cut in 0_usize..1000) {
+    fn scan_resumes_from_any_offset(cut in 0_usize..1000) {
         let bytes = file(true, &four());
         let cut = cut.min(bytes.len());
         let mut part = scan(&bytes[..cut]);

@@ -1,4 +1,4 @@
-//! Volumes made of bytes; mysqld's part is in the mysqld tier.
+//! Truncation tests on synthetic volumes. The mysqld test tier covers crash recovery.
 
 use std::fs;
 
@@ -17,7 +17,7 @@ use crate::volume::{
 };
 
 const OLD: &str = "11111111-1111-1111-1111-111111111111";
-/// As in the file format.
+/// Binlog event type codes.
 const PREVIOUS_GTIDS: u8 = 35;
 const STOP: u8 = 3;
 const ROTATE: u8 = 4;
@@ -31,7 +31,7 @@ fn binlog(in_use: bool, events: &[Vec<u8>]) -> Vec<u8> {
     file(in_use, &[vec![previous], events.to_vec()].concat())
 }
 
-/// A server that crashed with 1 to 5 in its last binlog, and a torn 6.
+/// A crashed server whose last binlog has transactions 1 to 5 and part of 6.
 struct Crashed {
     _directory: TempDir,
     datadir: PathBuf,
@@ -83,7 +83,7 @@ impl Crashed {
         on_disk
     }
 
-    /// At most so many steps, as an agent that dies then.
+    /// Runs a limited number of steps to simulate an agent crash.
     fn steps(&self, most: usize) -> usize {
         let trim = Trim {
             datadir: &self.datadir,
@@ -100,7 +100,7 @@ impl Crashed {
     fn assert_trimmed(&self) {
         let on_disk = self.on_disk();
         assert_eq!(on_disk.binlog, self.undo.kept);
-        assert_eq!(on_disk.uuid, None, "the next boot gives it another one");
+        assert_eq!(on_disk.uuid, None, "the next start generates a new UUID");
         let whole = binlog(true, &[ddl(1), ddl(2), ddl(3)]);
         assert_eq!(fs::read(self.datadir.join("binlog.000002")).unwrap(), whole);
         let archives = archive::list(&self.archive).unwrap();
@@ -121,10 +121,10 @@ impl Crashed {
         };
         assert_eq!((uuid.to_string().as_str(), *epoch), (OLD, 7));
         assert_eq!(*gtids, set(&format!("{OLD}:4-5")));
-        assert!(at_seconds.is_some(), "when it was archived");
+        assert!(at_seconds.is_some(), "the archive has a timestamp");
         assert_eq!((kept, *reason), (&self.undo.kept, ArchiveReason::Trim));
         let file = fs::read(self.archive.join(name).join("binlog.000002")).unwrap();
-        assert_eq!(file, binlog(true, &[ddl(4), ddl(5)]), "a binlog of its own");
+        assert_eq!(file, binlog(true, &[ddl(4), ddl(5)]), "a standalone binlog");
         assert_eq!(*bytes, file.len() as u64);
         assert_eq!(Scan::of(std::io::Cursor::new(file)).unwrap().gtids, *gtids);
     }
@@ -197,7 +197,7 @@ fn what_cannot_be_cut_is_said_and_left_as_it_is() {
         (binlog(true, &all(&[event(ROTATE, 0, &[0; 20])])), "Rotate"),
         (
             binlog(true, &[ddl(1), ddl(4), ddl(2)]),
-            "which stays, follows",
+            "must be kept but follows",
         ),
         (
             binlog(true, &all(&[event(34, 0, &[0; 44]), query("DROP TABLE t")])),
@@ -239,13 +239,13 @@ fn only_a_tail_of_its_own_in_the_last_binlog_is_trimmable() {
         ..on_disk.clone()
     };
     for (on_disk, tail, why) in [
-        (relayed, own.clone(), "not in its last binlog alone"),
+        (relayed, own.clone(), "not confined to the last binlog"),
         (
             on_disk,
             set(&format!("{OLD}:4-9")),
-            "6-9 is not in its last binlog alone",
+            "6-9 is not confined to the last binlog",
         ),
-        (of_another, own.clone(), "written elsewhere first"),
+        (of_another, own.clone(), "originated on another server"),
         (no_binlog, own, "no binlog"),
     ] {
         let error = trimmable(&on_disk, &tail).unwrap_err();

@@ -1,4 +1,4 @@
-//! Entries as mysqld 9.7.4 wrote them.
+//! Parser tests using output from MySQL 9.7.4.
 
 use super::*;
 
@@ -20,7 +20,7 @@ fn statement(text: &str) -> Statement {
     }
 }
 
-/// All of it, however it comes.
+/// Parses `text` in small chunks.
 fn entries(text: &str) -> (Vec<Entry>, u64) {
     let mut parser = Parser::default();
     let mut entries: Vec<Entry> = text
