@@ -112,14 +112,12 @@ fn drill() -> [Rule; 13] {
         rule(
             "spec.run.drills.*",
             "self.scenario != 'RestartEveryServer' || !has(self.target)",
-            "remove target: RestartEveryServer restarts all instances; use order to set the \
-             sequence",
+            "remove target: RestartEveryServer restarts all instances; use order instead",
         ),
         rule(
             "spec.run.drills.*",
             "self.scenario == 'RestartEveryServer' || !has(self.order)",
-            "remove order: it applies only to RestartEveryServer; use target to select an \
-             instance",
+            "remove order: it applies only to RestartEveryServer; use target instead",
         ),
         rule(
             "spec.run.drills.*",
