@@ -1,6 +1,6 @@
-//! What is said of a picture beside the situation.
+//! Tests of the status conditions derived from a snapshot.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on ends")]
+#![expect(clippy::unwrap_used, reason = "tests panic on failure")]
 
 use katazuke_core::{conditions, judge, notation};
 
@@ -75,7 +75,7 @@ fn a_setting_that_drifted_is_a_condition_where_acknowledged_writes_rest_on_it() 
     }
 }
 
-/// Whoever is connected goes on, and nobody can say for how long, or for whom else.
+/// With wrong routing or a full volume, some clients may still succeed.
 #[test]
 fn what_may_or_may_not_serve_is_neither_called_available_nor_away() {
     for (waits, room, available) in [
@@ -146,7 +146,7 @@ fn a_primary_that_acknowledges_alone_is_not_durable() {
     assert_eq!(said(&alone, "")[2], (Some(false), "DurabilityDegraded"));
 }
 
-/// Neither the volume of an acker nor one that is only slow takes writes away.
+/// A stalled replica volume or a merely slow primary volume does not affect availability.
 #[test]
 fn a_primary_whose_volume_hangs_is_not_available() {
     let with = |flush: &str| format!("{SERVES} flush={flush}");

@@ -1,15 +1,11 @@
-//! Every file in tests/scenarios is a picture: a cluster above the line, what
-//! is judged and planned below it. `KATAZUKE_UPDATE_SCENARIOS=1` writes the part
-//! below anew; read the difference before you keep it.
+//! Each file in tests/scenarios has a cluster snapshot above `---`, and the expected situation and
+//! plan below it. `KATAZUKE_UPDATE_SCENARIOS=1` regenerates the expectations; review the diff
+//! before committing.
 
-#![expect(
-    clippy::unwrap_used,
-    clippy::panic,
-    reason = "a test that cannot go on ends"
-)]
+#![expect(clippy::unwrap_used, clippy::panic, reason = "tests panic on failure")]
 #![expect(
     clippy::disallowed_methods,
-    reason = "the pictures are files; the core itself reads none"
+    reason = "the scenarios are files; the library itself does no I/O"
 )]
 
 use std::path::{Path, PathBuf};
@@ -54,7 +50,7 @@ fn every_scenario_is_judged_and_planned_as_its_file_says() {
         let name = file.file_name().unwrap().to_string_lossy().into_owned();
         assert!(
             text.starts_with("# "),
-            "{name} does not begin with the sentence that it shows"
+            "{name} must start with a comment that describes the scenario"
         );
         let (given, expected) = text.split_once(LINE).unwrap_or((text.trim_end(), ""));
         let found = outcome(given);
@@ -71,10 +67,10 @@ fn every_scenario_is_judged_and_planned_as_its_file_says() {
 fn a_word_that_is_not_known_is_refused() {
     let error =
         notation::observed("spec: replicas=3\nshop-0: running=a exceuted=a:1-5").unwrap_err();
-    assert_eq!(error.to_string(), "line 2: `exceuted` is not known here");
+    assert_eq!(error.to_string(), "line 2: unknown keyword `exceuted`");
 }
 
-/// What an operator sees, printed for a person, is what it sees.
+/// A printed snapshot must represent everything that the scenario specifies.
 #[test]
 fn every_scenario_that_is_printed_and_read_again_is_the_same() {
     for file in files() {

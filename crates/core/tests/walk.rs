@@ -1,13 +1,12 @@
-//! The core in a closed loop with a small, kind world: every plan is carried
-//! out, replication flows, processes start. Shows that each story ends Healthy
-//! and quiet, and that no acknowledged write is lost on the way. The unkind
-//! world is the simulator's.
+//! Runs `judge` and `plan` in a loop against a simple cluster model in which actions take effect
+//! immediately. Checks convergence without loss of acknowledged writes. Races and random faults are
+//! covered by the simulator.
 
 #![expect(
     clippy::unwrap_used,
     clippy::panic,
     clippy::wildcard_enum_match_arm,
-    reason = "a test that cannot go on ends"
+    reason = "tests panic on failure"
 )]
 
 mod world;
@@ -157,7 +156,7 @@ fn a_fenced_instance_stays_stopped_and_comes_back_when_it_is_unfenced() {
         world.run_until(|world| world.is_stopped(fenced));
         assert_ne!(world.primary(), fenced);
         world.write(5);
-        // Whatever happens to the others.
+        // The fence holds even through a failover.
         let old = world.primary();
         world.run_until(World::serves);
         if replicas == 5 {
@@ -185,7 +184,7 @@ fn a_fence_that_would_stop_writes_waits_until_there_is_another_acker() {
 
 #[test]
 fn a_fence_that_waits_does_not_begin_with_the_loss_of_the_primary() {
-    // Of two; and of three with a node that stays away.
+    // Two instances, or three with one node down.
     for replicas in [2, 3] {
         let mut world = World::healthy(replicas);
         world.write(5);
@@ -209,7 +208,7 @@ fn a_fence_that_waits_does_not_begin_with_the_loss_of_the_primary() {
     }
 }
 
-/// Somebody may be at work on its files: only a person lifts a fence that took effect.
+/// An administrator may be working on the files, so an active fence is never lifted automatically.
 #[test]
 fn an_instance_that_was_stopped_for_its_fence_stays_stopped_also_when_all_others_are_lost() {
     let mut world = World::healthy(3);
@@ -227,7 +226,7 @@ fn an_instance_that_was_stopped_for_its_fence_stays_stopped_also_when_all_others
     world.run_until_healthy();
 }
 
-/// Every attempt stops the clients for seconds.
+/// Every attempt interrupts writes for several seconds.
 #[test]
 fn a_hand_over_that_nobody_waits_for_is_tried_once_a_minute_while_a_transaction_hinders_it() {
     let mut world = World::healthy(3);
@@ -240,7 +239,7 @@ fn a_hand_over_that_nobody_waits_for_is_tried_once_a_minute_while_a_transaction_
     let why = judge(&world.seen).why;
     let words = ["a long transaction on shop-0", "tried again within 60 s"];
     assert!(words.iter().all(|words| why.contains(words)), "{why}");
-    // Somebody waits for this one.
+    // A user's request bypasses the retry interval.
     world.request("r1", None);
     world.run(5);
     assert_eq!(world.freezes_refused, 4);
@@ -248,7 +247,7 @@ fn a_hand_over_that_nobody_waits_for_is_tried_once_a_minute_while_a_transaction_
     world.run_until(|world| world.is_stopped(0) && world.serves());
 }
 
-/// What was written in a second may take an hour to apply, and a lag may not show it.
+/// A transaction can take far longer to apply than to write, without showing as lag beforehand.
 #[test]
 fn a_hand_over_to_one_that_does_not_get_to_apply_keeps_clients_waiting_for_seconds_once_a_minute() {
     let mut world = World::healthy(3);
@@ -269,7 +268,7 @@ fn a_hand_over_to_one_that_does_not_get_to_apply_keeps_clients_waiting_for_secon
     world.run_until(|world| world.is_stopped(0) && world.serves());
 }
 
-/// The same error is given for a table that may not grow, and that is tried for ever.
+/// A table size limit gives the same error, so the retries may never succeed.
 #[test]
 fn an_applier_that_lacked_room_is_started_again_once_in_half_a_minute() {
     let picture = "record: v=7 e=2 primary=0/a k=1 ackers=1/b watermark=a:1-5\n\

@@ -1,4 +1,4 @@
-//! What is read from a volume before boot, as text.
+//! Parses the state of a data directory and its saved rolled-back transactions.
 
 use gtid::GtidSet;
 
@@ -9,7 +9,8 @@ use crate::observed::{Archive, OnDisk, Tail, Undo, Undoing};
 pub(super) fn on_disk(words: &Words) -> Result<OnDisk> {
     let Some(server) = words.get("gated").or_else(|| words.get("data")) else {
         return Err(
-            "an instance is running=, gated=, empty, locked, half-clone, silent= or nopod"
+            "missing instance state: expected running=, gated=, empty, locked, half-clone, \
+             silent= or nopod"
                 .to_owned(),
         );
     };
@@ -39,34 +40,36 @@ pub(super) fn on_disk(words: &Words) -> Result<OnDisk> {
     })
 }
 
-/// The parts of a set as they are written: `b:1-3,a:8-13` is a file's order.
+/// Splits a GTID set such as `b:1-3,a:8-13`, taking the written order as the binlog order.
 fn in_order(text: &str) -> Result<Vec<GtidSet>> {
     let parts = text.split(',').filter(|part| !part.is_empty());
     parts.map(gtids).collect()
 }
 
-/// `trim/a/2/a:1-11` or `discard/…`: how, whose, epoch, what stays.
+/// Parses `trim/a/2/a:1-11` or `discard/…`: method, server UUID, epoch and retained GTIDs.
 fn undo(text: &str) -> Result<Undo> {
     let parts: Vec<&str> = text.split('/').collect();
     let [how, server, epoch, kept] = parts.as_slice() else {
-        return Err(format!("`{text}` is not how/uuid/epoch/kept"));
+        return Err(format!(
+            "invalid rollback marker `{text}`: expected method/uuid/epoch/kept"
+        ));
     };
     Ok(Undo {
         uuid: uuid(server)?,
         epoch: epoch
             .parse()
-            .map_err(|_| format!("`{epoch}` is no epoch"))?,
+            .map_err(|_| format!("invalid epoch `{epoch}`"))?,
         kept: gtids(kept)?,
         how: match *how {
             "trim" => Undoing::Trim,
             "discard" => Undoing::Discard,
-            other => return Err(format!("`{other}` is no way to undo")),
+            other => return Err(format!("unknown rollback method `{other}`")),
         },
         why: String::new(),
     })
 }
 
-/// `archive=name/a:1-3/60`, an age in seconds, `-` where it is not known.
+/// Parses `archive=name/a:1-3/60`. The last part is the age in seconds, or `-` if unknown.
 pub(super) fn archives(words: &Words) -> Result<Vec<Archive>> {
     words.all("archive").into_iter().map(archive).collect()
 }
@@ -74,7 +77,9 @@ pub(super) fn archives(words: &Words) -> Result<Vec<Archive>> {
 fn archive(text: &str) -> Result<Archive> {
     let parts: Vec<&str> = text.split('/').collect();
     let [name, holds, age] = parts.as_slice() else {
-        return Err(format!("archive={text} is not name/gtids/seconds"));
+        return Err(format!(
+            "invalid archive={text}: expected name/gtids/seconds"
+        ));
     };
     let age = (*age != "-").then(|| age.parse());
     Ok(Archive {
@@ -82,6 +87,6 @@ fn archive(text: &str) -> Result<Archive> {
         gtids: gtids(holds)?,
         age_seconds: age
             .transpose()
-            .map_err(|_| format!("archive={text}: no number of seconds"))?,
+            .map_err(|_| format!("invalid age in archive={text}: expected seconds or `-`"))?,
     })
 }

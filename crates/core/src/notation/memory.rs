@@ -1,6 +1,5 @@
-//! What an agent remembers of the record, as text: `told="e=2 primary=0/a k=1
-//! ackers=1/b,2/c watermark=a:1-5"`, of the version that it has seen; `told=other`
-//! where its volume is of another resource.
+//! Parses an agent's stored HA record: `told="e=2 primary=0/a k=1 ackers=1/b,2/c"`, or `told=other`
+//! for a volume from another cluster.
 
 use super::parse::member;
 use super::words::{Result, Words};

@@ -1,5 +1,5 @@
-//! Text → [`Observed`]. Every word must be known: a misspelt fact must not
-//! silently become the default.
+//! Parses text into [`Observed`]. Unknown keywords are errors, so that a typo cannot silently
+//! select a default.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,17 +24,17 @@ use crate::record::{
 use crate::room::Room;
 use crate::route::Route;
 
-/// What is wrong with a text, and where.
+/// A syntax error and its location.
 #[derive(Debug, Error, PartialEq, Eq)]
 #[error("line {line}: {what}")]
 pub struct ParseError {
-    /// Counted from 1.
+    /// The line number, starting at 1.
     pub line: usize,
-    /// A sentence.
+    /// A description of the error.
     pub what: String,
 }
 
-/// Parses a whole picture.
+/// Parses a cluster snapshot.
 pub fn observed(text: &str) -> std::result::Result<Observed, ParseError> {
     let mut seen = Observed {
         cluster: "shop".to_owned(),
@@ -67,7 +67,7 @@ pub fn observed(text: &str) -> std::result::Result<Observed, ParseError> {
     Ok(put_off(seen))
 }
 
-/// Accounts of which a line says nothing are open to everybody there is.
+/// Without `open-to`, a server has unlocked accounts for all listed instances.
 fn at_rest(seen: &mut Observed) {
     let there: BTreeSet<Ordinal> = seen.instances.keys().copied().collect();
     for instance in seen.instances.values_mut() {
@@ -85,7 +85,7 @@ fn at_rest(seen: &mut Observed) {
 fn read_line(seen: &mut Observed, line: &str) -> Result<()> {
     let (head, rest) = line
         .split_once(':')
-        .ok_or_else(|| format!("`{line}` has no colon"))?;
+        .ok_or_else(|| format!("missing colon in `{line}`"))?;
     let words = Words::new(rest);
     match head {
         "spec" => seen.spec = spec(&words)?,
@@ -136,7 +136,7 @@ fn read_line(seen: &mut Observed, line: &str) -> Result<()> {
                 .rsplit_once('-')
                 .and_then(|(_, number)| number.parse().ok());
             let ordinal =
-                Ordinal(ordinal.ok_or_else(|| format!("`{name}` is no instance's name"))?);
+                Ordinal(ordinal.ok_or_else(|| format!("invalid instance name `{name}`"))?);
             let instance = instance(&words, ordinal, &seen.record)?;
             seen.instances.insert(ordinal, instance);
         }
@@ -149,7 +149,7 @@ pub(super) fn uuid(text: &str) -> Result<Uuid> {
         1 => [8, 4, 4, 4, 12].map(|count| text.repeat(count)).join("-"),
         _ => text.to_owned(),
     };
-    long.parse().map_err(|_| format!("`{text}` is no uuid"))
+    long.parse().map_err(|_| format!("invalid UUID `{text}`"))
 }
 
 pub(super) fn gtids(text: &str) -> Result<GtidSet> {
@@ -160,10 +160,10 @@ pub(super) fn gtids(text: &str) -> Result<GtidSet> {
     {
         let (server, rest) = part
             .split_once(':')
-            .ok_or_else(|| format!("`{part}` is no GTID set"))?;
+            .ok_or_else(|| format!("invalid GTID set `{part}`"))?;
         let long: GtidSet = format!("{}:{rest}", uuid(server)?)
             .parse()
-            .map_err(|error| format!("`{part}`: {error}"))?;
+            .map_err(|error| format!("invalid GTID set `{part}`: {error}"))?;
         set = set.union(&long);
     }
     Ok(set)
@@ -172,10 +172,10 @@ pub(super) fn gtids(text: &str) -> Result<GtidSet> {
 pub(super) fn ordinal(text: &str) -> Result<Ordinal> {
     text.parse()
         .map(Ordinal)
-        .map_err(|_| format!("`{text}` is no ordinal"))
+        .map_err(|_| format!("invalid ordinal `{text}`"))
 }
 
-/// Of an instance's volume. The first has no generation in it, as in its account's name.
+/// A synthetic PVC UID. Generation 0 has no suffix, as in replication account names.
 pub(super) fn claim_uid(of: Ordinal, generation: u32) -> String {
     match generation {
         0 => format!("claim-{of}"),
@@ -183,14 +183,14 @@ pub(super) fn claim_uid(of: Ordinal, generation: u32) -> String {
     }
 }
 
-/// `0/a` or `0/a/life`.
+/// Parses `ordinal/uuid` or `ordinal/uuid/incarnation`.
 pub(super) fn member(text: &str) -> Result<Member> {
     let mut parts = text.split('/');
     let number = ordinal(parts.next().unwrap_or_default())?;
     let uuid = uuid(
         parts
             .next()
-            .ok_or_else(|| format!("`{text}` is no member"))?,
+            .ok_or_else(|| format!("invalid member `{text}`: expected ordinal/uuid"))?,
     )?;
     let incarnation = parts.next().map_or_else(|| "1".to_owned(), str::to_owned);
     Ok(Member {
@@ -250,33 +250,33 @@ fn record(words: &Words) -> Result<Record> {
             .get("adopted")
             .map(str::parse)
             .transpose()
-            .map_err(|_| "adopted= is no version")?,
+            .map_err(|_| "invalid version in adopted=")?,
         not_strict: words
             .get("not-strict")
             .map(str::parse)
             .transpose()
-            .map_err(|_| "not-strict= is no epoch")?,
+            .map_err(|_| "invalid epoch in not-strict=")?,
     })
 }
 
-/// `failover/fencing/since/from/to`, `-` where there is none.
+/// Parses `kind/step/since/from/to`, with `-` for an absent instance.
 fn transition(text: &str) -> Result<Transition> {
     let parts: Vec<&str> = text.split('/').collect();
     let [kind, step, since, from, to] = parts.as_slice() else {
-        return Err(format!("`{text}` is not kind/step/since/from/to"));
+        return Err(format!("expected kind/step/since/from/to, got `{text}`"));
     };
     let kind = match *kind {
         "failover" => Kind::Failover,
         "switchover" => Kind::Switchover,
         "reconfigure" => Kind::Reconfigure,
-        other => return Err(format!("`{other}` is no kind of transition")),
+        other => return Err(format!("unknown transition kind `{other}`")),
     };
     let step = match *step {
         "fencing" => Step::Fencing,
         "demoting" => Step::Demoting,
         "promoting" => Step::Promoting,
         "removing" => Step::Removing,
-        other => return Err(format!("`{other}` is no step of a transition")),
+        other => return Err(format!("unknown transition step `{other}`")),
     };
     let optional = |text: &str| {
         if text == "-" {
@@ -292,7 +292,7 @@ fn transition(text: &str) -> Result<Transition> {
         step,
         since: since
             .parse()
-            .map_err(|_| format!("`{since}` is no version"))?,
+            .map_err(|_| format!("invalid version `{since}`"))?,
         from: if kind == Kind::Reconfigure {
             None
         } else {
@@ -311,13 +311,13 @@ fn transition(text: &str) -> Result<Transition> {
 fn deposed(text: &str) -> Result<Deposed> {
     let parts: Vec<&str> = text.split('/').collect();
     let [server, epoch, kept, strict] = parts.as_slice() else {
-        return Err(format!("`{text}` is not uuid/epoch/kept/strict"));
+        return Err(format!("expected uuid/epoch/kept/strict, got `{text}`"));
     };
     Ok(Deposed {
         uuid: uuid(server)?,
         epoch: epoch
             .parse()
-            .map_err(|_| format!("`{epoch}` is no epoch"))?,
+            .map_err(|_| format!("invalid epoch `{epoch}`"))?,
         kept: gtids(kept)?,
         strict: *strict != "loose",
         unasked: *strict == "unasked",
@@ -325,14 +325,14 @@ fn deposed(text: &str) -> Result<Deposed> {
     })
 }
 
-/// `0/1`.
+/// Parses `ordinal/generation`.
 pub(super) fn generation(text: &str) -> Result<Generation> {
     let (instance, number) = text
         .split_once('/')
-        .ok_or_else(|| format!("`{text}` is not ordinal/generation"))?;
+        .ok_or_else(|| format!("expected ordinal/generation, got `{text}`"))?;
     let generation = number
         .parse()
-        .map_err(|_| format!("`{number}` is no generation"))?;
+        .map_err(|_| format!("invalid volume generation `{number}`"))?;
     Ok(Generation {
         ordinal: ordinal(instance)?,
         generation,
@@ -349,7 +349,7 @@ fn instance(words: &Words, ordinal: Ordinal, record: &Record) -> Result<Instance
             Some("primary") => Some(Role::Primary),
             Some("promoted") => Some(Role::Promoted),
             Some("replica") => Some(Role::Replica),
-            Some(other) => return Err(format!("role={other} is not known")),
+            Some(other) => return Err(format!("unknown role `{other}`")),
         },
         outdated: words.has("outdated"),
         trouble: words.get("trouble").map(str::to_owned),
@@ -409,7 +409,7 @@ fn agent(words: &Words, record: &Record) -> Result<Agent> {
             .get("self-fenced")
             .map(str::parse)
             .transpose()
-            .map_err(|_| "self-fenced= is no version")?,
+            .map_err(|_| "invalid version in self-fenced=")?,
         not_strict: words
             .all("not-strict")
             .into_iter()

@@ -1,6 +1,5 @@
-//! [`Observed`] → text, for whoever asks what an operator sees. What is as at rest
-//! is left out. Not everything has a word: uids, sentences, and what was not seen
-//! of Pods and claims is left out, or stands behind a `#`.
+//! Formats [`Observed`] as text, omitting default values. UIDs, some messages and observation
+//! errors have no keyword, so they are omitted or printed as `#` comments.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -15,7 +14,7 @@ use crate::observed::{
 use crate::record::{Acknowledge, Ordinal};
 use crate::room::Room;
 
-/// The whole picture, a line for each thing.
+/// Formats a cluster snapshot, with one line per object.
 pub fn picture(observed: &Observed) -> String {
     let mut lines = vec![
         format!("spec: {}", spec(&asked(observed))),
@@ -59,7 +58,7 @@ pub fn picture(observed: &Observed) -> String {
     lines.join("\n") + "\n"
 }
 
-/// The words of a line.
+/// Builds one output line.
 #[derive(Debug, Default)]
 pub(super) struct Line {
     words: Vec<String>,
@@ -87,14 +86,14 @@ impl Line {
         }
     }
 
-    /// Where it is not what is meant without a word.
+    /// Adds the value unless it equals the default.
     pub(super) fn unless<T: Display + PartialEq>(&mut self, key: &str, value: T, rest: &T) {
         if value != *rest {
             self.value(key, value);
         }
     }
 
-    /// Somebody's sentence.
+    /// Adds free text in quotes, replacing characters that would break parsing.
     pub(super) fn quoted(&mut self, key: &str, text: Option<&str>) {
         if let Some(text) = text {
             let text = text
@@ -183,7 +182,7 @@ fn spec(spec: &Spec) -> Line {
     line
 }
 
-/// As the annotation has it, with a mark on those that were out already.
+/// The value of the `fenced` annotation, with `/out` after fences that are in effect.
 fn fenced(observed: &Observed) -> String {
     let ByHand {
         fenced,

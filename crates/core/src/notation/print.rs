@@ -1,4 +1,4 @@
-//! [`Plan`] and [`Record`] → text, in the same short words that are parsed.
+//! Formats plans and HA records in the notation.
 
 use gtid::{GtidSet, Uuid};
 
@@ -7,7 +7,7 @@ use crate::observed::Role;
 use crate::plan::Plan;
 use crate::record::{Acknowledge, Kind, Member, Record, Step, Transition};
 
-/// A plan for the cluster of this name, a line per action.
+/// Formats a plan for the named cluster, with one line per action.
 pub fn plan(cluster: &str, plan: &Plan) -> String {
     match plan {
         Plan::Settled => "settled\n".to_owned(),
@@ -213,7 +213,7 @@ pub(super) fn member(member: &Member) -> String {
     format!("{}/{}{life}", member.ordinal, uuid(member.uuid))
 }
 
-/// A uuid, as one digit where it is made of one.
+/// Formats a UUID, abbreviated if it repeats a single digit.
 pub(super) fn uuid(uuid: Uuid) -> String {
     let long = uuid.to_string();
     let first = long.chars().next().unwrap_or_default();
@@ -223,7 +223,7 @@ pub(super) fn uuid(uuid: Uuid) -> String {
     }
 }
 
-/// A GTID set with short uuids; `-` when empty.
+/// Formats a GTID set with abbreviated UUIDs; `-` if empty.
 pub fn set(set: &GtidSet) -> String {
     if set.is_empty() {
         return "-".to_owned();

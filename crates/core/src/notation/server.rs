@@ -1,4 +1,4 @@
-//! What a running server says, as text.
+//! Parses the state of a running server.
 
 use std::collections::BTreeSet;
 
@@ -53,12 +53,11 @@ fn relay_log(words: &Words, level: Acknowledge) -> Result<RelayLog> {
         (None, Acknowledge::Received) | (Some("written"), _) => Ok(RelayLog::Written),
         (None, Acknowledge::Fsynced) | (Some("fsynced"), _) => Ok(RelayLog::Fsynced),
         (Some("settling"), _) => Ok(RelayLog::Settling),
-        (Some(other), _) => Err(format!("relay-log={other} is not known")),
+        (Some(other), _) => Err(format!("unknown relay-log value `{other}`")),
     }
 }
 
-/// `drift=sync_binlog/0/1`, one a word; `fixed=` where a running server does not
-/// take it back.
+/// Parses each `drift=sync_binlog/0/1`, and `fixed=` for variables that need a restart.
 fn drifts(words: &Words) -> Result<Vec<Drift>> {
     let read = |dynamic: bool, text: &str| match text.split('/').collect::<Vec<_>>()[..] {
         [name, have, want] => Ok(Drift {
@@ -67,20 +66,21 @@ fn drifts(words: &Words) -> Result<Vec<Drift>> {
             want: want.to_owned(),
             dynamic,
         }),
-        _ => Err(format!("`{text}` is no drift")),
+        _ => Err(format!(
+            "invalid drift `{text}`: expected name/actual/required"
+        )),
     };
     let dynamic = words.all("drift").into_iter().map(|text| read(true, text));
     let fixed = words.all("fixed").into_iter().map(|text| read(false, text));
     dynamic.chain(fixed).collect()
 }
 
-/// More than there are: narrowed down when all lines are read.
+/// A placeholder that is replaced by the listed instances after all lines are parsed.
 pub(super) fn everybody() -> BTreeSet<Ordinal> {
     (0..9).map(Ordinal).collect()
 }
 
-/// `open-to=1,2`, `open-to=-` for nobody, `open-to=unknown`; at rest to
-/// everybody there is.
+/// Parses `open-to=1,2`, `open-to=-` (none) or `open-to=unknown`. The default is all instances.
 fn open_to(words: &Words) -> Result<Option<BTreeSet<Ordinal>>> {
     match words.get("open-to") {
         None => Ok(Some(everybody())),
@@ -99,7 +99,7 @@ fn replication(words: &Words, from: &str) -> Result<Replication> {
         None | Some("yes") => Receiver::Yes,
         Some("connecting") => Receiver::Connecting,
         Some("no") => Receiver::No,
-        Some(other) => return Err(format!("receiver={other} is not known")),
+        Some(other) => return Err(format!("unknown receiver state `{other}`")),
     };
     let acks = words.has("acks");
     Ok(Replication {
@@ -114,22 +114,22 @@ fn replication(words: &Words, from: &str) -> Result<Replication> {
             .get("lag")
             .map(str::parse)
             .transpose()
-            .map_err(|_| "lag= is no number")?,
+            .map_err(|_| "invalid number in lag=")?,
         applier_waits: words.get("applier-waits").map(str::to_owned),
         receiver_error: words.get("receiver-error").map(str::to_owned),
         applier_error: words.get("applier-error").map(str::to_owned),
     })
 }
 
-/// `2:500`.
+/// Parses `file:offset`, such as `2:500`.
 fn position(text: Option<&str>) -> Result<Position> {
     let Some(text) = text else {
         return Ok(Position::default());
     };
     let (file, offset) = text
         .split_once(':')
-        .ok_or_else(|| format!("`{text}` is no position"))?;
-    let number = |text: &str| text.parse().map_err(|_| format!("`{text}` is no number"));
+        .ok_or_else(|| format!("invalid binlog position `{text}`: expected file:offset"))?;
+    let number = |text: &str| text.parse().map_err(|_| format!("invalid number `{text}`"));
     Ok(Position {
         file: number(file)?,
         offset: number(offset)?,

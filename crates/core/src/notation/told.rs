@@ -1,4 +1,4 @@
-//! What servers, volumes and memories say, as the words of a line.
+//! Formats an agent's report: its server, data directory and stored HA record.
 
 use std::collections::BTreeSet;
 

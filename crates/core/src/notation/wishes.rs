@@ -1,5 +1,4 @@
-//! What is asked for, and for how long something has held: `spec:`, `request:`,
-//! `waits:` and `left:` lines.
+//! Parses the cluster-level lines `spec:`, `request:`, `consent:`, `waits:` and `left:`.
 
 use super::parse::{claim_uid, generation, gtids, ordinal, uuid};
 use super::words::{Result, Words};
@@ -16,7 +15,7 @@ pub(super) fn spec(words: &Words) -> Result<Spec> {
         Some("paused") => Mode::Paused,
         Some("offline") => Mode::Offline,
         Some("deleting") => Mode::Deleting,
-        Some(other) => return Err(format!("mode={other} is not known")),
+        Some(other) => return Err(format!("unknown mode `{other}`")),
     };
     Ok(Spec {
         replicas: words.number("replicas", 3)?,
@@ -68,8 +67,8 @@ pub(super) fn waits(words: &Words) -> Result<Waits> {
     })
 }
 
-/// `left: volume=2 generation=1 kept`: a volume that no instance uses; with `replaced-by=2
-/// kept-for=60s` its mark says why, and its age is known. `left: unknown`.
+/// Parses an unused PVC: `left: volume=2 generation=1 kept`, optionally with `replaced-by=2` and
+/// `kept-for=60s`. `left: unknown` means that the PVCs were not observed.
 pub(super) fn left_volume(left: &mut Seen<Vec<LeftVolume>>, words: &Words) -> Result<()> {
     if words.has("unknown") {
         *left = Seen::Unknown(Silence {
@@ -81,7 +80,7 @@ pub(super) fn left_volume(left: &mut Seen<Vec<LeftVolume>>, words: &Words) -> Re
     let of = ordinal(
         words
             .get("volume")
-            .ok_or("a volume that is left needs volume=")?,
+            .ok_or("missing volume= in `left:` line")?,
     )?;
     let age = words.milliseconds("kept-for")?;
     let by: u32 = words.number("replaced-by", 0)?;
@@ -105,7 +104,7 @@ pub(super) fn left_volume(left: &mut Seen<Vec<LeftVolume>>, words: &Words) -> Re
     Ok(())
 }
 
-/// `given-up=2/0`: the first volume of instance 2.
+/// Parses each `given-up=ordinal/generation`.
 pub(super) fn given_up(words: &Words) -> Result<Vec<GivenUp>> {
     let all = words.all("given-up").into_iter();
     all.map(|text| {
@@ -123,24 +122,23 @@ pub(super) fn given_up(words: &Words) -> Result<Vec<GivenUp>> {
 }
 
 pub(super) fn request(words: &Words) -> Result<Request> {
-    let id = words.get("id").ok_or("a request needs id=")?.to_owned();
+    let id = words.get("id").ok_or("missing id= in request")?.to_owned();
     Ok(Request {
         id,
         to: words.get("to").map(ordinal).transpose()?,
     })
 }
 
-/// `accept-loss epoch=2 instance=shop-1 gtids=a:1-9`: the annotation and its
-/// value, in which a digit stands for a uuid.
+/// Parses an annotation key and value, such as `accept-loss epoch=2 instance=shop-1 gtids=a:1-9`.
 pub(super) fn consent(text: &str) -> Result<Consent> {
     let text = in_full(text.trim());
     let (word, value) = text.split_once(' ').unwrap_or((&text, ""));
     let kind = Kind::ALL.into_iter().find(|kind| kind.word() == word);
-    let kind = kind.ok_or_else(|| format!("`{word}` is no consent"))?;
+    let kind = kind.ok_or_else(|| format!("unknown approval annotation `{word}`"))?;
     Ok(parse("shop", kind, value))
 }
 
-/// With uuids as an annotation has them; what cannot be read stays as it is.
+/// Expands abbreviated UUIDs, leaving invalid values unchanged.
 pub(super) fn in_full(text: &str) -> String {
     let word = |word: &str| match word.split_once('=') {
         Some(("gtids", set)) => gtids(set).map_or_else(

@@ -1,5 +1,4 @@
-//! The words of a line: `key`, `key=value`, `key="a value"`. Every word has to be
-//! asked for; one that nobody asked for is refused.
+//! Splits a line into tokens: `key`, `key=value` or `key="a value"`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,22 +7,22 @@ use gtid::GtidSet;
 use super::parse::ordinal;
 use crate::record::Ordinal;
 
-/// What is wrong, as a sentence.
+/// A parse result with an error message.
 pub(super) type Result<T> = std::result::Result<T, String>;
 
 fn duration(key: &str, text: &str) -> Result<u64> {
     let (digits, factor) = match (text.strip_suffix("ms"), text.strip_suffix('s')) {
         (Some(digits), _) => (digits, 1),
         (None, Some(digits)) => (digits, 1000),
-        (None, None) => return Err(format!("{key}={text} needs a unit, s or ms")),
+        (None, None) => return Err(format!("missing unit (s or ms) in {key}={text}")),
     };
     let number: u64 = digits
         .parse()
-        .map_err(|_| format!("{key}={text} is no duration"))?;
+        .map_err(|_| format!("invalid duration in {key}={text}"))?;
     Ok(number * factor)
 }
 
-/// The words of a line; every one has to be asked for.
+/// The tokens of a line. Lookups are tracked, so that unknown keywords can be rejected.
 pub(super) struct Words {
     words: Vec<(String, String)>,
     used: std::cell::RefCell<BTreeSet<usize>>,
@@ -82,7 +81,7 @@ impl Words {
             None => Ok(default),
             Some(text) => text
                 .parse()
-                .map_err(|_| format!("{key}={text} is no number")),
+                .map_err(|_| format!("invalid number in {key}={text}")),
         }
     }
 
@@ -90,12 +89,12 @@ impl Words {
         self.get(key).map(|text| duration(key, text)).transpose()
     }
 
-    /// `key=1/30s key=2/5s`: of instances, each its own.
+    /// Parses per-instance durations: `key=1/30s key=2/5s`.
     pub(super) fn milliseconds_of(&self, key: &str) -> Result<BTreeMap<Ordinal, u64>> {
         let each = self.all(key).into_iter().map(|text| {
-            let (of, time) = text
-                .split_once('/')
-                .ok_or_else(|| format!("{key}={text} needs an instance and a duration: 1/30s"))?;
+            let (of, time) = text.split_once('/').ok_or_else(|| {
+                format!("invalid {key}={text}: expected ordinal/duration (1/30s)")
+            })?;
             Ok((ordinal(of)?, duration(key, time)?))
         });
         each.collect()
@@ -114,7 +113,7 @@ impl Words {
             .enumerate()
             .find(|(index, _)| !used.contains(index))
         {
-            Some((_, (key, _))) => Err(format!("`{key}` is not known here")),
+            Some((_, (key, _))) => Err(format!("unknown keyword `{key}`")),
             None => Ok(()),
         }
     }

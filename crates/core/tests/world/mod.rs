@@ -1,5 +1,4 @@
-//! The kind world: what it holds is an [`Observed`], changed by carrying out
-//! plans and by a tick that replicates, boots and ages.
+//! A simple cluster model: an [`Observed`] that is updated by executing plans and advancing time.
 
 mod physics;
 
@@ -21,11 +20,11 @@ pub(crate) struct World {
     uuids: u32,
     now_milliseconds: u64,
     waits: Since,
-    /// The primary has a transaction that lets it not freeze.
+    /// A long transaction on the primary blocks any freeze.
     long_transaction: bool,
-    /// Replicas receive, and apply nothing.
+    /// Replicas receive transactions but do not apply them.
     stalled: bool,
-    /// Freezes that clients waited for in vain.
+    /// The number of rejected freeze commands.
     pub(crate) freezes_refused: u32,
     trace: Vec<String>,
 }
@@ -89,7 +88,7 @@ impl World {
             && self.seen.record.transition.is_none()
     }
 
-    /// Healthy, and quiet for a while afterwards; nothing acknowledged is missing.
+    /// Runs until healthy, then checks that the cluster stays settled and has lost no write.
     pub(crate) fn run_until_healthy(&mut self) {
         self.run_until(|world| {
             judge(&world.seen).situation == Situation::Healthy && world.seen.request_is_done()
@@ -101,7 +100,7 @@ impl World {
             assert_eq!(
                 next,
                 Plan::Settled,
-                "not quiet: {}\n{}",
+                "not settled: {}\n{}",
                 judgement.why,
                 self.trace.join("\n")
             );
@@ -124,7 +123,7 @@ impl World {
             self.pass();
         }
         panic!(
-            "no end in 200 passes: {:?}\n{}",
+            "condition not met after 200 passes: {:?}\n{}",
             judge(&self.seen),
             self.trace.join("\n")
         );
@@ -140,7 +139,7 @@ impl World {
         self.tick();
         let judgement = judge(&self.seen);
         let next = plan(&self.seen, &judgement);
-        // As the status says it.
+        // The operator carries this between passes in the status.
         self.seen.by_hand.out = katazuke_core::by_hand::out(&self.seen);
         self.waits.count(&self.seen, self.now_milliseconds);
         let line = format!(
@@ -159,7 +158,7 @@ impl World {
         }
     }
 
-    // Faults and wishes.
+    // Faults and user requests.
 
     pub(crate) fn long_transaction(&mut self, runs: bool) {
         self.long_transaction = runs;
@@ -197,7 +196,7 @@ impl World {
         gate(self.agent(Ordinal(ordinal)));
     }
 
-    /// Killed again after a boot that committed what waited.
+    /// Simulates a second crash after recovery committed the waiting transactions.
     pub(crate) fn finish_recovery(&mut self, ordinal: u32) {
         let Volume::Data(data) = &mut self.agent(Ordinal(ordinal)).volume else {
             panic!("shop-{ordinal} has no data")
@@ -247,7 +246,7 @@ impl World {
         });
     }
 
-    /// A person keeps this one out of service, and no other.
+    /// Sets the `fenced` annotation to this instance, or clears it.
     pub(crate) fn fence(&mut self, ordinal: Option<u32>) {
         self.seen.by_hand.fenced = ordinal.map(Ordinal).into_iter().collect();
     }
@@ -257,7 +256,7 @@ impl World {
         agent.is_some_and(|agent| matches!(agent.mysqld, Mysqld::Gated { .. }))
     }
 
-    // Physics.
+    // Model internals.
 
     fn instance(&mut self, ordinal: Ordinal) -> &mut Instance {
         self.seen.instances.get_mut(&ordinal).unwrap()
@@ -273,11 +272,11 @@ impl World {
     fn server(&mut self, ordinal: Ordinal) -> &mut Server {
         match &mut self.agent(ordinal).mysqld {
             Mysqld::Running(server) => server,
-            Mysqld::Gated { .. } | Mysqld::Starting => panic!("shop-{ordinal} does not run"),
+            Mysqld::Gated { .. } | Mysqld::Starting => panic!("shop-{ordinal} is not running"),
         }
     }
 
-    /// A second passes: what is attached receives and applies, silences grow.
+    /// Advances time by one second and replicates to the attached replicas.
     fn tick(&mut self) {
         self.now_milliseconds += 1_000;
         self.seen.waits = self.waits.so_far(self.now_milliseconds);
@@ -326,7 +325,7 @@ impl World {
             Action::KeepVolume { ordinal, .. } => self.mark(ordinal, true),
             Action::UseVolume { ordinal, .. } => self.mark(ordinal, false),
             Action::DeleteVolume(volume) => {
-                panic!("no volume of this world is left: {volume:?}")
+                panic!("unexpected PVC deletion: {volume:?}")
             }
             Action::Order { to, directive, .. } => self.order(to, directive),
         }
@@ -361,7 +360,7 @@ impl World {
         let Some(Seen::Present(mut agent)) =
             template.instances.into_values().next().map(|i| i.agent)
         else {
-            panic!("the notation makes an agent")
+            panic!("the template has no agent")
         };
         agent.settled_milliseconds = 0;
         instance.agent = Seen::Present(agent);
@@ -382,7 +381,7 @@ impl World {
         };
         assert!(
             agent.seen_version <= version,
-            "a stale order reached shop-{to}"
+            "a stale command reached shop-{to}"
         );
         agent.seen_version = version;
         if refuses {

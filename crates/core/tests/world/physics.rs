@@ -1,4 +1,4 @@
-//! What agents and servers do in the kind world.
+//! The behavior of agents and MySQL servers in the cluster model.
 
 use gtid::{Gtid, GtidSet, Uuid};
 use katazuke_core::Directive;
@@ -7,7 +7,7 @@ use katazuke_core::observed::{
 };
 
 pub(super) fn next_gtid(server: &Server) -> Gtid {
-    #[expect(clippy::cast_possible_truncation, reason = "a test writes a handful")]
+    #[expect(clippy::cast_possible_truncation, reason = "tests write few GTIDs")]
     let number = server
         .executed
         .union(&server.last_binlog)
@@ -17,7 +17,7 @@ pub(super) fn next_gtid(server: &Server) -> Gtid {
     format!("{}:{number}", server.uuid).parse().unwrap()
 }
 
-/// As one server after the other wrote it.
+/// A binlog order in which each server's transactions are contiguous.
 fn order(binlog: &GtidSet) -> Vec<GtidSet> {
     let intervals = binlog.intervals();
     let alone = |(uuid, _, interval): (Uuid, _, _)| {
@@ -28,7 +28,7 @@ fn order(binlog: &GtidSet) -> Vec<GtidSet> {
     intervals.map(alone).collect()
 }
 
-/// mysqld is gone: what it had is on its disk.
+/// Simulates a mysqld crash, leaving its GTIDs in the data directory.
 pub(super) fn gate(agent: &mut Agent) {
     if let Mysqld::Running(server) = &agent.mysqld {
         let relay = server
@@ -85,7 +85,7 @@ pub(super) fn tick_agent(agent: &mut Agent, sources: &[Server], applies: bool) {
 
 pub(super) fn boot(agent: &mut Agent) {
     let Volume::Data(data) = &agent.volume else {
-        panic!("boot without data")
+        panic!("cannot start mysqld without data")
     };
     agent.mysqld = Mysqld::Running(Server {
         as_of_version: agent.seen_version,
@@ -144,7 +144,7 @@ pub(super) fn obey(
         }
         Directive::Trim { epoch: _, kept } => {
             let Volume::Data(trimmed) = &agent.volume else {
-                panic!("a trim without data")
+                panic!("cannot truncate the binlog without data")
             };
             let left = trimmed.binlog.intersect(&kept);
             data(agent, fresh, left);
