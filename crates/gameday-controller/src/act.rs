@@ -1,6 +1,5 @@
-//! Performs one step: one match over everything that a game day can do. Every write
-//! names the version or the uid that it rests on, so that a step that comes late, or
-//! twice, finds another and does nothing. Never breaks anything on its own account.
+//! Executes planned actions. Status updates, deletions and injections carry a resource version or
+//! UID precondition, so a delayed or repeated action has no effect.
 
 use api::{GameDay, GameDayRun, GameDayRunSpec, GameDayRunStatus, GameDayStatus};
 use gameday::Action;
@@ -23,15 +22,13 @@ use crate::operator;
 use crate::report;
 use crate::writers::Target;
 
-/// Who writes, in `managedFields`.
+/// The field manager name in `managedFields`.
 pub(crate) const MANAGER: &str = "katazuke-gameday";
 
-/// Whose step it is.
+/// The resource that an action was planned for.
 #[derive(Clone, Copy)]
 pub(crate) enum Whose<'w> {
-    /// A game day's.
     Day(&'w GameDay),
-    /// A run's.
     Run(&'w World),
 }
 
@@ -51,7 +48,7 @@ impl<'w> Whose<'w> {
     }
 }
 
-/// Does it; what else there is to tell of it.
+/// Executes an action and returns the events to publish.
 pub(crate) async fn act(
     context: &Context,
     whose: Whose<'_>,
@@ -91,7 +88,7 @@ pub(crate) async fn act(
             operator::ask(context, Some(injection)).await?;
             Ok(Vec::new())
         }
-        // Where there is no such ConfigMap any more, there is nothing to take back.
+        // If the ConfigMap was deleted, there is no request to withdraw.
         Action::ReleaseOperator => {
             unless_gone(operator::ask(context, None).await)?;
             Ok(Vec::new())
@@ -101,7 +98,7 @@ pub(crate) async fn act(
 
 type Done = Result<Vec<Happening>, ActError>;
 
-/// With our name in `managedFields`.
+/// Request parameters with the controller's field manager.
 pub(crate) fn by_us() -> PostParams {
     PostParams {
         field_manager: Some(MANAGER.to_owned()),
@@ -116,7 +113,7 @@ fn of_uid(uid: &str) -> DeleteParams {
     })
 }
 
-/// What is gone already, or is another by now, needs no deletion.
+/// Treats an object that was already deleted or replaced as success.
 fn unless_gone(deleted: Result<(), ApiError>) -> Result<(), ApiError> {
     match deleted {
         Err(error) if error.is_gone() || error.is_conflict() => Ok(()),
@@ -135,10 +132,10 @@ async fn create_run(context: &Context, day: &GameDay, name: &str, spec: &GameDay
     let created = runs.create(&by_us(), &run).await;
     match created.map_err(ApiError::of("create", "GameDayRun", name)) {
         Ok(_) => {
-            let note = format!("{name} was made, as the schedule says");
+            let note = format!("Created scheduled run {name}.");
             Ok(vec![Happening::new(Reason::RunCreated, note)])
         }
-        // By a process that was killed before it heard so.
+        // An earlier attempt created the run, but its response was lost.
         Err(error) if error.is_conflict() => Ok(Vec::new()),
         Err(error) => Err(error.into()),
     }
@@ -148,7 +145,7 @@ async fn delete_run(context: &Context, day: &GameDay, name: &str, uid: &str) -> 
     let runs: Api<GameDayRun> = in_namespace_of(context, day);
     let deleted = runs.delete(name, &of_uid(uid)).await.map(drop);
     unless_gone(deleted.map_err(ApiError::of("delete", "GameDayRun", name)))?;
-    let note = format!("{name} was deleted with its report: historyLimit keeps no more");
+    let note = format!("Deleted run {name} and its report to stay within spec.historyLimit.");
     Ok(vec![Happening::new(Reason::RunDeleted, note)])
 }
 
@@ -158,18 +155,18 @@ async fn record_day(context: &Context, day: &GameDay, status: &GameDayStatus) ->
     next.status = Some(status.clone());
     let name = day.name_any();
     let written = days.replace_status(&name, &by_us(), &next).await;
-    written.map_err(ApiError::of("write the status of", "GameDay", &name))?;
+    written.map_err(ApiError::of("update the status of", "GameDay", &name))?;
     Ok(Vec::new())
 }
 
-/// By compare-and-swap: the version is the one that was looked at.
+/// Updates the status only if the observed resource version is still current.
 async fn record(context: &Context, world: &World, status: &GameDayRunStatus) -> Done {
     let runs: Api<GameDayRun> = in_namespace_of(context, &world.run);
     let mut next = world.run.clone();
     next.status = Some(status.clone());
     let name = world.run.name_any();
     let written = runs.replace_status(&name, &by_us(), &next).await;
-    written.map_err(ApiError::of("write the status of", "GameDayRun", &name))?;
+    written.map_err(ApiError::of("update the status of", "GameDayRun", &name))?;
     Ok(Vec::new())
 }
 
@@ -198,17 +195,22 @@ async fn hold(context: &Context, world: &World, held: Held) -> Done {
         ..PatchParams::default()
     };
     let patched = runs.patch(&name, &by_us, &Patch::Merge(patch)).await;
-    patched.map_err(ApiError::of("hold or let go", "GameDayRun", &name))?;
+    patched.map_err(ApiError::of(
+        "update the finalizers of",
+        "GameDayRun",
+        &name,
+    ))?;
     Ok(Vec::new())
 }
 
-/// The report is kept first, and the writer's tables go. Where we may not, or they cannot,
-/// the run does not wait for it: the next one begins with removing such tables.
+/// Stores the report, drops the test tables and removes the finalizer. A rejected report or a
+/// failed drop does not block the run; the next run drops any leftover tables.
 async fn let_go(context: &Context, world: &World) -> Done {
     let mut news = Vec::new();
     match report::keep(context, &world.run).await {
         Err(error) if error.is_refused() => {
-            news.push(Happening::new(Reason::ReportNotKept, error.to_string()));
+            let note = format!("The report is available only in the run's status: {error}");
+            news.push(Happening::new(Reason::ReportNotKept, note));
         }
         kept => kept?,
     }
@@ -217,7 +219,7 @@ async fn let_go(context: &Context, world: &World) -> Done {
     context.writers.forget(uid);
     let left = match target {
         Ok(target) => context.writers.remove_tables(target).await,
-        // Without its Secret there is no cluster, and no table.
+        // A missing Secret means that the cluster and its tables were deleted.
         Err(ActError::Api(error)) if error.is_gone() => Ok(()),
         Err(error) => Err(error.to_string()),
     };
@@ -225,14 +227,15 @@ async fn let_go(context: &Context, world: &World) -> Done {
     if let Err(why) = left {
         let cluster = &world.run.spec.run.cluster;
         let note = format!(
-            "the tables katazuke_gameday_* stay in {cluster} until its next game day removes them: {why}"
+            "Failed to drop the katazuke_gameday_* tables in cluster {cluster}, so they remain \
+             until its next game day: {why}"
         );
         news.push(Happening::new(Reason::TablesLeft, note));
     }
     Ok(news)
 }
 
-/// Epochs begin with 1: a cluster that we may not read, or that has no record yet, has none.
+/// Epochs start at 1. Returns `None` if the cluster is unreadable or has no HA record yet.
 fn epoch(world: &World) -> Option<u64> {
     let cluster = world.seen.cluster.as_ref()?;
     (cluster.epoch > 0).then_some(cluster.epoch)
@@ -253,12 +256,12 @@ async fn compare(context: &Context, world: &World) -> Done {
             return Err(error.into());
         }
         Err(error) => {
-            tracing::warn!(%error, "the account of the application cannot be read");
+            tracing::warn!(%error, "failed to read the application credentials");
             None
         }
     };
     let epoch = epoch(world);
-    // Of a cluster that we may not read nobody knows how many instances it has.
+    // The instance count of an unreadable cluster is unknown, so keep the previous target.
     let now = target.as_ref().filter(|_| epoch.is_some());
     if context.writers.compare(uid, epoch, now) {
         return Ok(Vec::new());
@@ -266,20 +269,23 @@ async fn compare(context: &Context, world: &World) -> Done {
     if let Some(target) = target {
         context.writers.recall(uid, target);
     } else {
-        tracing::warn!(run = uid, "a record is not compared with anything");
+        tracing::warn!(
+            run = uid,
+            "no credentials; discarding the write history unverified"
+        );
         context.writers.forget(uid);
     }
     Ok(Vec::new())
 }
 
-/// As whom the cluster is written to: its application.
+/// Reads the test writer's connection settings. It connects as the application user.
 async fn target(context: &Context, world: &World) -> Result<Target, ActError> {
     let cluster = &world.run.spec.run.cluster;
     let name = names::app_secret(cluster);
     let secrets: Api<Secret> = in_namespace_of(context, &world.run);
     let secret = secrets.get(&name).await;
     let secret = secret.map_err(ApiError::of("read", "Secret", &name))?;
-    // Whoever made the Secret may have put no certificate there, or another one.
+    // A user-provided application Secret may have no CA certificate, or a different one.
     let trust = names::game_day_secret(cluster);
     let trusted = secrets.get_opt(&trust).await;
     let trusted = trusted.map_err(ApiError::of("read", "Secret", &trust))?;
@@ -315,9 +321,11 @@ async fn delete_pod(context: &Context, world: &World, instance: &str, uid: &str)
     Ok(Vec::new())
 }
 
-/// As a drain asks for it. What a budget refuses is asked again, as long as the drill waits
-/// for it. Not by kube's `evict`: version 5 sends `delete_options`, which no API server
-/// knows, and the Pod of any uid would go.
+/// Evicts a Pod as a node drain does. A PodDisruptionBudget rejection is retried until the
+/// injection times out.
+///
+/// Avoids kube's `evict`: version 5 sends `delete_options` instead of `deleteOptions`, so the API
+/// server would ignore the UID precondition.
 async fn evict_pod(context: &Context, world: &World, instance: &str, uid: &str) -> Done {
     let pods: Api<Pod> = in_namespace_of(context, &world.run);
     let eviction = json!({
@@ -330,7 +338,7 @@ async fn evict_pod(context: &Context, world: &World, instance: &str, uid: &str) 
     match evicted.map_err(ApiError::of("evict", "Pod", instance)) {
         Err(error) if error.is_put_off() => Ok(vec![Happening::new(
             Reason::FaultRefused,
-            error.to_string(),
+            format!("The eviction was rejected and will be retried: {error}"),
         )]),
         evicted => {
             unless_gone(evicted)?;
@@ -349,7 +357,7 @@ async fn tell_agent(world: &World, instance: &str, request: FaultRequest) -> Don
         Outcome::Done | Outcome::Started => return Ok(Vec::new()),
         Outcome::Refused { message, .. } | Outcome::Failed { message } => message,
     };
-    let note = format!("the agent of {instance} did not do what the drill asked for: {why}");
+    let note = format!("The agent of {instance} failed to inject or revert a fault: {why}");
     Ok(vec![Happening::new(Reason::FaultRefused, note)])
 }
 

@@ -1,6 +1,5 @@
-//! The agents of one cluster, as a game day reaches them: with the certificate that the
-//! operator issues where game days are armed, a connection per question. Whoever does
-//! not answer is silent, for whatever reason. Never asks for anything but faults.
+//! Client for the fault API of one cluster's agents. It opens a connection per request, using the
+//! client certificate that the operator issues when game days are enabled.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -16,39 +15,36 @@ use rustls::ClientConfig;
 use wire::layout::{AGENT_PORT, TLS_CA, TLS_CERT, TLS_KEY};
 use wire::{FaultReply, FaultRequest};
 
-/// An agent that is there answers at once.
+/// A healthy agent responds immediately.
 const LOOK: Duration = Duration::from_secs(2);
-/// Taking the room of a large volume takes a while.
+/// Filling a large volume can be slow.
 const ACT: Duration = Duration::from_secs(20);
 
-/// Why an agent has not answered.
+/// A failed request to an agent.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum AskError {
-    /// There is no certificate.
-    #[error("nothing lets game days in: the cluster has no certificate for them")]
+    #[error("the cluster has no game day client certificate")]
     Unarmed,
-    /// There is no address.
-    #[error("its Pod has no address")]
+    #[error("the Pod has no IP address")]
     Nowhere,
-    /// It took too long; it may be done all the same.
-    #[error("no answer within {} s", .0.as_secs())]
+    /// The request may still have been executed.
+    #[error("the request timed out after {} s", .0.as_secs())]
     Timeout(Duration),
-    /// The connection.
     #[error(transparent)]
     Dial(#[from] DialError),
 }
 
-/// The way to the agents of one cluster.
+/// Sends fault requests to the agents of one cluster.
 #[derive(Clone)]
 pub(crate) struct Agents {
     dialer: Arc<dyn Dialer>,
     tls: Option<Arc<ClientConfig>>,
-    /// By instance: address, and the name in its certificate.
+    /// The address and TLS server name of each instance.
     places: BTreeMap<String, (SocketAddr, String)>,
 }
 
 impl Agents {
-    /// With the certificate, if there is one, to the Pods that have an address.
+    /// Creates a client for the Pods that have an IP address.
     pub(crate) fn new(
         dialer: Arc<dyn Dialer>,
         cluster: &str,
@@ -68,13 +64,13 @@ impl Agents {
         })
     }
 
-    /// What each of these says now.
+    /// Polls the instances concurrently. Any error marks the agent as unreachable.
     pub(crate) async fn look(&self, instances: &[String]) -> Vec<Agent> {
         let looks = instances.iter().map(|instance| async move {
             match self.ask(instance, &FaultRequest::Look, LOOK).await {
                 Ok(reply) => Agent::Says(reply.faults),
                 Err(error) => {
-                    tracing::debug!(instance, %error, "an agent is silent");
+                    tracing::debug!(instance, %error, "agent is unreachable");
                     Agent::Silent
                 }
             }
@@ -82,7 +78,7 @@ impl Agents {
         join_all(looks).await
     }
 
-    /// Has it break or undo something.
+    /// Sends a request to inject or revert a fault.
     pub(crate) async fn tell(
         &self,
         instance: &str,
@@ -117,7 +113,7 @@ fn tls(secret: &Secret) -> Result<Arc<ClientConfig>, DialError> {
     })
 }
 
-/// A part of a Secret; empty where it is missing.
+/// Returns the value of a Secret key, or an empty string if it is missing.
 pub(crate) fn text(secret: &Secret, part: &str) -> String {
     let data = secret.data.as_ref().and_then(|data| data.get(part));
     data.map_or_else(String::new, |bytes| {

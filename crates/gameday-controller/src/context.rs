@@ -1,5 +1,5 @@
-//! What every pass is handed, for one term. What is remembered here saves work, or is read
-//! from the status of the runs: all that matters is there.
+//! State shared by all reconciliations during one leadership term. Durable state is stored in the
+//! status of each run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -19,7 +19,7 @@ use crate::events::Voice;
 use crate::metrics::Metrics;
 use crate::writers::Writers;
 
-/// The same step is not taken again before.
+/// The minimum interval between identical actions.
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// The wall clock.
@@ -27,12 +27,12 @@ const PAUSE: Duration = Duration::from_secs(1);
 pub struct Clock(Arc<dyn Fn() -> Timestamp + Send + Sync>);
 
 impl Clock {
-    /// The machine's.
+    /// The system clock.
     pub fn real() -> Self {
         Self::from(Timestamp::now)
     }
 
-    /// Another, for tests.
+    /// A custom clock, for tests.
     pub fn from(now: impl Fn() -> Timestamp + Send + Sync + 'static) -> Self {
         Self(Arc::new(now))
     }
@@ -42,9 +42,9 @@ impl Clock {
     }
 }
 
-/// Handed to every pass.
+/// The context of every reconciliation.
 pub(crate) struct Context {
-    /// Behind the gate.
+    /// Rejects writes unless this process is the leader.
     pub(crate) client: Client,
     /// The controller's own namespace.
     pub(crate) namespace: String,
@@ -57,12 +57,12 @@ pub(crate) struct Context {
     pub(crate) steps: Steps,
     pub(crate) breaking: Breaking,
     pub(crate) turns: Turns,
-    /// Held by a run that may begin: two must not find the same cluster free.
+    /// Held while reconciling a run that may start, so that two cannot start on one cluster.
     pub(crate) turn: tokio::sync::Mutex<()>,
 }
 
 impl Context {
-    /// A run is over, or gone.
+    /// Drops the state of a finished or deleted run.
     pub(crate) fn forget(&self, run: &str) {
         self.writers.forget(run);
         self.steps.forget(run);
@@ -70,8 +70,8 @@ impl Context {
         self.turns.lock().remove(run);
     }
 
-    /// So are all that are not there any more: whoever takes the finalizer off a run ends it
-    /// without a word to us.
+    /// Drops the state of all deleted runs. A run whose finalizer a user removed disappears without
+    /// a final reconciliation.
     pub(crate) fn forget_gone(&self) {
         let Some(there) = self.metrics.runs.uids() else {
             return;
@@ -83,13 +83,13 @@ impl Context {
     }
 }
 
-/// The last step of each run and game day, by uid.
+/// The last action of each GameDayRun and GameDay, by UID.
 #[derive(Default)]
 pub(crate) struct Steps(Mutex<BTreeMap<String, (Action, Instant)>>);
 
 impl Steps {
-    /// How long to wait before this step, if it is the one that was taken just now: it
-    /// was done, and is not seen yet.
+    /// Returns how long to wait if this action was just executed. Its effect may not be visible
+    /// yet.
     pub(crate) fn too_soon(&self, of: &str, step: &Action, now: Instant) -> Option<Duration> {
         let all = self.lock();
         let (_, at) = all.get(of).filter(|(last, _)| last == step)?;
@@ -110,20 +110,20 @@ impl Steps {
     }
 }
 
-/// The runs that break something now, by uid. Only the leader breaks anything, and it looks
-/// at each run soon after it begins to lead, so that it knows of all.
+/// The runs with a drill in progress, by UID. The set is complete because only the leader injects
+/// faults, and it reconciles every run soon after its election.
 #[derive(Default)]
 pub(crate) struct Breaking(Mutex<BTreeMap<String, Elsewhere>>);
 
 impl Breaking {
-    /// All but this one.
+    /// Lists the active runs other than `uid`.
     pub(crate) fn but(&self, uid: &str) -> Vec<Elsewhere> {
         but(&self.lock(), uid)
     }
 
-    /// What a run does from now on. False, and nothing is noted, where it would begin to
-    /// break something and others are not as they were seen: two that begin at the same
-    /// moment would each find nobody.
+    /// Records a run's status. Returns false, recording nothing, if the run would start a drill and
+    /// the other active runs changed since they were observed. This keeps two runs that start at
+    /// the same time from missing each other.
     pub(crate) fn note(
         &self,
         run: &GameDayRun,
@@ -163,16 +163,15 @@ impl Breaking {
     }
 }
 
-/// So many runs are under way at once: each keeps all that it wrote in memory, and every
-/// cluster may have the same schedule.
+/// Limits memory use: each run holds its write history, and all clusters may share a schedule.
 const TURNS_MAX: usize = 20;
 
-/// The runs that have their turn, by uid.
+/// The UIDs of the runs that count toward the concurrency limit.
 #[derive(Default)]
 pub(crate) struct Turns(Mutex<BTreeSet<String>>);
 
 impl Turns {
-    /// What is known of a run, as it was read.
+    /// Takes or releases a slot according to a run's stored phase.
     pub(crate) fn note(&self, uid: &str, phase: Phase) {
         let mut all = self.lock();
         match phase {
@@ -185,8 +184,8 @@ impl Turns {
         }
     }
 
-    /// Gives a run its turn, if its next status says that it has it. Where too many have
-    /// theirs, it goes on to wait, and its status says for what.
+    /// Takes a slot if `next` starts the run. If none is free, returns a status that keeps the run
+    /// waiting and gives the reason.
     pub(crate) fn give(
         &self,
         uid: &str,
@@ -202,7 +201,8 @@ impl Turns {
             return next;
         }
         let why = format!(
-            "{TURNS_MAX} game days are under way in other clusters, and no more are at once: it waits for one of them to end"
+            "The limit of {TURNS_MAX} concurrent game day runs is reached. Waiting for one to \
+             finish."
         );
         GameDayRunStatus {
             why: Some(why),
@@ -251,7 +251,7 @@ mod tests {
         let held = turns.give("late", &waits, begins.clone());
         assert_eq!(held.phase, Phase::Waiting);
         let why = held.why.clone().unwrap();
-        assert!(why.starts_with("20 game days are under way"), "{why}");
+        assert!(why.starts_with("The limit of 20 concurrent"), "{why}");
         assert_eq!(turns.give("late", &held, begins.clone()), held);
         turns.note("run-7", Phase::Finished);
         assert_eq!(turns.give("late", &held, begins.clone()), begins);

@@ -1,5 +1,4 @@
-//! One pass over one game day: its runs by a live list, the next step by its calendar.
-//! Never breaks anything: it makes runs, and removes old ones.
+//! Reconciles a GameDay: creates scheduled runs, prunes old ones and updates the status.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,14 +19,13 @@ use crate::observe;
 use crate::report;
 use crate::runs::Next;
 
-/// A clock that was set is noticed within this time.
+/// Bounds the time until a clock adjustment is noticed.
 const LOOK_AGAIN: Duration = Duration::from_mins(5);
-/// Whoever is just giving a consent, or taking it back, wants to see that.
+/// Gives prompt feedback while a user is changing game day permissions.
 const LOOK_FOR_CONSENT: Duration = Duration::from_secs(10);
-/// What has been as it is for so many times as long is looked at no more often.
+/// The requeue interval is the age of the Ready condition divided by this value.
 const PATIENCE: u32 = 10;
 
-/// One pass.
 pub(crate) async fn pass(day: Arc<GameDay>, context: Arc<Context>) -> Next {
     let seen = observe(&context, &day).await.map_err(PassError::Observe)?;
     let Some((day, seen)) = seen else {
@@ -57,7 +55,7 @@ pub(crate) async fn pass(day: Arc<GameDay>, context: Arc<Context>) -> Next {
     Ok(controller::Action::requeue(Duration::ZERO))
 }
 
-/// How long to wait at most: hundreds of game days may have, or lack, a consent for months.
+/// Backs off while the Ready condition is stable: hundreds of GameDays may be idle for months.
 fn longest(seen: &Calendar) -> Duration {
     let ready = seen.status.conditions.first();
     ready.map_or(LOOK_AGAIN, |ready| {
@@ -67,7 +65,8 @@ fn longest(seen: &Calendar) -> Duration {
     })
 }
 
-/// As it is now; `None`: it is gone, or on its way.
+/// Reads the GameDay and its runs, bypassing the cache. Returns `None` if it is deleted or
+/// terminating.
 async fn observe(
     context: &Context,
     day: &GameDay,
@@ -103,8 +102,7 @@ async fn observe(
     Ok(Some((day, seen)))
 }
 
-/// Nobody hears on the day itself that a word is missing: what a run would be told is
-/// known before.
+/// Runs the safety checks as a dry run, to report missing permissions before a run is due.
 async fn refusal(context: &Context, day: &GameDay) -> Result<Option<String>, ObserveError> {
     let spec = GameDayRunSpec {
         game_day: Some(day.name_any()),
@@ -120,7 +118,7 @@ async fn refusal(context: &Context, day: &GameDay) -> Result<Option<String>, Obs
     Ok(gameday::refusal(&world.seen))
 }
 
-/// A verdict is final when the run is over.
+/// Omits the verdict until the run has finished, because it can still change.
 fn known(run: &GameDayRun) -> Known {
     let status = run.status.as_ref();
     let over = status.filter(|status| status.phase == Phase::Finished);

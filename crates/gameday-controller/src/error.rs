@@ -1,5 +1,4 @@
-//! What can fail in a pass, and when to try again. A variant says what was being done;
-//! its name is the metric's label.
+//! Reconciliation errors, with their retry intervals and metric labels.
 
 use std::time::Duration;
 
@@ -8,9 +7,9 @@ use leader::NotLeading;
 
 use crate::agents::AskError;
 
-/// A call to the API server that failed.
+/// A failed Kubernetes API request.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot {verb} {kind} {name}: {n}", n = words(source))]
+#[error("failed to {verb} {kind} {name}: {n}", n = words(source))]
 pub(crate) struct ApiError {
     verb: &'static str,
     kind: &'static str,
@@ -26,7 +25,7 @@ fn words(error: &kube::Error) -> String {
 }
 
 impl ApiError {
-    /// For `map_err`.
+    /// Returns a closure for `map_err` that adds the request's details.
     pub(crate) fn of(
         verb: &'static str,
         kind: &'static str,
@@ -45,100 +44,77 @@ impl ApiError {
         matches!(&*self.source, kube::Error::Api(status) if status.code == code)
     }
 
-    /// Somebody was quicker, or it is there already.
+    /// The object was modified concurrently or already exists.
     pub(crate) fn is_conflict(&self) -> bool {
         self.has(409)
     }
 
-    /// It is not there.
     pub(crate) fn is_gone(&self) -> bool {
         self.has(404)
     }
 
-    /// Not now: a PodDisruptionBudget says so of an eviction.
+    /// Also returned when a PodDisruptionBudget blocks an eviction.
     pub(crate) fn is_put_off(&self) -> bool {
         self.has(429)
     }
 
-    /// It will not be taken as it is, however often it is sent: by the rights, or by a policy.
+    /// Retrying will not help, for example after a denial by RBAC or an admission policy.
     pub(crate) fn is_refused(&self) -> bool {
         let is_refusal =
             matches!(&*self.source, kube::Error::Api(status) if (400..500).contains(&status.code));
-        // Who we are, a time limit, a conflict, and too many calls are of the moment.
+        // Authentication failures, timeouts, conflicts and rate limits are transient.
         is_refusal && ![401, 408, 409, 429].iter().any(|code| self.has(*code))
     }
 
-    /// Whoever owns the namespace has not bound the rights.
+    /// The controller lacks RBAC permissions.
     pub(crate) fn is_forbidden(&self) -> bool {
         self.has(403)
     }
 }
 
-/// The world could not be read; so nothing was decided.
+/// Observation failed, so no step was planned.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ObserveError {
-    /// The API server.
     #[error(transparent)]
     Api(#[from] ApiError),
-    /// The certificate for game days is none.
-    #[error("Secret {secret} cannot be used: {source}")]
-    Certificate {
-        /// Which.
-        secret: String,
-        /// Why.
-        source: DialError,
-    },
+    /// The game day client certificate is invalid.
+    #[error("invalid certificate in Secret {secret}: {source}")]
+    Certificate { secret: String, source: DialError },
 }
 
-/// A step was not performed, or nobody knows.
+/// An action failed, or its outcome is unknown.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ActError {
-    /// The API server.
     #[error(transparent)]
     Api(#[from] ApiError),
-    /// The agent.
-    #[error("cannot reach the agent of {instance}: {source}")]
-    Agent {
-        /// Whose.
-        instance: String,
-        /// Why.
-        source: AskError,
-    },
-    /// Another may lead by now.
+    #[error("failed to reach the agent of {instance}: {source}")]
+    Agent { instance: String, source: AskError },
+    /// Another replica may have become the leader.
     #[error(transparent)]
     NotLeading(#[from] NotLeading),
-    /// The application's Secret.
-    #[error("Secret {secret} lacks {part}, without which nobody can write")]
-    Account {
-        /// Which.
-        secret: String,
-        /// What is missing.
-        part: &'static str,
-    },
-    /// A run was told what only a game day does, or the other way round.
-    #[error("{0} was planned for something that cannot do it")]
+    /// The application Secret is incomplete.
+    #[error("missing key {part} in Secret {secret}, which test writes require")]
+    Account { secret: String, part: &'static str },
+    /// A GameDay action was planned for a GameDayRun, or vice versa.
+    #[error("internal error: action {0} was planned for the wrong resource kind")]
     Misplaced(&'static str),
 }
 
-/// A pass failed.
+/// A failed reconciliation.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PassError {
-    /// While looking.
     #[error(transparent)]
     Observe(#[from] ObserveError),
-    /// While doing.
     #[error(transparent)]
     Act(#[from] ActError),
 }
 
-/// Somebody else wrote first: look again.
 const SOON: Duration = Duration::from_millis(200);
 const LATER: Duration = Duration::from_secs(2);
-/// What somebody has to change first.
+/// A user must fix RBAC first, so frequent retries do not help.
 const MUCH_LATER: Duration = Duration::from_secs(30);
 
 impl PassError {
-    /// When to try again.
     pub(crate) fn again(&self) -> Duration {
         let api = |error: &ApiError| match (error.is_conflict(), error.is_forbidden()) {
             (true, _) => SOON,
@@ -157,7 +133,7 @@ impl PassError {
         }
     }
 
-    /// Whether it is part of the ordinary: nobody has to hear of it.
+    /// Whether the error occurs in normal operation and need not be reported.
     pub(crate) fn is_ordinary(&self) -> bool {
         match self {
             Self::Observe(ObserveError::Api(error)) | Self::Act(ActError::Api(error)) => {
@@ -171,7 +147,7 @@ impl PassError {
         }
     }
 
-    /// Step and variant, for the metric.
+    /// The `step` and `reason` labels of the error metric.
     pub(crate) fn labels(&self) -> [&'static str; 2] {
         match self {
             Self::Observe(ObserveError::Api(_)) => ["observe", "Api"],

@@ -1,6 +1,4 @@
-//! The catalogue of events: everything that is worth telling of game days, about the
-//! run, the game day, and the cluster that is broken: whoever is woken by it shall find
-//! there who did it. Never decides anything, and never says the same again and again.
+//! Kubernetes Events for GameDays, their runs and the target clusters, with deduplication.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -14,45 +12,45 @@ use tokio::time::Instant;
 
 use crate::act::MANAGER;
 
-/// The same words about the same object are not told again before.
+/// Identical events for the same object are suppressed for this long.
 const REPEAT: Duration = Duration::from_mins(5);
 
-/// What can be told. The variant's name is the event's reason.
+/// The reasons of game day Events.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::VariantArray)]
 pub enum Reason {
-    /// A run was made by schedule.
+    /// A scheduled run was created.
     RunCreated,
-    /// A run and its report went, because there are too many.
+    /// A run and its report were deleted because of the history limit.
     RunDeleted,
-    /// A game day has a schedule that cannot be kept.
+    /// The schedule is invalid or matches no date.
     ScheduleUnreadable,
-    /// A run that began now would break nothing.
+    /// A run started now would fail a safety check.
     WouldBeRefused,
-    /// Nobody was there to make a run when it was due.
+    /// A scheduled run was not created within its window.
     RunMissed,
-    /// A run has its turn, and waits for the cluster to be steady.
+    /// A run started and is waiting for a steady cluster.
     RunStarted,
-    /// Something is about to be broken.
+    /// A fault is about to be injected.
     DrillStarted,
-    /// A drill went as expected.
+    /// A drill met its expectations.
     DrillPassed,
-    /// An agent or a PodDisruptionBudget refused a fault, or one could not be undone.
+    /// An agent or PodDisruptionBudget rejected a fault, or a fault could not be reverted.
     FaultRefused,
-    /// All went as expected.
+    /// The run met all expectations.
     RunPassed,
-    /// Something did not.
+    /// An expectation or invariant failed.
     RunFailed,
-    /// The run was ended before its end.
+    /// The run ended early.
     RunAborted,
-    /// A fault did not bite, or nobody knows what it did.
+    /// A fault had no effect, or the result could not be verified.
     RunInvalid,
-    /// Nothing was broken, because a guard said no.
+    /// A safety check failed before any fault was injected.
     RunRefused,
-    /// We may not keep the report as a page; it is in the status.
+    /// The report ConfigMap was rejected. The results remain in the status.
     ReportNotKept,
-    /// The writer's tables could not be removed.
+    /// The test tables could not be dropped.
     TablesLeft,
-    /// The next step could not be found or taken.
+    /// A reconciliation failed.
     PassFailed,
 }
 
@@ -104,17 +102,17 @@ impl Reason {
     }
 }
 
-/// One thing to tell.
+/// An Event to publish.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Happening {
-    /// What.
+    /// The Event's reason.
     pub reason: Reason,
-    /// Names and values in a sentence.
+    /// The human-readable message.
     pub note: String,
 }
 
 impl Happening {
-    /// With a sentence.
+    /// Creates an event.
     pub fn new(reason: Reason, note: impl Into<String>) -> Self {
         Self {
             reason,
@@ -123,10 +121,10 @@ impl Happening {
     }
 }
 
-/// What was told, by the uid of the object.
+/// Publication times, by object UID and event.
 type Told = BTreeMap<(String, Happening), Instant>;
 
-/// Tells events; cheap to clone.
+/// Publishes Events. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Voice {
     recorder: Recorder,
@@ -145,7 +143,7 @@ impl Voice {
         }
     }
 
-    /// Tells it; where that fails it is in the log alone.
+    /// Logs and publishes an event unless it is a recent duplicate. Failures are only logged.
     pub(crate) async fn tell(&self, about: &ObjectReference, happening: Happening) {
         let of = about.uid.clone().unwrap_or_default();
         if !self.is_news(of, &happening) {
@@ -153,7 +151,7 @@ impl Voice {
         }
         let Happening { reason, note } = happening;
         let name = about.name.as_deref().unwrap_or_default();
-        tracing::info!(reason = reason.name(), note, name, "told");
+        tracing::info!(reason = reason.name(), note, name, "publishing event");
         let word = reason.name().to_owned();
         let event = Event {
             type_: reason.kind(),
@@ -163,7 +161,7 @@ impl Voice {
             secondary: None,
         };
         if let Err(error) = self.recorder.publish(&event, about).await {
-            tracing::warn!(%error, name, "cannot tell an event");
+            tracing::warn!(%error, name, "failed to publish event");
         }
     }
 

@@ -1,5 +1,5 @@
-//! Plain HTTP for the kubelet and Prometheus: `/livez`, `/readyz`, `/metrics`. Ready is
-//! who leads and sees the runs, or stands by. Never serves anything but numbers.
+//! Serves `/livez`, `/readyz` and `/metrics` over plain HTTP. A standby replica is always ready;
+//! the leader is ready once it has listed the runs.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use leader::process::{self, ProcessError};
 
 use crate::metrics::Metrics;
 
-/// Takes the port; the task that serves it.
+/// Binds the address and returns the server future.
 pub(crate) async fn serve(
     address: SocketAddr,
     metrics: Arc<Metrics>,
@@ -30,7 +30,7 @@ async fn ready(State(metrics): State<Arc<Metrics>>) -> impl IntoResponse {
     if metrics.leading.get() == 0 || metrics.runs.are_seen() {
         (StatusCode::OK, "ok")
     } else {
-        let why = "the game days cannot be read yet: are their resources installed?";
+        let why = "GameDayRuns have not been listed yet; check that the CRDs are installed";
         (StatusCode::SERVICE_UNAVAILABLE, why)
     }
 }

@@ -1,11 +1,11 @@
-//! Game days: the shell around `gameday`, which decides. It observes the world, has the
-//! next step planned, performs it and reports. Killed between any two calls it leaves
-//! nothing broken that does not end by itself. Deliberately absent: a decision, a fault
-//! that the status of its run does not tell of before, and anything of the operator,
-//! which is what is tested.
+//! The game day controller: observes the cluster, executes the steps that the `gameday` crate
+//! plans, and reports the results.
 //!
-//! Order of reading: [`run`] (the process) → `runs` and `days` (one pass each) →
-//! `observe` → `act` → `report`; `writers` are those who know what was acknowledged.
+//! Faults are recorded before injection and expire on their own, so the controller can crash at any
+//! point. It does not depend on the operator crate, which is the system under test.
+//!
+//! Reading order: [`run`] (startup) → `run_reconciler` and `game_day_reconciler` → `observe` →
+//! `act` → `report`. [`writers`] issues and verifies the test writes.
 
 mod act;
 mod agents;

@@ -1,6 +1,6 @@
-//! The catalogue of metrics; docs/metrics.md lists them. What is told of runs is read
-//! from the runs themselves at each scrape, so that no restart forgets a verdict. Never
-//! holds a text that a user typed but the names of clusters and namespaces.
+//! Prometheus metrics, listed in docs/metrics.md. Run metrics are computed from the resources on
+//! each scrape, so they survive restarts. Cluster and namespace names are the only user-supplied
+//! label values.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -23,7 +23,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 use prometheus_client::registry::Registry;
 
-/// Everything that is measured.
+/// The controller's metrics.
 pub struct Metrics {
     registry: Registry,
     pub(crate) runs: Runs,
@@ -33,14 +33,14 @@ pub struct Metrics {
     pub(crate) leading: Gauge,
 }
 
-/// A write to the API server.
+/// Labels of the API write counter.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub(crate) struct WriteLabels {
     pub(crate) verb: String,
     pub(crate) resource: String,
 }
 
-/// Errors of a step, by the variant's name.
+/// Labels of the error counter.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub(crate) struct ErrorLabels {
     pub(crate) step: &'static str,
@@ -48,7 +48,7 @@ pub(crate) struct ErrorLabels {
 }
 
 impl Metrics {
-    /// Registers the catalogue.
+    /// Registers all metrics.
     pub fn new() -> Arc<Self> {
         let mut metrics = Self {
             registry: Registry::with_prefix("katazuke_gameday"),
@@ -67,22 +67,26 @@ impl Metrics {
             leading,
         } = &mut metrics;
         registry.register_collector(Box::new(runs.clone()));
-        let help = "Writes to the API server";
+        let help = "Write requests to the Kubernetes API server";
         registry.register("api_writes", help, api_writes.clone());
-        registry.register("errors", "Passes that failed, by step", errors.clone());
-        let help = "Passes that panicked; others went on";
+        registry.register(
+            "errors",
+            "Failed reconciliations and watches, by step",
+            errors.clone(),
+        );
+        let help = "Reconciliations that panicked";
         registry.register("panics", help, panics.clone());
-        let help = "1 while this replica runs game days";
+        let help = "1 if this controller replica is the leader";
         registry.register("leading", help, leading.clone());
         Arc::new(metrics)
     }
 
-    /// The text that Prometheus reads.
+    /// Encodes the metrics as OpenMetrics text.
     pub fn text(&self) -> String {
         let mut text = String::new();
         match prometheus_client::encoding::text::encode(&mut text, &self.registry) {
             Ok(()) => text,
-            Err(error) => format!("# cannot encode: {error}\n"),
+            Err(error) => format!("# failed to encode metrics: {error}\n"),
         }
     }
 }
@@ -99,7 +103,7 @@ impl Witness for Metrics {
     fn written(&self, _: &str, _: &str, _: &str) {}
 }
 
-/// The runs and the game days that there are, while we lead.
+/// The cached GameDayRuns and GameDays. Empty unless this replica is the leader.
 #[derive(Clone, Default)]
 pub(crate) struct Runs(Arc<Mutex<Option<Stores>>>);
 
@@ -110,13 +114,13 @@ impl Runs {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = stores;
     }
 
-    /// Whether they were listed.
+    /// Whether the initial list of runs has completed.
     pub(crate) fn are_seen(&self) -> bool {
         let stores = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         stores.as_ref().is_some_and(|(runs, _)| is_listed(runs))
     }
 
-    /// The uids of all of both; `None` where not all are known.
+    /// The UIDs of all GameDayRuns and GameDays, or `None` until both caches have synced.
     pub(crate) fn uids(&self) -> Option<BTreeSet<String>> {
         let stores = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let (runs, days) = stores.as_ref()?;
@@ -150,14 +154,14 @@ where
 
 impl fmt::Debug for Runs {
     fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
-        to.debug_struct("Runs").finish_non_exhaustive()
+        to.debug_struct("ResourceCache").finish_non_exhaustive()
     }
 }
 
 /// Namespace and name.
 type Of = (String, String);
 
-/// What the runs for one cluster say together.
+/// Metrics aggregated over the runs of one cluster.
 #[derive(Debug, Default, PartialEq)]
 struct Told {
     runs: BTreeMap<String, i64>,
@@ -166,7 +170,7 @@ struct Told {
     missed: i64,
 }
 
-/// The run that is told of, as far as it can be compared with others.
+/// The values of the `last_*` metrics.
 #[derive(Debug, PartialEq)]
 struct Last {
     verdict: Verdict,
@@ -240,7 +244,6 @@ fn told(runs: &[Arc<GameDayRun>], days: &[Arc<GameDay>]) -> BTreeMap<Of, Told> {
     all
 }
 
-/// A run that is over.
 struct Finished<'r> {
     run: &'r GameDayRun,
     status: &'r GameDayRunStatus,
@@ -248,13 +251,12 @@ struct Finished<'r> {
 }
 
 impl Finished<'_> {
-    /// It found a fault, or showed nothing though it was to.
     fn is_trouble(&self) -> bool {
         matches!(self.verdict, Verdict::Fail | Verdict::Invalid)
     }
 
-    /// Whether it went well with every drill in which the other one had a finding; with all
-    /// of them where none is named.
+    /// Whether this run passed and repeated every drill named in the findings of `other`, or all of
+    /// its drills if none is named.
     fn takes_back(&self, other: &Self) -> bool {
         let findings = other.status.findings.iter();
         let named: Vec<&String> = findings.filter_map(|it| it.drill.as_ref()).collect();
@@ -268,9 +270,10 @@ impl Finished<'_> {
     }
 }
 
-/// Of the runs for one cluster, oldest first, the one that is told of: the newest with
-/// trouble that none since has taken back, else the newest that nobody stopped. So what a
-/// guard refuses, or the end of the window cuts off, is told where all went well before.
+/// Selects the run for the `last_*` metrics from one cluster's runs, given oldest first.
+///
+/// Prefers the newest unresolved Fail or Invalid run, then the newest run that a user did not stop.
+/// A Refused or Aborted run can therefore replace a Pass but cannot hide a failure.
 fn last<'f, 'r>(finished: &'f [Finished<'r>]) -> Option<&'f Finished<'r>> {
     let stands = |(at, one): &(usize, &Finished<'_>)| {
         let mut since = finished[at + 1..].iter();
@@ -282,7 +285,7 @@ fn last<'f, 'r>(finished: &'f [Finished<'r>]) -> Option<&'f Finished<'r>> {
     trouble.map(|(_, one)| one).or_else(newest)
 }
 
-/// Whether it had no run since the last moment that passed without one.
+/// Whether the GameDay has had no run since its last missed schedule.
 fn is_missed(day: &GameDay, runs: &[Arc<GameDayRun>]) -> bool {
     let status = day.status.as_ref().filter(|_| !day.spec.suspend);
     let Some(missed) = status.and_then(|status| status.last_missed.as_ref()) else {
@@ -304,37 +307,37 @@ impl Collector for Runs {
             let runs = told.runs.iter();
             runs.map(move |(verdict, count)| (of, Some(verdict.clone()), *count))
         });
-        let help = "Finished runs that there are, by what came of them";
+        let help = "Retained finished runs, by verdict";
         gauge(to, "runs", help, runs)?;
         let last = || {
             told.iter()
                 .filter_map(|(of, told)| Some((of, told.last.as_ref()?)))
         };
         let verdicts = last().map(|(of, last)| (of, Some(last.verdict.to_string()), 1));
-        let help = "1 for what came of the last run; no other verdict has a series";
+        let help = "1 for the verdict of the last run; other verdicts have no series";
         gauge(to, "last_verdict", help, verdicts)?;
         let finished = last().filter_map(|(of, last)| Some((of, None, last.finished_at?)));
-        let help = "When the last run finished, in seconds since 1970";
+        let help = "Unix time at which the last run finished";
         gauge(to, "last_finished_timestamp_seconds", help, finished)?;
         let lost = last().filter_map(|(of, last)| Some((of, None, last.lost?)));
-        let help = "Writes that were answered OK and are lost, in the last run";
+        let help = "Acknowledged writes lost in the last run";
         gauge(to, "last_lost_writes", help, lost)?;
         let gap = last().filter_map(|(of, last)| Some((of, None, last.unavailable_seconds?)));
-        let help = "The longest time without a write, in the last run";
+        let help = "Longest write downtime in the last run";
         gauge(to, "last_unavailable_seconds", help, gap)?;
         let recovery = last().filter_map(|(of, last)| Some((of, None, last.recovery_seconds?)));
-        let help = "The longest time from a fault until Healthy again, in the last run";
+        let help = "Longest time from a fault until the cluster was Healthy in the last run";
         gauge(to, "last_recovery_seconds", help, recovery)?;
         let faults = told.iter().map(|(of, told)| (of, None, told.faults_active));
-        let help = "Faults that runs tell of and that are not known to be undone";
+        let help = "Recorded faults that are not confirmed as reverted";
         gauge(to, "faults_active", help, faults)?;
         let missed = told.iter().map(|(of, told)| (of, None, told.missed));
-        let help = "Game days that had no run since their schedule last asked for one in vain";
+        let help = "GameDays that missed a scheduled run and have not run since";
         gauge(to, "missed", help, missed)
     }
 }
 
-/// A series for each cluster that has a value, with its verdict where that is told.
+/// Encodes a gauge with one series per value and an optional `verdict` label.
 fn gauge<'o, V: EncodeGaugeValue>(
     to: &mut DescriptorEncoder<'_>,
     name: &str,

@@ -1,6 +1,5 @@
-//! Reads the world of one run: who allows it, the cluster as its operator tells of it,
-//! Pods by a live list, agents by asking them, the writer. Never decides, and never
-//! takes what it could not read for something that is not there.
+//! Collects the planner's inputs for one run: permissions, cluster status, Pods, agent faults and
+//! writer state. Reads bypass the cache, and a failed read is not treated as a missing object.
 
 use api::{GameDayRun, GameDayRunStatus, MySQLCluster, Phase, TransitionKind};
 use gameday::Observed;
@@ -21,21 +20,21 @@ use crate::context::Context;
 use crate::error::{ApiError, ObserveError};
 use crate::operator::Word;
 
-/// Keeps a run until everything that it broke is undone.
+/// Keeps a run until its faults are reverted.
 pub(crate) const FINALIZER: &str = "mysql.katazuke.dev/game-day";
-/// A ConfigMap beside the controller ends all game days, whatever is in it but
-/// `off: "false"`: whoever is in a hurry writes `yes`.
+/// A ConfigMap of this name in the controller's namespace stops all game days. Any content except
+/// `off: "false"` counts, so that `yes` also works in an emergency.
 pub(crate) const SWITCH: &str = "katazuke-game-days";
 
-/// A run, and everything that its next step rests on.
+/// A run, its observed state and the client for its agents.
 pub(crate) struct World {
-    /// As it was read: writes name its version.
+    /// The object as read. Updates use its resource version.
     pub(crate) run: GameDayRun,
     pub(crate) seen: Observed,
     pub(crate) agents: Agents,
 }
 
-/// Reads it. A run that is over needs no look at its cluster.
+/// Observes a run. The cluster is not read if the run has finished.
 pub(crate) async fn observe(context: &Context, run: GameDayRun) -> Result<World, ObserveError> {
     let of = Of::new(context, &run);
     let phase = of.status.phase;
@@ -99,7 +98,7 @@ pub(crate) async fn observe(context: &Context, run: GameDayRun) -> Result<World,
     Ok(World { run, seen, agents })
 }
 
-/// What is read of the API server.
+/// State read from the API server.
 #[derive(Default)]
 struct Ground {
     is_switched_off: bool,
@@ -111,8 +110,8 @@ struct Ground {
     pods: Vec<Pod>,
 }
 
-/// Whoever owns a namespace binds the rights in it. Without them it does not allow game
-/// days, whatever its label says.
+/// Tracks whether any read was forbidden. A namespace that has not granted RBAC permissions does
+/// not allow game days, regardless of its label.
 #[derive(Default)]
 struct Rights {
     are_missing: bool,
@@ -138,7 +137,7 @@ impl Rights {
     }
 }
 
-/// The run that is looked at.
+/// Reads the state related to one run.
 struct Of<'c> {
     context: &'c Context,
     namespace: String,
@@ -223,7 +222,7 @@ impl<'c> Of<'c> {
             Phase::Steadying | Phase::Injecting | Phase::Recovering | Phase::Undoing => {
                 agents.look(&instances).await
             }
-            // Nothing is broken there that anybody would have to know of.
+            // The run has no active faults in these phases, so skip polling.
             Phase::Unseen | Phase::Waiting | Phase::Verifying | Phase::Finished => {
                 vec![Agent::Silent; instances.len()]
             }
@@ -242,8 +241,7 @@ impl<'c> Of<'c> {
         })
     }
 
-    /// A run for the same cluster that goes first: one that has begun, or was made before.
-    /// Nobody else is asked about once this one has begun.
+    /// While this run is Waiting, finds a run on the same cluster that has started or is older.
     async fn before_us(&self) -> Result<Option<String>, ApiError> {
         if self.status.phase != Phase::Waiting {
             return Ok(None);
@@ -259,7 +257,7 @@ impl<'c> Of<'c> {
         Ok(before.map(|run| run.name_any()).min())
     }
 
-    /// Only while something is written: before and after, the account is read anew.
+    /// Checked only while the writer is active. Startup and verification reread the credentials.
     async fn is_account_changed(&self) -> Result<bool, ApiError> {
         let writes = matches!(
             self.status.phase,
@@ -273,7 +271,7 @@ impl<'c> Of<'c> {
         let secrets: Api<Secret> = Api::namespaced(self.context.client.clone(), &self.namespace);
         match secrets.get_opt(&name).await {
             Ok(secret) => Ok(secret.is_some_and(|secret| login(&secret) != account)),
-            // Whoever took back the rights ends the run by that.
+            // Revoked RBAC permissions abort the run through a separate check.
             Err(error) => match ApiError::of("read", "Secret", &name)(error) {
                 error if error.is_forbidden() => Ok(false),
                 error => Err(error),
@@ -282,13 +280,13 @@ impl<'c> Of<'c> {
     }
 
     fn writer(&self) -> Writer {
-        // What happens until the next drill begins counts for the last one.
+        // Writes count toward a drill until the next one starts.
         let drill = self.status.drills.last();
         let since = drill.and_then(|drill| drill.faults.first());
         let writers = &self.context.writers;
         let writer = writers.look(&self.uid, since.map(|fault| fault.planned_at.0));
-        // Of one that is no more only the record is left, and all that it is good for is
-        // to be compared.
+        // A history file left by a previous process can still be verified. Report a running writer,
+        // so that the planner requests verification.
         if self.status.phase == Phase::Verifying && writers.recalls(&self.uid) {
             return Writer::Writes(Tally::default());
         }
@@ -296,13 +294,13 @@ impl<'c> Of<'c> {
     }
 }
 
-/// Whether this run goes before another one for the same cluster, which was made then.
+/// Whether `run` precedes the run on the same cluster with the given creation time and name.
 fn goes_first(run: &GameDayRun, other: &(Option<Timestamp>, String)) -> bool {
     let phase = run.status.as_ref().map(|status| status.phase);
     match phase.unwrap_or_default() {
-        // Until it lets go it may remove its tables, and those of the next have the same names.
+        // Until finalized, it may still drop the test tables, whose names all runs share.
         Phase::Finished => run.finalizers().iter().any(|held| held == FINALIZER),
-        // Nobody waits for one that waits for somebody.
+        // A run that is waiting for approval does not block others.
         Phase::Unseen | Phase::Waiting if run.spec.waits_for_approval() => false,
         Phase::Unseen | Phase::Waiting => {
             (run.creation_timestamp().map(|at| at.0), run.name_any()) < *other
@@ -315,7 +313,7 @@ fn goes_first(run: &GameDayRun, other: &(Option<Timestamp>, String)) -> bool {
     }
 }
 
-/// The operator issues the Secret only where it was started for game days.
+/// Returns 0 without the game day Secret, which the operator issues only with game days enabled.
 fn blast_class_max(cluster: Option<&MySQLCluster>, secret: Option<&Secret>) -> u8 {
     let allowed = cluster.and_then(|cluster| cluster.spec.game_days);
     let allowed = allowed.filter(|_| secret.is_some());
@@ -324,7 +322,7 @@ fn blast_class_max(cluster: Option<&MySQLCluster>, secret: Option<&Secret>) -> u
     })
 }
 
-/// As whom applications log in; empty where that is missing.
+/// Reads the application credentials. Missing keys yield empty strings.
 pub(crate) fn login(secret: &Secret) -> Account {
     Account {
         user: text(secret, "user"),
@@ -339,7 +337,7 @@ fn pod(pod: &Pod) -> observed::Pod {
     }
 }
 
-/// As its operator tells of it.
+/// Converts a MySQLCluster to the planner's model.
 fn tell(cluster: &MySQLCluster, instances: Vec<Instance>, leaving: Vec<Instance>) -> Cluster {
     let status = cluster.status.clone().unwrap_or_default();
     let ready = status
@@ -355,7 +353,7 @@ fn tell(cluster: &MySQLCluster, instances: Vec<Instance>, leaving: Vec<Instance>
         uid: cluster.uid().unwrap_or_default(),
         generation: cluster.metadata.generation.unwrap_or_default(),
         silence: SignedDuration::from_secs(cluster.spec.failover.silence_seconds.into()),
-        // Of the spec: the status says so later, and not at all while the operator is broken.
+        // Use the spec: the status lags, and is not updated during an operator fault.
         mode: match (cluster.spec.offline, cluster.spec.paused) {
             (true, _) => Mode::Offline,
             (false, true) => Mode::Paused,
@@ -382,7 +380,7 @@ fn bytes(size: &Quantity) -> u64 {
     u64::try_from(nano / 1_000_000_000).unwrap_or_default()
 }
 
-/// Who is not known to be undone.
+/// The targets of faults that are not confirmed as reverted.
 fn hit(status: &GameDayRunStatus) -> Vec<String> {
     let faults = status.drills.iter().flat_map(|drill| &drill.faults);
     let open = faults.filter(|fault| fault.undone_at.is_none());
@@ -392,7 +390,7 @@ fn hit(status: &GameDayRunStatus) -> Vec<String> {
     hit
 }
 
-/// A cluster that we may not read any more: nobody there can be asked.
+/// A placeholder for a cluster that RBAC no longer permits reading. Its agents are unreachable.
 fn unread(status: &GameDayRunStatus) -> Cluster {
     let silent = |name| Instance {
         name,
@@ -405,7 +403,7 @@ fn unread(status: &GameDayRunStatus) -> Cluster {
         mode: Mode::Run,
         silence: SignedDuration::ZERO,
         situation: "Unknown".to_owned(),
-        why: "we may not read it".to_owned(),
+        why: "The game day controller lacks permission to read the cluster.".to_owned(),
         is_ready: false,
         primary: None,
         epoch: 0,

@@ -1,6 +1,5 @@
-//! The operator, as a game day reaches it: what it tells of its faults, and what is asked
-//! of it, stand in one ConfigMap beside it. Without one there is no operator that may be
-//! broken. Never asks for anything but faults.
+//! Exchanges fault requests and fault state with the operator through a ConfigMap in its namespace.
+//! If the ConfigMap is missing, operator faults are disabled.
 
 use std::collections::BTreeMap;
 
@@ -22,10 +21,10 @@ use crate::act::MANAGER;
 use crate::context::Context;
 use crate::error::ApiError;
 
-/// An operator renews its lease every other second. Clocks of nodes differ by less.
+/// The operator renews its Lease every two seconds. The margin covers clock skew between nodes.
 const RENEWED_WITHIN: SignedDuration = SignedDuration::from_secs(30);
 
-/// Whether an operator leads, by its Lease beside the controller.
+/// Whether the operator's Lease, in the controller's namespace, is held and recently renewed.
 async fn leads(context: &Context) -> Result<bool, ApiError> {
     let leases: Api<Lease> = Api::namespaced(context.client.clone(), &context.namespace);
     let lease = leases.get_opt(OPERATOR_SERVICE_ACCOUNT).await;
@@ -39,11 +38,11 @@ async fn leads(context: &Context) -> Result<bool, ApiError> {
     Ok(is_held && lease.renew_time.as_ref().is_some_and(is_fresh))
 }
 
-/// What the operator tells, and what is asked of it.
+/// The operator's fault ConfigMap and leadership state.
 #[derive(Default)]
 pub(crate) struct Word {
     data: BTreeMap<String, String>,
-    /// It can mend what is broken.
+    /// An operator is active and can repair clusters.
     pub(crate) leads: bool,
 }
 
@@ -58,7 +57,7 @@ impl Word {
         })
     }
 
-    /// The operator, where game days of this cluster may break it.
+    /// Returns the operator as a fault target, if this cluster's game days may target it.
     pub(crate) fn operator(&self, namespace: &str, cluster: &str) -> Option<Instance> {
         let cluster = format!("{namespace}/{cluster}");
         let mut allowed = self.data.get(ALLOWED)?.lines();
@@ -73,7 +72,7 @@ impl Word {
         })
     }
 
-    /// Whether something that this run asked for still stands.
+    /// Whether the current fault request belongs to the run with this UID.
     pub(crate) fn is_asked_by(&self, run: &str) -> bool {
         let asked = self.data.get(ASKED);
         let asked = asked.and_then(|asked| serde_json::from_str(asked).ok());
@@ -81,7 +80,7 @@ impl Word {
     }
 }
 
-/// Asks for this; for nothing any more, where it is `None`.
+/// Sets the fault request, or withdraws it if `None`.
 pub(crate) async fn ask(
     context: &Context,
     asked: Option<&Injection<OperatorFault>>,
@@ -95,7 +94,7 @@ pub(crate) async fn ask(
     let patch = Patch::Merge(json!({"data": {ASKED: asked}}));
     let patched = maps.patch(CONFIG_MAP, &by_us, &patch).await.map(drop);
     patched.map_err(ApiError::of(
-        "ask the operator through",
+        "update the operator fault request in",
         "ConfigMap",
         CONFIG_MAP,
     ))

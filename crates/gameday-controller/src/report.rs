@@ -1,6 +1,4 @@
-//! What is said of a run: events from the change of its status, about the run and about
-//! the cluster that it breaks, and its report as a page. Never says more than the status
-//! does, and is never waited for by what has to be undone.
+//! Derives Events from status changes and stores the Markdown report of a run.
 
 use api::{DrillRecord, GameDayRun, GameDayRunStatus, GameDayStatus, Phase, Verdict};
 use gameday::calendar;
@@ -13,14 +11,14 @@ use crate::context::Context;
 use crate::error::ApiError;
 use crate::events::{Happening, Reason};
 
-/// Under which the page stands in its ConfigMap.
+/// The key of the report in its ConfigMap.
 pub(crate) const PAGE: &str = "report.md";
 
-/// What a new status of a run says that the former did not.
+/// Returns the events for a change of a run's status.
 pub(crate) fn news(before: &GameDayRunStatus, after: &GameDayRunStatus) -> Vec<Happening> {
     let mut news = Vec::new();
     if before.started_at.is_none() && after.started_at.is_some() {
-        let note = "it has its turn, and waits for the cluster to be steady";
+        let note = "The run started and is waiting for a stable cluster.";
         news.push(Happening::new(Reason::RunStarted, note));
     }
     for (at, drill) in after.drills.iter().enumerate() {
@@ -31,7 +29,7 @@ pub(crate) fn news(before: &GameDayRunStatus, after: &GameDayRunStatus) -> Vec<H
         }
         let verdict = former.and_then(|former| former.verdict);
         if verdict.is_none() && drill.verdict == Some(Verdict::Pass) {
-            let note = format!("{} went as expected", drill.name);
+            let note = format!("Drill {} passed.", drill.name);
             news.push(Happening::new(Reason::DrillPassed, note));
         }
     }
@@ -53,14 +51,14 @@ fn begins(drill: &DrillRecord, known: usize) -> String {
     let hit = drill.faults.iter().skip(known);
     let hit: Vec<&str> = hit.map(|fault| fault.instance.as_str()).collect();
     format!(
-        "{}: {} hits {} on purpose",
+        "Drill {} is injecting fault {} into {}.",
         drill.name,
         drill.scenario,
         hit.join(", ")
     )
 }
 
-/// What a new status of a game day says that somebody has to act on.
+/// Returns the warnings for a change of a GameDay's status.
 pub(crate) fn news_of_day(before: &GameDayStatus, after: &GameDayStatus) -> Vec<Happening> {
     let hindrance = |status: &GameDayStatus| {
         let mut ready = status.conditions.iter().filter(|one| one.type_ == "Ready");
@@ -80,7 +78,8 @@ pub(crate) fn news_of_day(before: &GameDayStatus, after: &GameDayStatus) -> Vec<
     let missed = after.last_missed.as_ref();
     if let Some(missed) = missed.filter(|_| after.last_missed != before.last_missed) {
         let note = format!(
-            "no run was made for {} before its window was over: the controller of game days was away, or was refused it",
+            "The run scheduled for {} was not created within its window and was skipped. Check \
+             that the game day controller is running and can create GameDayRuns.",
             missed.0
         );
         news.push(Happening::new(Reason::RunMissed, note));
@@ -88,7 +87,8 @@ pub(crate) fn news_of_day(before: &GameDayStatus, after: &GameDayStatus) -> Vec<
     news
 }
 
-/// Tells of a run; what breaks its cluster is told there as well.
+/// Publishes events on the run. `DrillStarted` is also published on the cluster, so that on-call
+/// engineers can see that the fault is deliberate.
 pub(crate) async fn tell(
     context: &Context,
     run: &GameDayRun,
@@ -101,7 +101,7 @@ pub(crate) async fn tell(
             && happening.reason == Reason::DrillStarted
         {
             let Happening { reason, note } = &happening;
-            let note = format!("game day run {}, {note}", run.name_any());
+            let note = format!("Game day run {}: {note}", run.name_any());
             let about = broken(run, uid);
             context
                 .voice
@@ -123,9 +123,8 @@ fn broken(run: &GameDayRun, uid: &str) -> ObjectReference {
     }
 }
 
-/// Keeps the page of a run that has ended beside it, and with it. A run that never began
-/// has none: its status says why. Makes the page and changes none: the right to change it
-/// would be one to change the ConfigMaps of databases.
+/// Stores the report in a ConfigMap owned by the run, unless the run never started or is deleted.
+/// An existing report is not updated: that permission would also cover database ConfigMaps.
 pub(crate) async fn keep(context: &Context, run: &GameDayRun) -> Result<(), ApiError> {
     let began = run.status.as_ref().filter(|it| it.started_at.is_some());
     let Some(status) = began.filter(|_| run.metadata.deletion_timestamp.is_none()) else {
@@ -136,8 +135,7 @@ pub(crate) async fn keep(context: &Context, run: &GameDayRun) -> Result<(), ApiE
     let map = ConfigMap {
         metadata: ObjectMeta {
             name: Some(name.clone()),
-            // Not managed-by: by that label the operator knows its own, and removes
-            // what it does not want.
+            // Omit the managed-by label, or the operator would prune this ConfigMap.
             labels: Some([component()].into()),
             owner_references: run.controller_owner_ref(&()).map(|owner| vec![owner]),
             ..ObjectMeta::default()
@@ -167,7 +165,6 @@ mod tests {
 
     use super::*;
 
-    /// The status, as it is written from now on.
     fn status(text: &serde_json::Value) -> GameDayRunStatus {
         serde_json::from_value(text.clone()).unwrap()
     }
@@ -189,7 +186,7 @@ mod tests {
         let with = |phase: &str, drill: serde_json::Value| json!({"phase": phase, "startedAt": at, "drills": [drill]});
         let mut over = with("Finished", drill(&["shop-1", "shop-2"], Some("Pass")));
         over["verdict"] = json!("Pass");
-        over["why"] = json!("everything went as expected");
+        over["why"] = json!("All drills passed.");
         let course = [
             json!({"phase": "Waiting"}),
             begun,
@@ -207,11 +204,11 @@ mod tests {
         assert_eq!(
             told.collect::<Vec<_>>(),
             [
-                "RunStarted: it has its turn, and waits for the cluster to be steady",
-                "DrillStarted: restart: RestartEveryServer hits shop-1 on purpose",
-                "DrillStarted: restart: RestartEveryServer hits shop-2 on purpose",
-                "DrillPassed: restart went as expected",
-                "RunPassed: everything went as expected",
+                "RunStarted: The run started and is waiting for a stable cluster.",
+                "DrillStarted: Drill restart is injecting fault RestartEveryServer into shop-1.",
+                "DrillStarted: Drill restart is injecting fault RestartEveryServer into shop-2.",
+                "DrillPassed: Drill restart passed.",
+                "RunPassed: All drills passed.",
             ]
         );
     }

@@ -1,5 +1,5 @@
-//! Wiring: client, election, the two controllers, metrics. Only the leader watches and
-//! acts; everything that it remembers dies with its term.
+//! Starts the client, leader election, both reconcilers and the metrics server. Only the leader
+//! watches and acts, and its in-memory state is dropped when its term ends.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -30,41 +30,40 @@ use crate::{days, health, runs};
 
 /// Name of the Lease.
 pub(crate) const LEASE: &str = "katazuke-gameday";
-/// After a panic.
 const PANICKED: Duration = Duration::from_secs(30);
 
-/// How to run.
+/// Options of the game day controller.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Options {
-    /// The controller's own namespace, in which its Lease lives, and the ConfigMap
-    /// katazuke-game-days that switches all game days off.
+    /// Namespace of the controller's Lease and of the katazuke-game-days ConfigMap, which disables
+    /// all game days.
     #[arg(long, env = "POD_NAMESPACE")]
     pub namespace: String,
-    /// A name that no other running replica has: the Pod's.
+    /// Unique identity for leader election, usually the Pod name.
     #[arg(long, env = "POD_NAME")]
     pub identity: String,
-    /// Run the game days of one namespace only; without it, of all.
+    /// Watch only this namespace. By default, all namespaces are watched.
     #[arg(long, env = "KATAZUKE_WATCH_NAMESPACE")]
     pub watch_namespace: Option<String>,
-    /// Folder for the records of the writes, which then outlive the process; without it
-    /// they are in memory alone.
+    /// Directory for write histories, so that they survive a restart. By default, they are kept
+    /// only in memory.
     #[arg(long)]
     pub history: Option<PathBuf>,
-    /// Address of `/metrics`, `/livez` and `/readyz`.
+    /// Listen address for `/metrics`, `/livez` and `/readyz`.
     #[arg(long, env = "KATAZUKE_LISTEN", default_value = "0.0.0.0:8080")]
     pub listen: SocketAddr,
-    /// How it logs.
+    /// Logging options.
     #[command(flatten)]
     pub log: logs::Options,
 }
 
-/// The whole process: runs until SIGTERM or SIGINT.
+/// Runs the controller until SIGTERM or SIGINT.
 pub fn main(options: Options) -> ExitCode {
     let _level = logs::start(&options.log);
     process::run(|stop| run(options, stop))
 }
 
-/// Runs until `stop`.
+/// Runs the controller until `stop` is canceled.
 pub async fn run(options: Options, stop: CancellationToken) -> Result<(), ProcessError> {
     let metrics = Metrics::new();
     let term = CurrentTerm::new(Term::none());
@@ -77,20 +76,20 @@ pub async fn run(options: Options, stop: CancellationToken) -> Result<(), Proces
     run_over(way, options, stop, metrics, term).await
 }
 
-/// The ways out of this process.
+/// External dependencies, which tests replace.
 #[derive(Clone)]
 pub struct Way {
-    /// To the API server, behind the gate of the term.
+    /// The Kubernetes client, which rejects writes unless this process is the leader.
     pub client: Client,
-    /// To the agents.
+    /// Connects to agents.
     pub dialer: Arc<dyn Dialer>,
-    /// To MySQL.
+    /// Runs the test workload on MySQL.
     pub database: Arc<dyn Database>,
     /// The wall clock.
     pub clock: Clock,
 }
 
-/// Runs over a client that is behind the gate of `term` already.
+/// Runs with the given dependencies. The client must already restrict writes to `term`.
 pub async fn run_over(
     way: Way,
     options: Options,
@@ -116,7 +115,7 @@ pub async fn run_over(
             break;
         }
     }
-    tracing::info!("stopped");
+    tracing::info!("game day controller stopped");
     Ok(())
 }
 
@@ -148,8 +147,8 @@ fn context(
     })
 }
 
-/// One term, until its end. What is under way then is dropped where it stands: the next
-/// leader finds all that matters in the status of the runs.
+/// Runs both reconcilers until the leadership term ends. Work in progress is then dropped, and the
+/// next leader resumes from the status of each run.
 async fn lead(context: Arc<Context>, namespace: Option<&str>, ended: CancellationToken) {
     let client = context.client.clone();
     let (all_days, all_runs) = match namespace {
@@ -196,28 +195,28 @@ async fn lead(context: Arc<Context>, namespace: Option<&str>, ended: Cancellatio
     tokio::select! {
         biased;
         () = ended.cancelled() => {}
-        () = work => tracing::error!("the watches have ended"),
+        () = work => tracing::error!("resource watches ended unexpectedly"),
     }
 }
 
-#[expect(clippy::needless_pass_by_value, reason = "kube calls it so")]
+#[expect(clippy::needless_pass_by_value, reason = "signature required by kube")]
 fn of_day(run: GameDayRun) -> Option<ObjectRef<GameDay>> {
     let day = run.spec.game_day.as_deref().map(ObjectRef::new)?;
     Some(day.within(&run.namespace()?))
 }
 
-/// Records of runs that are over, or gone, are of no use.
+/// Removes the history files of runs that no longer exist.
 async fn forget_former(context: &Context, runs: &Api<GameDayRun>) {
     match runs.list_metadata(&ListParams::default()).await {
         Ok(runs) => {
             let there: BTreeSet<String> = runs.iter().filter_map(ResourceExt::uid).collect();
             context.writers.keep_only(&there);
         }
-        Err(error) => tracing::warn!(%error, "cannot list the runs; old records stay"),
+        Err(error) => tracing::warn!(%error, "failed to list runs; keeping old write histories"),
     }
 }
 
-/// What comes of a pass, as kube's controller tells it.
+/// An item of the stream returned by kube's `Controller::run`.
 type Passed<K> =
     Result<(ObjectRef<K>, controller::Action), controller::Error<Infallible, watcher::Error>>;
 
@@ -228,12 +227,12 @@ where
     let each = passes.for_each(|pass| async move {
         match pass {
             Ok(_) => {}
-            // A pass was due for what is deleted by now.
+            // The object was deleted while its reconciliation was queued.
             Err(controller::Error::ObjectNotFound(_)) => context.forget_gone(),
             Err(error) => {
                 failed(context, ["watch", kind]);
                 let error = verify::chain(&error);
-                tracing::warn!(kind, error, "the watch broke and is begun again");
+                tracing::warn!(kind, error, "watch failed; restarting it");
             }
         }
     });
@@ -245,7 +244,7 @@ fn failed(context: &Context, [step, reason]: [&'static str; 2]) {
     context.metrics.errors.get_or_create(&labels).inc();
 }
 
-/// A pass that says what went wrong in it, and hurts no other.
+/// Runs one reconciliation, reporting errors and catching panics so that others are unaffected.
 async fn guarded(
     about: ObjectReference,
     pass: impl Future<Output = Next>,
@@ -257,21 +256,25 @@ async fn guarded(
         Ok(Err(error)) => error,
         Err(_) => {
             context.metrics.panics.inc();
-            tracing::error!(name, "a pass panicked; it is tried again");
+            tracing::error!(name, "reconciliation panicked; will retry");
             return Ok(controller::Action::requeue(PANICKED));
         }
     };
     let again = error.again();
     if !error.is_ordinary() {
         failed(&context, error.labels());
-        tracing::warn!(name, %error, "a pass failed; it is tried again");
-        let happening = Happening::new(Reason::PassFailed, error.to_string());
+        tracing::warn!(name, %error, "reconciliation failed; will retry");
+        let note = format!("Reconciliation failed and will be retried: {error}");
+        let happening = Happening::new(Reason::PassFailed, note);
         context.voice.tell(&about, happening).await;
     }
     Ok(controller::Action::requeue(again))
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "kube calls it so")]
+#[expect(
+    clippy::trivially_copy_pass_by_ref,
+    reason = "signature required by kube"
+)]
 fn never_fails<K>(_: Arc<K>, never: &Infallible, _: Arc<Context>) -> controller::Action {
     match *never {}
 }

@@ -1,6 +1,4 @@
-//! One pass over one run: read it, have the next step planned, take it, report. A pass
-//! takes one step, and the next one looks again. Whatever goes wrong in it, a panic
-//! included, ends this pass and no other.
+//! Reconciles a GameDayRun: observes it, plans and executes one step, and publishes events.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,22 +15,21 @@ use crate::error::{ApiError, PassError};
 use crate::observe::{World, observe};
 use crate::report;
 
-/// What nobody tells us of is looked at again after so long: a label, a consent, a switch.
+/// Polls inputs that are not watched: the namespace label, cluster opt-in and kill switch.
 const LOOK_AGAIN: Duration = Duration::from_secs(10);
 
-/// What comes next, as kube's controller takes it.
+/// The requeue decision or error of one reconciliation.
 pub(crate) type Next = Result<controller::Action, PassError>;
 
-/// One pass.
 pub(crate) async fn pass(run: Arc<GameDayRun>, context: Arc<Context>) -> Next {
     let namespace = run.namespace().unwrap_or_default();
     let runs: Api<GameDayRun> = Api::namespaced(context.client.clone(), &namespace);
-    // What is cached may be old, and old is what was broken already.
+    // Bypass the cache: a stale status could repeat a fault.
     let name = run.name_any();
     let live = runs.get_opt(&name).await;
     let live = live.map_err(ApiError::of("read", "GameDayRun", &name));
     let live = live.map_err(|error| PassError::Observe(error.into()))?;
-    // Another run of that name has its own pass, as soon as the watch tells of it.
+    // A recreated run with the same name is reconciled when its watch event arrives.
     let Some(run) = live.filter(|live| live.uid() == run.uid()) else {
         context.forget(&run.uid().unwrap_or_default());
         return Ok(controller::Action::await_change());
@@ -41,7 +38,7 @@ pub(crate) async fn pass(run: Arc<GameDayRun>, context: Arc<Context>) -> Next {
     context.breaking.note(&run, &status, None);
     let uid = run.uid().unwrap_or_default();
     context.turns.note(&uid, status.phase);
-    // Two runs that look at the same time may both find the cluster free.
+    // Without the lock, two runs could both find the cluster free and start.
     let _turn = match status.phase {
         Phase::Unseen | Phase::Waiting => {
             context.forget_gone();
@@ -87,7 +84,7 @@ async fn take(context: &Context, world: &World, action: Action) -> Next {
             return Ok(controller::Action::requeue(Duration::ZERO));
         }
     }
-    tracing::debug!(run = world.run.name_any(), ?action, "a step");
+    tracing::debug!(run = world.run.name_any(), %action, "executing action");
     let mut news = act(context, Whose::Run(world), &action).await?;
     if let Action::Record(status) = &action {
         news.extend(report::news(&world.seen.run.status, status));

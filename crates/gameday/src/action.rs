@@ -1,80 +1,102 @@
-//! Everything that a game day can do, one variant each. Performing them is one match in
-//! the controller; printing them is a dry run. What breaks something names the very Pod
-//! or process that is meant, so that doing it twice breaks nothing twice.
+//! The side effects that the planner can request from the controller. Each fault names the exact
+//! Pod or process it targets, so a retry cannot affect the replacement.
+
+use std::fmt;
 
 use api::{GameDayRunSpec, GameDayRunStatus, GameDayStatus};
 use jiff::Timestamp;
 use wire::{Injection, OperatorFault};
 
-/// What comes next.
+/// The result of one planning pass.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Step {
-    /// Nothing, for ever.
+    /// No further work is needed.
     Settled,
-    /// Nothing, until something changes or this moment comes.
+    /// Wait for a change, or until this time.
     Wait(Timestamp),
-    /// One side effect; then look again. Whoever is told the same twice lets a second pass
-    /// before it is done again: it was done, and is not seen yet.
+    /// Perform one action, then plan again. The controller waits a second before repeating an
+    /// action, because its effect may not be visible yet.
     Do(Action),
 }
 
 /// One side effect.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Action {
-    /// Make a run, under a name that a second attempt would have as well.
+    /// Create a GameDayRun.
     CreateRun {
-        /// Its name.
+        /// The run's name. It is deterministic, so a retry creates no duplicate.
         name: String,
-        /// What it does.
+        /// The run's spec.
         spec: Box<GameDayRunSpec>,
     },
-    /// Delete a run that is finished, with its report.
+    /// Delete a finished run and its report.
     DeleteRun {
-        /// Its name.
+        /// The run's name.
         name: String,
-        /// Precondition.
+        /// The UID precondition.
         uid: String,
     },
-    /// Compare-and-swap the status of the game day.
+    /// Compare-and-swap the GameDay status.
     RecordDay(Box<GameDayStatus>),
-    /// Compare-and-swap the status of the run. Whatever is broken stands in it before.
+    /// Compare-and-swap the GameDayRun status. Faults are recorded here before injection.
     Record(Box<GameDayRunStatus>),
-    /// Put the finalizer on the run, so that it outlives what it breaks.
+    /// Add the finalizer, which keeps the run until its faults are reverted.
     Hold,
-    /// Take it off.
+    /// Store the report, drop the test tables and remove the finalizer.
     LetGo,
-    /// Begin to write, and to remember what was acknowledged.
+    /// Start the test writer, which records acknowledged writes.
     StartWriter,
-    /// Stop writing, and compare what was acknowledged with what is there.
+    /// Stop the test writer and compare acknowledged writes with the stored rows.
     Compare,
     /// Delete a Pod.
     DeletePod {
-        /// Its name.
+        /// The Pod's name.
         instance: String,
-        /// Precondition.
+        /// The UID precondition.
         uid: String,
     },
-    /// Evict a Pod, where its PodDisruptionBudget allows it.
+    /// Evict a Pod, subject to its PodDisruptionBudget.
     EvictPod {
-        /// Its name.
+        /// The Pod's name.
         instance: String,
-        /// Precondition.
+        /// The UID precondition.
         uid: String,
     },
-    /// Have the agent break something.
+    /// Inject a fault through an agent.
     Inject {
-        /// Whose agent.
+        /// The target instance.
         instance: String,
-        /// What.
+        /// The fault and its preconditions.
         injection: Injection,
     },
-    /// Have the agent undo everything that it broke.
+    /// Revert all faults that an agent has injected.
     Undo {
-        /// Whose agent.
+        /// The target instance.
         instance: String,
     },
-    /// Ask the operator to suffer something.
+    /// Request a fault in the operator.
     AskOperator(Injection<OperatorFault>),
-    /// Take back what was asked of it, so that it ends.
+    /// Withdraw the operator fault request, which ends the fault.
     ReleaseOperator,
+}
+
+impl fmt::Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::CreateRun { name, .. } => write!(f, "create run {name}"),
+            Self::DeleteRun { name, .. } => write!(f, "delete run {name}"),
+            Self::RecordDay(_) => f.write_str("update GameDay status"),
+            Self::Record(status) => write!(f, "update run status (phase {})", status.phase),
+            Self::Hold => f.write_str("add finalizer"),
+            Self::LetGo => f.write_str("finalize run"),
+            Self::StartWriter => f.write_str("start test writer"),
+            Self::Compare => f.write_str("verify writes"),
+            Self::DeletePod { instance, uid } => write!(f, "delete Pod {instance} (UID {uid})"),
+            Self::EvictPod { instance, uid } => write!(f, "evict Pod {instance} (UID {uid})"),
+            Self::Inject { injection, .. } => write!(f, "inject fault {}", injection.id),
+            Self::Undo { instance } => write!(f, "revert faults on {instance}"),
+            Self::AskOperator(injection) => write!(f, "request operator fault {}", injection.id),
+            Self::ReleaseOperator => f.write_str("withdraw operator fault"),
+        }
+    }
 }

@@ -1,5 +1,4 @@
-//! A run that somebody makes by hand: of a whole GameDay, or of one drill of it, as the
-//! findings of a report say it. Never waits for an approval: whoever makes it gives it.
+//! Manually started runs of a whole GameDay or one drill. Starting a run also approves it.
 
 use api::{GameDayRunSpec, GameDaySpec};
 use jiff::Timestamp;
@@ -7,7 +6,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use crate::period::period;
 
-/// What the run of this GameDay does. The error names the drills that there are.
+/// Builds the spec of a manual run. If the drill is unknown, the error lists the available ones.
 pub fn by_hand(
     name: &str,
     game_day: &GameDaySpec,
@@ -22,7 +21,7 @@ pub fn by_hand(
         let all = game_day.run.drills.iter().map(|drill| drill.name.as_str());
         let all: Vec<&str> = all.collect();
         return Err(format!(
-            "{name} has no drill {}; it has {}",
+            "GameDay {name} has no drill named {} (available: {})",
             drill.unwrap_or_default(),
             all.join(", ")
         ));
@@ -30,7 +29,7 @@ pub fn by_hand(
     Ok(GameDayRunSpec {
         game_day: Some(name.to_owned()),
         seed: seed.or(game_day.seed).unwrap_or(now.as_millisecond()),
-        // Where no controller is there, one that comes days later leaves it alone.
+        // If the controller is down, the deadline keeps it from starting this run days later.
         end_by: Some(Time(now + period(&game_day.window)?)),
         approved: true,
         stop: false,

@@ -1,6 +1,5 @@
-//! When a run is made, and when an old report goes. A run has a name that follows from
-//! its moment, so that no crash makes two of one. Never makes up for a moment whose
-//! window is over.
+//! Creates scheduled runs and prunes old ones. A run's name is derived from its scheduled time, so
+//! a crash cannot create duplicates. A run whose window has expired is skipped.
 
 use api::{GameDayRunSpec, GameDaySpec, GameDayStatus, LastRun, Verdict};
 use jiff::Timestamp;
@@ -9,44 +8,44 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use crate::action::{Action, Step};
 use crate::schedule::Schedule;
 
-/// Reason of the condition Ready where a run that began now would break nothing.
+/// Reason of the Ready condition when a run started now would fail a safety check.
 pub const WOULD_BE_REFUSED: &str = "WouldBeRefused";
 
-/// A GameDay, and the runs that it has.
+/// A GameDay and its runs.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Calendar {
-    /// The clock.
+    /// The current time.
     pub now: Timestamp,
     /// Name of the GameDay.
     pub name: String,
-    /// When it was made.
+    /// The creation timestamp.
     pub created: Timestamp,
-    /// Of its spec.
+    /// `metadata.generation`.
     pub generation: i64,
-    /// What it says.
+    /// The GameDay's spec.
     pub spec: GameDaySpec,
-    /// What is said of it.
+    /// The stored status.
     pub status: GameDayStatus,
     /// Its runs, in any order.
     pub runs: Vec<Known>,
-    /// Why a run that began now would break nothing.
+    /// The reason a run started now would be refused.
     pub refusal: Option<String>,
 }
 
-/// A run that there is.
+/// An existing GameDayRun.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Known {
-    /// Its name.
+    /// The run's name.
     pub name: String,
-    /// Its uid.
+    /// The run's UID.
     pub uid: String,
-    /// When it was made.
+    /// The creation timestamp.
     pub created: Timestamp,
-    /// What came of it; `None` while it is under way.
+    /// The verdict, or `None` until the run finishes.
     pub verdict: Option<Verdict>,
 }
 
-/// The next step of a GameDay.
+/// Plans the next step for a GameDay.
 pub fn plan(seen: &Calendar) -> Step {
     let schedule = schedule(&seen.spec);
     if let Ok(Some(schedule)) = &schedule
@@ -65,29 +64,29 @@ pub fn plan(seen: &Calendar) -> Step {
     Step::Wait(status.next_run.map_or(Timestamp::MAX, |next| next.0))
 }
 
-/// What nobody uses yet is read as well: a typo is told when it is made.
+/// Validates the time zone and window even without a schedule, to report typos early.
 fn schedule(spec: &GameDaySpec) -> Result<Option<Schedule>, String> {
     let cron = spec.schedule.as_deref();
     let schedule = Schedule::read(cron.unwrap_or("0 0 * * *"), &spec.time_zone, &spec.window)?;
     Ok(cron.map(|_| schedule))
 }
 
-/// Name and number of the run of a moment.
+/// Returns the name and default seed of the run scheduled at the given time.
 fn run_of(seen: &Calendar, moment: Timestamp) -> (String, i64) {
     let number = moment.as_second() / 60;
     (format!("{}-{number}", seen.name), number)
 }
 
-/// The run of the last moment that has passed, if it may still begin.
+/// Returns the action that creates the most recently scheduled run, if it may still start.
 fn due(seen: &Calendar, schedule: &Schedule) -> Option<Action> {
     let moment = schedule.due(seen.now)?;
     let (name, number) = run_of(seen, moment);
-    // Only what was told before is expected: not a moment that passed while it was
-    // suspended or had no schedule, nor one that had its run, whose report may be deleted.
+    // Only a time announced in `status.nextRun` is due. This excludes times that passed while
+    // suspended or unscheduled, and runs that were created and have since been deleted.
     let (last, next) = (&seen.status.last_run, &seen.status.next_run);
     let is_expected = match next {
         Some(next) => next.0 <= moment,
-        // Nobody has looked at it yet.
+        // The GameDay may not have been reconciled yet.
         None => seen.status.observed_generation.is_none() && moment >= seen.created,
     };
     let had_its_run = last.as_ref().is_some_and(|last| last.name == name);
@@ -109,8 +108,8 @@ fn due(seen: &Calendar, schedule: &Schedule) -> Option<Action> {
     })
 }
 
-/// The oldest of a kind of which there are too many. What a guard refuses each night does
-/// not push out the report of what was found.
+/// Finds the oldest run in a verdict group that exceeds its history limit. The groups are separate
+/// so that repeated refusals do not displace failure reports.
 fn first_beyond_the_limit(seen: &Calendar) -> Option<&Known> {
     let limit = seen.spec.history_limit;
     let kinds = [
@@ -137,27 +136,29 @@ fn status(seen: &Calendar, schedule: &Result<Option<Schedule>, String>) -> GameD
         (Ok(None), _) => (
             "True",
             "ByHand",
-            "it has no schedule, and runs when somebody makes a run".to_owned(),
+            "No schedule is set, so runs must be started manually.".to_owned(),
         ),
-        (Ok(Some(_)), _) if seen.spec.suspend => {
-            ("True", "Suspended", "spec.suspend is true".to_owned())
-        }
+        (Ok(Some(_)), _) if seen.spec.suspend => (
+            "True",
+            "Suspended",
+            "Scheduled runs are suspended by spec.suspend.".to_owned(),
+        ),
         (Ok(Some(_)), Some(next)) => (
             "True",
             "Scheduled",
-            format!("the next run begins at {next}"),
+            format!("The next run starts at {next}."),
         ),
         (Ok(Some(_)), None) => (
             "False",
             "NeverComes",
-            "no date fits its schedule".to_owned(),
+            "No run will start because spec.schedule matches no date.".to_owned(),
         ),
     };
     let (ready, reason, why) = match &seen.refusal {
         Some(refusal) if ready == "True" && !seen.spec.suspend => (
             "False",
             WOULD_BE_REFUSED,
-            format!("{why}, and as it is now it would be refused: {refusal}"),
+            format!("{why} A run would currently be refused. {refusal}"),
         ),
         Some(_) | None => (ready, reason, why),
     };
@@ -171,8 +172,7 @@ fn status(seen: &Calendar, schedule: &Result<Option<Schedule>, String>) -> GameD
     }
 }
 
-/// The moment that came next when somebody last looked, if its window is over without a
-/// run.
+/// Returns `status.nextRun` if its window expired without a run, otherwise the stored value.
 fn last_missed(seen: &Calendar, schedule: &Result<Option<Schedule>, String>) -> Option<Time> {
     let came = || {
         let (schedule, next) = (schedule.as_ref().ok()?.as_ref()?, &seen.status.next_run);
@@ -203,7 +203,7 @@ fn condition(seen: &Calendar, status: &str, reason: &str, message: &str) -> Cond
     }
 }
 
-/// Of a run that is gone, what was known of it stays.
+/// Returns the newest run, or the stored value if all runs have been deleted.
 fn last_run(seen: &Calendar) -> Option<LastRun> {
     let last = seen.runs.iter().max_by_key(|run| (run.created, &run.name));
     let last = last.map(|run| LastRun {

@@ -1,6 +1,5 @@
-//! The catalogue: of each scenario how far it reaches, what it needs, how it is undone
-//! and what is expected of it. docs/game-days.md ends with this page, so that nobody reads
-//! of a scenario that there is not. Never injects anything.
+//! The blast class, requirements, cleanup and default expectations of each scenario. The last
+//! section of docs/game-days.md is generated from this module.
 
 use std::fmt::Write;
 
@@ -10,7 +9,7 @@ use jiff::SignedDuration;
 use crate::drill::{Expected, Whom};
 use crate::period::written;
 
-/// In the order of the page.
+/// All scenarios, in documentation order.
 pub const SCENARIOS: [Scenario; 16] = [
     Scenario::RestartEveryServer,
     Scenario::DeletePod,
@@ -30,14 +29,14 @@ pub const SCENARIOS: [Scenario; 16] = [
     Scenario::LoseLease,
 ];
 
-/// The fewest instances: with one away, a write still needs another to acknowledge it.
+/// The minimum cluster size: with one instance down, a replica must still acknowledge writes.
 pub const INSTANCES_MIN: usize = 3;
 
-/// The default of `spec.failover.silenceSeconds`, for which the page tells what is expected.
+/// The default of `spec.failover.silenceSeconds`, which the default expectations assume.
 pub(crate) const USUAL_SILENCE: SignedDuration = SignedDuration::from_secs(5);
 
-/// How far a fault reaches in its cluster: 1 one replica, 2 the primary, 3 all of it. What
-/// destroys data would be above, and has no scenario.
+/// Returns the reach of a fault: 1 for one replica, 2 for the primary, 3 for the whole cluster or
+/// the operator. No scenario destroys data, which would need a higher class.
 pub fn blast_class(whom: Whom) -> u8 {
     match whom {
         Whom::One(Target::Replica) => 1,
@@ -46,11 +45,11 @@ pub fn blast_class(whom: Whom) -> u8 {
     }
 }
 
-/// What is expected where the drill does not say it.
+/// Returns the expectations that apply unless the drill's hypothesis overrides them.
 pub fn expected(scenario: Scenario, whom: Whom) -> Expected {
     use PrimaryAfterwards::{Changes, Either, Stays};
     let (primary, unavailable) = match (scenario, whom) {
-        // What the operator does not hear, or cannot do, proves nothing about the primary.
+        // An unreachable agent or an impaired operator is no evidence of a primary failure.
         (_, Whom::One(Target::Replica))
         | (
             Scenario::SilenceAgent
@@ -63,12 +62,12 @@ pub fn expected(scenario: Scenario, whom: Whom) -> Expected {
             _,
         ) => (Stays, 5),
         (Scenario::RestartEveryServer, Whom::All(RestartOrder::AllAtOnce)) => (Either, 180),
-        // It hands over while it can, or is killed while another can take its place.
+        // The primary switches over before it stops, or is replaced by a failover.
         (Scenario::RestartEveryServer | Scenario::DeletePod | Scenario::EvictPod, _) => {
             (Changes, 10)
         }
         (Scenario::FreezeMysqld, _) => (Changes, 30),
-        // It may be back before another could have taken its place.
+        // The primary may restart before a failover completes.
         (Scenario::KillMysqld | Scenario::StopMysqld, _) => (Either, 30),
         (Scenario::FillVolume | Scenario::CutReplication, _) => (Either, 60),
         (Scenario::SlowMysqld, _) => (Stays, 10),
@@ -80,62 +79,59 @@ pub fn expected(scenario: Scenario, whom: Whom) -> Expected {
     }
 }
 
-/// What it does.
 fn does(scenario: Scenario) -> &'static str {
     match scenario {
         Scenario::RestartEveryServer => {
-            "Deletes the Pod of every instance, each once. One after another, the next when the cluster is Healthy again; or all of them together."
+            "Deletes every instance Pod, all at once or waiting for Healthy after each."
         }
-        Scenario::DeletePod => "Deletes the Pod of one instance, with its grace period.",
+        Scenario::DeletePod => "Deletes one Pod gracefully.",
         Scenario::EvictPod => {
-            "Evicts the Pod of one instance, as a drain of its node does. What its PodDisruptionBudget refuses is told in an event, and tried again for 30 seconds."
+            "Evicts one Pod, like a node drain. PodDisruptionBudget rejections emit an Event \
+             and are retried for 30 seconds."
         }
-        Scenario::KillMysqld => "Sends SIGKILL to one mysqld. Its Pod stays.",
+        Scenario::KillMysqld => "Sends SIGKILL to mysqld; the Pod remains.",
         Scenario::StopMysqld => {
-            "Sends SIGTERM to one mysqld, as somebody does who does not know its agent. It shuts down in order, and may answer OK to commits that no replica has."
+            "Sends SIGTERM directly to mysqld, which may confirm unreplicated commits during \
+             shutdown."
         }
-        Scenario::FreezeMysqld => {
-            "Stops one mysqld with SIGSTOP: its connections stay open, and nothing is answered."
-        }
+        Scenario::FreezeMysqld => "Sends SIGSTOP to mysqld; connections stay open but hang.",
         Scenario::SlowMysqld => {
-            "A brown-out: stops one mysqld with SIGSTOP and wakes it with SIGCONT, again and again, so that it runs for a fifth of the time. A slow replica is a slow link as well."
+            "Alternates SIGSTOP and SIGCONT, so mysqld runs 20% of the time. On a replica, this \
+             also slows replication."
         }
-        Scenario::FillVolume => {
-            "Takes the room that is left on the volume of one instance: all of it, or up to `fillPercent`."
-        }
+        Scenario::FillVolume => "Fills the volume, completely or to `fillPercent`.",
         Scenario::SilenceAgent => {
-            "One agent answers neither the operator nor the other instances. Its mysqld goes on."
+            "Makes the agent unreachable to the operator and peers; mysqld keeps running."
         }
         Scenario::CutReplication => {
-            "Locks the accounts of the replicas on the primary and ends their connections: commits wait. The network is whole, so this is no partition."
+            "Locks the replication accounts on the primary and disconnects replicas, blocking \
+             commits. The network is unaffected."
         }
         Scenario::ChangeSettings => {
-            "Changes settings of one mysqld as by hand: relay_log_purge, and super_read_only of a replica. Never one on which an acknowledgement rests. The drill fails if the operator does not put them back."
+            "Changes `relay_log_purge` and, on a replica, `super_read_only`. Acknowledgements \
+             are unaffected. Fails unless the operator reverts them."
         }
         Scenario::FailApi => {
-            "The API server refuses every call of the operator, but for watches that are open: nobody looks after any cluster."
+            "Fails all operator API requests except open watches, halting reconciliation of \
+             every cluster."
         }
-        Scenario::SlowApi => "The API server answers the operator three seconds late.",
-        Scenario::ConflictApi => {
-            "The API server refuses every write of the operator, as if somebody else had written before."
-        }
+        Scenario::SlowApi => "Delays operator API requests by three seconds.",
+        Scenario::ConflictApi => "Fails all operator API writes with a conflict.",
         Scenario::CrashOperator => {
-            "The operator's process ends at its next write: instead of it, or when it is done and before the operator hears so."
+            "Crashes the operator just before its next API write, or before it reads the \
+             response."
         }
-        Scenario::LoseLease => {
-            "The operator that leads cannot renew its lease, until another takes its place."
-        }
+        Scenario::LoseLease => "Blocks Lease renewal until another operator takes over.",
     }
 }
 
 fn needs(scenario: Scenario) -> &'static str {
     match scenario {
-        Scenario::RestartEveryServer | Scenario::DeletePod => {
-            "The right to delete Pods in the namespace."
-        }
-        Scenario::EvictPod => "The right to evict Pods in the namespace.",
+        Scenario::RestartEveryServer | Scenario::DeletePod => "Pod deletion RBAC",
+        Scenario::EvictPod => "Pod eviction RBAC",
         Scenario::FillVolume => {
-            "The agent, and a volume that shares its file system with nobody. One on the node's own disk is left alone, and one that is more than twice as large as `spec.storage.size`: others would suffer."
+            "Agent; a dedicated file system (not the node's) of at most twice \
+             `spec.storage.size`"
         }
         Scenario::KillMysqld
         | Scenario::StopMysqld
@@ -143,46 +139,32 @@ fn needs(scenario: Scenario) -> &'static str {
         | Scenario::SlowMysqld
         | Scenario::SilenceAgent
         | Scenario::CutReplication
-        | Scenario::ChangeSettings => "The agent.",
+        | Scenario::ChangeSettings => "Agent",
         Scenario::FailApi
         | Scenario::SlowApi
         | Scenario::ConflictApi
         | Scenario::CrashOperator
-        | Scenario::LoseLease => {
-            "An [operator that game days may break](game-days-install.md#the-operator-itself)."
-        }
+        | Scenario::LoseLease => "[Operator faults](game-days-install.md#the-operator-itself)",
     }
 }
 
 fn undone(scenario: Scenario) -> &'static str {
     match scenario {
-        Scenario::RestartEveryServer => "The operator makes each Pod anew.",
-        Scenario::DeletePod | Scenario::EvictPod => "The operator makes it anew.",
-        Scenario::KillMysqld | Scenario::StopMysqld => "The operator has it started again.",
-        Scenario::FreezeMysqld => {
-            "SIGCONT by the agent's timer. A mysqld that was killed meanwhile is not woken."
-        }
-        Scenario::SlowMysqld => "SIGCONT by the agent's timer.",
-        Scenario::FillVolume => {
-            "The agent gives the room back by its timer, when it ends, and when it starts."
-        }
-        Scenario::SilenceAgent => "The agent answers again by its timer, and when it starts.",
-        Scenario::CutReplication => {
-            "The agent opens them by its timer. Every start of mysqld opens them as well."
-        }
-        Scenario::ChangeSettings => {
-            "By the operator, or else by the agent's timer. Every start of mysqld has them as they have to be."
-        }
+        Scenario::RestartEveryServer | Scenario::DeletePod | Scenario::EvictPod => "Pod recreation",
+        Scenario::KillMysqld | Scenario::StopMysqld => "mysqld restart",
+        Scenario::FreezeMysqld | Scenario::SlowMysqld => "Timer (SIGCONT)",
+        Scenario::FillVolume => "Timer, agent exit or agent start",
+        Scenario::SilenceAgent => "Timer or agent restart",
+        Scenario::CutReplication => "Timer or mysqld restart",
+        Scenario::ChangeSettings => "Operator, timer or mysqld restart",
         Scenario::FailApi | Scenario::SlowApi | Scenario::ConflictApi | Scenario::LoseLease => {
-            "By the operator's timer, and by the end of its process."
+            "Timer or operator exit"
         }
-        Scenario::CrashOperator => {
-            "Another operator takes its place, and Kubernetes starts this one again."
-        }
+        Scenario::CrashOperator => "Leader election and container restart",
     }
 }
 
-/// What a drill may say, and who is hit then.
+/// Lists the options of a scenario and the scope of each.
 fn variants(scenario: Scenario) -> Vec<(String, Whom)> {
     match scenario {
         Scenario::RestartEveryServer => [
@@ -210,20 +192,20 @@ fn variants(scenario: Scenario) -> Vec<(String, Whom)> {
             .map(|at| (format!("`at: {at}`"), Whom::Operator))
             .to_vec(),
         Scenario::FailApi | Scenario::SlowApi | Scenario::ConflictApi | Scenario::LoseLease => {
-            vec![("the operator".to_owned(), Whom::Operator)]
+            vec![("–".to_owned(), Whom::Operator)]
         }
     }
 }
 
-/// The end of docs/game-days.md, from its heading on.
+/// Renders the last section of docs/game-days.md, including its heading.
 pub fn page() -> String {
     let mut page = HEAD.to_owned();
     for scenario in SCENARIOS {
         let (does, needs, undone) = (does(scenario), needs(scenario), undone(scenario));
-        let _ = write!(
-            page,
-            "\n### {scenario}\n\n{does}\n\n- Needs: {needs}\n- Undone: {undone}\n\n{HEADING}"
-        );
+        let _ = writeln!(page, "| `{scenario}` | {does} | {needs} | {undone} |");
+    }
+    page.push_str(HEADING);
+    for scenario in SCENARIOS {
         for (variant, whom) in variants(scenario) {
             let Expected {
                 primary,
@@ -232,7 +214,7 @@ pub fn page() -> String {
             } = expected(scenario, whom);
             let _ = writeln!(
                 page,
-                "| {variant} | {} | {primary} | {} | {} |",
+                "| `{scenario}` | {variant} | {} | {primary} | {} | {} |",
                 blast_class(whom),
                 written(writes_unavailable_at_most),
                 written(recovered_within)
@@ -244,15 +226,22 @@ pub fn page() -> String {
 
 const HEAD: &str = "## The catalogue
 
-Each scenario has a blast class: 1 reaches one replica, 2 the primary, 3 several
-instances, or the operator. The tables say what is expected where a drill has no hypothesis
-of its own. That no acknowledged write is lost is expected of every one. What hits the
-operator deletes the Pod of one replica as well, so that it has something to do.
+Operator faults also delete one replica Pod, so that the operator has work to do.
 
-A primary that only says nothing is suspected after `spec.failover.silenceSeconds`, for which
-the tables have 5. Where it is more, writes may be away for as much longer with FreezeMysqld,
-and twice that with CutReplication. One that is frozen for less than 5 seconds more than that
-may stay the primary.
+| Scenario | Fault | Requires | Reverted by |
+|---|---|---|---|
 ";
 
-const HEADING: &str = "| | blast class | the primary | no writes for at most | Healthy within |\n|---|---|---|---|---|\n";
+const HEADING: &str = "
+### Default expectations
+
+A drill's `hypothesis` overrides these defaults. Blast class 1 affects one replica, 2 the
+primary, and 3 several instances or the operator.
+
+The table assumes `spec.failover.silenceSeconds: 5`. Each additional second allows one more
+second of write downtime for `FreezeMysqld`, and two for `CutReplication`. A freeze of at most
+`silenceSeconds` plus 5 seconds need not cause a failover.
+
+| Scenario | Option | Blast class | Primary | Maximum write downtime | Healthy within |
+|---|---|---|---|---|---|
+";

@@ -1,6 +1,5 @@
-//! The template of a run, read once at the border: lengths are lengths, and a fault has
-//! exactly the parameters that it needs. Never trusts the rules of the API server, which
-//! an older version of them may have let past.
+//! Parses a run template into typed drills. It repeats the CRD's validation, because an older CRD
+//! may have admitted invalid values.
 
 use api::{
     CrashPoint, GameDayRunStatus, PrimaryAfterwards, RestartOrder, RunTemplate, Scenario, Target,
@@ -12,77 +11,77 @@ use wire::{FAULT_SECONDS_MAX, Fault, OperatorFault};
 use crate::catalogue::{self, USUAL_SILENCE};
 use crate::period::period;
 
-/// What a run does.
+/// A validated run template.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Template {
     /// How long the cluster must be steady before each drill.
     pub steady_for: SignedDuration,
-    /// The longest time without a write that is looked at.
+    /// The write downtime after which the run ends with a failure.
     pub abort_after: SignedDuration,
-    /// One after another.
+    /// The drills, in execution order.
     pub drills: Vec<Drill>,
 }
 
-/// One drill.
+/// A validated drill.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Drill {
-    /// Its name.
+    /// The drill's name.
     pub name: String,
-    /// Its name in the catalogue.
+    /// The scenario from the catalogue.
     pub scenario: Scenario,
-    /// Who is hit.
+    /// The targets of the fault.
     pub whom: Whom,
-    /// How.
+    /// The injection method.
     pub how: How,
-    /// What is expected.
+    /// The hypothesis, with defaults applied.
     pub expected: Expected,
 }
 
-/// Who is hit.
+/// The targets of a drill.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Whom {
     /// One instance.
     One(Target),
     /// Every instance, in this order.
     All(RestartOrder),
-    /// The operator, and a replica whose Pod it then has to make anew: without anything to
-    /// do it would suffer nothing.
+    /// The operator. One replica Pod is also deleted, because a fault in an idle operator would
+    /// have no effect.
     Operator,
 }
 
-/// From the suspicion until another is the primary.
+/// The time allowed from failure detection to promotion.
 const PROMOTED_WITHIN: SignedDuration = SignedDuration::from_secs(5);
 
-/// The name under which the operator is hit. No instance has it: theirs end with a number.
+/// The operator's name in fault records. It is unambiguous: instance names end in an ordinal.
 pub const OPERATOR: &str = "operator";
 
-/// Whether the operator is what this run breaks now.
+/// Whether the run's latest drill targets the operator.
 pub fn breaks_operator(status: &GameDayRunStatus) -> bool {
     let drill = status.drills.last();
     drill.is_some_and(|drill| drill.faults.iter().any(|fault| fault.instance == OPERATOR))
 }
 
-/// How an instance, or the operator, is hit.
+/// The way a fault is injected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum How {
-    /// Its Pod is deleted.
+    /// Delete the instance's Pod.
     DeletePod,
-    /// Its Pod is evicted.
+    /// Evict the instance's Pod.
     EvictPod,
-    /// By its agent.
+    /// The instance's agent injects the fault.
     Agent(Fault),
-    /// By itself.
+    /// The operator injects the fault into itself.
     Operator(OperatorFault),
 }
 
 impl How {
-    /// How this one of a drill is hit.
+    /// Returns the method for one target. An operator drill deletes the Pod of its replica target.
     pub(crate) fn of(self, whom: &str) -> Self {
         let has_to_mend = matches!(self, Self::Operator(_)) && whom != OPERATOR;
         if has_to_mend { Self::DeletePod } else { self }
     }
 
-    /// How long it lasts; 0 for what is over at once.
+    /// The duration of the fault, or zero if it is instantaneous.
     pub fn lasts(self) -> SignedDuration {
         match self {
             Self::DeletePod | Self::EvictPod => SignedDuration::ZERO,
@@ -92,20 +91,20 @@ impl How {
     }
 }
 
-/// What is expected of a drill.
+/// The criteria for a drill to pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Expected {
-    /// What becomes of the primary.
+    /// Whether the primary should change.
     pub primary: PrimaryAfterwards,
-    /// The longest time without a write.
+    /// The maximum write downtime.
     pub writes_unavailable_at_most: SignedDuration,
-    /// From the end of the fault until the cluster is Healthy.
+    /// The maximum time from the end of the fault until the cluster is Healthy.
     pub recovered_within: SignedDuration,
 }
 
 impl Expected {
-    /// Nobody takes the place of a primary that only says nothing before it is suspected:
-    /// after this silence, or after twice as long where it still answers us (fo-0).
+    /// Adjusts the defaults to the cluster's failure detection timeout. An unresponsive primary is
+    /// replaced only after that timeout, or twice that if it still answers the operator (fo-0).
     fn with_silence(self, how: How, silence: SignedDuration) -> Self {
         let (suspected, usual) = match how {
             How::Agent(Fault::Freeze { .. }) => (silence, USUAL_SILENCE),
@@ -139,8 +138,8 @@ impl Expected {
 }
 
 impl Template {
-    /// For a cluster that suspects its primary after this silence. The error is a sentence
-    /// for whoever wrote it.
+    /// Parses the template for a cluster with the given failure detection timeout. The error is a
+    /// status message.
     pub fn read(template: &RunTemplate, silence: SignedDuration) -> Result<Self, String> {
         let RunTemplate {
             cluster: _,
@@ -150,7 +149,7 @@ impl Template {
             drills,
         } = template;
         if drills.is_empty() {
-            return Err("there is no drill: write at least one".to_owned());
+            return Err("spec.run.drills is empty. Add at least one drill.".to_owned());
         }
         Ok(Self {
             steady_for: period(steady_for)?,
@@ -162,7 +161,7 @@ impl Template {
         })
     }
 
-    /// The drill that began last.
+    /// The most recently started drill.
     pub(crate) fn last(&self, status: &GameDayRunStatus) -> Option<&Drill> {
         self.drills.get(status.drills.len().checked_sub(1)?)
     }
@@ -183,7 +182,7 @@ fn read(drill: &api::Drill, silence: SignedDuration) -> Result<Drill, String> {
         Scenario::RestartEveryServer => Whom::All(order.unwrap_or_default()),
         Scenario::CutReplication if *target == Some(Target::Replica) => {
             return Err(format!(
-                "{name} would cut nothing: nobody replicates from a replica"
+                "Drill {name} is invalid: CutReplication must target the primary."
             ));
         }
         Scenario::DeletePod
@@ -221,7 +220,7 @@ fn read(drill: &api::Drill, silence: SignedDuration) -> Result<Drill, String> {
     })
 }
 
-/// Asks for the length only of what has one.
+/// Requires `lasts` only for faults that have a duration.
 fn how(drill: &api::Drill) -> Result<How, String> {
     let at_most = |most| seconds(&drill.name, drill.lasts.as_deref(), most);
     let seconds = || at_most(FAULT_SECONDS_MAX);
@@ -272,15 +271,22 @@ fn percent(drill: &api::Drill) -> Result<u8, String> {
     let percent = drill.fill_percent.unwrap_or(100);
     let read = u8::try_from(percent).ok();
     let read = read.filter(|percent| (1..=100).contains(percent));
-    read.ok_or_else(|| format!("{} fills to {percent} %: write 1 to 100", drill.name))
+    read.ok_or_else(|| {
+        format!(
+            "Drill {} has fillPercent {percent}. Use 1 to 100.",
+            drill.name
+        )
+    })
 }
 
 fn seconds(name: &str, lasts: Option<&str>, most: u32) -> Result<u32, String> {
-    let lasts = lasts.ok_or_else(|| format!("{name} does not say how long it lasts"))?;
+    let lasts = lasts.ok_or_else(|| format!("Drill {name} needs a duration in `lasts`."))?;
     let seconds = u32::try_from(period(lasts)?.as_secs()).unwrap_or(u32::MAX);
     if seconds == 0 || seconds > most {
         let most = most / 60;
-        return Err(format!("{name} lasts {lasts}: write 1s to {most}m"));
+        return Err(format!(
+            "Drill {name} lasts {lasts}. Use a duration from 1s to {most}m."
+        ));
     }
     Ok(seconds)
 }
@@ -313,7 +319,7 @@ mod tests {
             assert_eq!(
                 (expected.primary, most),
                 (primary, unavailable),
-                "{scenario} for {lasts}, and {silence:?}"
+                "{scenario} for {lasts}, detection timeout {silence:?}"
             );
         }
     }

@@ -1,12 +1,12 @@
-//! Game days: what may be broken next, and what came of it? Values in, one next step
-//! out. Deliberately absent: async, clocks, randomness, clients, files, hash maps. The
-//! controller reads the world, performs the step and asks again; it may be killed
-//! between any two calls, for all that matters is in the status of the run.
+//! Decision logic for game days: which fault to inject next, and the resulting verdict.
 //!
-//! Order of reading, which is the order of a run: [`calendar`] (when a run is made) →
-//! [`observed`] (what was seen) → [`drill`] and [`catalogue`] (what is broken, and what
-//! is expected) → [`plan`] (the switchboard) → [`action`] (everything that a game day
-//! can do) → [`report`] (what is said about it).
+//! The crate is pure: it uses no I/O, async, clocks, randomness or hash maps. The controller
+//! observes the cluster, performs one planned step and repeats. It may crash between any two steps,
+//! because progress is stored in the run's status.
+//!
+//! Reading order: [`scheduler`] (run creation) → [`observed`] (inputs) → [`drill`] and
+//! [`catalogue`] (faults and expectations) → [`mod@plan`] (the state machine) → [`action`]
+//! (outputs) → [`report`].
 
 pub mod action;
 mod by_hand;

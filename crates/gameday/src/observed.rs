@@ -1,209 +1,205 @@
-//! What was seen before a decision about a run. A world that could not be read is no
-//! value of these types: then nothing is decided. Whoever does not answer is silent,
-//! and silence is never taken for "nothing is broken".
+//! The planner's inputs. If observation fails, the planner is not called. An unreachable agent is
+//! represented explicitly and is not assumed to be free of faults.
 
 use api::{GameDayRunSpec, GameDayRunStatus, Invariant, Writes};
 use jiff::{SignedDuration, Timestamp};
 use wire::Faults;
 
-/// Everything that a decision rests on.
+/// The state from which a run's next step is planned.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Observed {
-    /// The clock.
+    /// The current time.
     pub now: Timestamp,
     /// The run.
     pub run: Run,
-    /// Who allows it.
+    /// The opt-ins that the run requires.
     pub allowed: Allowed,
-    /// The namespace is being deleted: its Pods go, and with them what is broken there.
+    /// The namespace is being deleted, which removes its Pods and their faults.
     pub is_namespace_ending: bool,
-    /// Its cluster, if there is one of that name.
+    /// The target cluster, if it exists.
     pub cluster: Option<Cluster>,
-    /// The operator, where whoever runs it lets game days of this cluster break it. It is
-    /// hit, and tells of it, as an instance.
+    /// The operator, modeled as an instance, if it allows faults from this cluster's game days.
     pub operator: Option<Instance>,
-    /// What this run asked of the operator still stands there.
+    /// This run's operator fault request has not been withdrawn.
     pub is_operator_asked: bool,
-    /// An operator leads: without one nobody mends what is broken, and what the cluster's
-    /// status says is old.
+    /// An operator holds the Lease. Otherwise nothing is repaired and the cluster status is stale.
     pub is_led: bool,
-    /// Other runs that break something now, in whatever cluster.
+    /// Other runs with a drill in progress, in any cluster.
     pub elsewhere: Vec<Elsewhere>,
-    /// Whoever writes while things are broken.
+    /// The state of the test writer.
     pub writer: Writer,
-    /// Name of an unfinished run for the same cluster that was made before this one.
+    /// The name of a run on the same cluster that must finish first.
     pub before_us: Option<String>,
 }
 
-/// Another run, that breaks something now.
+/// Another run with a drill in progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Elsewhere {
-    /// Its namespace and name.
+    /// `namespace/name`.
     pub run: String,
-    /// It breaks the operator, which all clusters need.
+    /// The drill targets the operator, which all clusters depend on.
     pub breaks_operator: bool,
 }
 
 /// A GameDayRun.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Run {
-    /// Its namespace.
+    /// The run's namespace.
     pub namespace: String,
-    /// Its uid, which is in the id of each of its faults.
+    /// The run's UID, which prefixes its fault IDs.
     pub uid: String,
-    /// When it was made; `None` where it is only asked what would become of one.
+    /// The creation timestamp, or `None` for a dry run.
     pub created: Option<Timestamp>,
-    /// What it is to do.
+    /// The run's spec.
     pub spec: GameDayRunSpec,
-    /// How far it is.
+    /// The stored status.
     pub status: GameDayRunStatus,
-    /// Somebody deleted it.
+    /// The run has a deletion timestamp.
     pub is_deleted: bool,
-    /// It has our finalizer.
+    /// The run has the game day finalizer.
     pub is_held: bool,
 }
 
-/// The three arms, and the switch above them.
+/// The global kill switch and the opt-ins of the operator, namespace and cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Allowed {
-    /// Nobody has switched all game days off.
+    /// The kill switch is not set.
     pub anywhere: bool,
-    /// Whoever owns the namespace.
+    /// The namespace's opt-in.
     pub in_namespace: Consent,
-    /// The highest blast class that the owner of the cluster allows; 0 is none. It is 0
-    /// as well where the operator was not started for game days.
+    /// The highest blast class the cluster allows. It is 0 if the cluster or the operator has game
+    /// days disabled.
     pub blast_class_max: u8,
 }
 
-/// What the owner of a namespace has done to allow game days in it.
+/// Whether a namespace allows game days.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Consent {
-    /// Everything.
+    /// The label and RBAC permissions are present.
     Given,
-    /// Its label is missing.
+    /// The label is missing.
     NoLabel,
-    /// We may not read it: the rights are missing, maybe the label too.
+    /// RBAC permissions are missing, and possibly the label too.
     NoRights,
 }
 
-/// A MySQLCluster, as its operator tells of it.
+/// A MySQLCluster, as described by its spec and status.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cluster {
-    /// Its uid.
+    /// The cluster's UID.
     pub uid: String,
-    /// Of its spec: rises with every change of it.
+    /// `metadata.generation`.
     pub generation: i64,
-    /// What its spec asks of it.
+    /// The mode requested by the spec.
     pub mode: Mode,
-    /// After so long a primary that says nothing is suspected.
+    /// `spec.failover.silenceSeconds`.
     pub silence: SignedDuration,
-    /// The judge's word.
+    /// `status.situation`.
     pub situation: String,
-    /// The sentence beside it.
+    /// `status.why`.
     pub why: String,
-    /// Whether the condition Ready is True, for the present spec.
+    /// Whether the Ready condition is True for the current generation.
     pub is_ready: bool,
-    /// Who takes writes.
+    /// The primary's name.
     pub primary: Option<String>,
-    /// Rises with every change of the primary.
+    /// Increases with every change of primary.
     pub epoch: u64,
-    /// A change of the primary is under way.
+    /// A failover or switchover is in progress.
     pub is_changing: bool,
-    /// The application has another account, or password, than the one that is written with.
+    /// The application credentials differ from those the test writer uses.
     pub is_account_changed: bool,
-    /// How large each volume was asked to be.
+    /// The requested size of each volume.
     pub volume_bytes: u64,
-    /// Every instance that there should be, by name.
+    /// The desired instances.
     pub instances: Vec<Instance>,
-    /// Those that there should not be any more, and that are not known to be undone.
+    /// Instances being scaled down whose faults are not confirmed as reverted.
     pub leaving: Vec<Instance>,
 }
 
-/// What whoever owns a cluster wants of it.
+/// The operating mode in a cluster's spec.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Mode {
-    /// That it serves.
+    /// Normal operation.
     #[default]
     Run,
-    /// That nobody touches it.
+    /// `spec.paused`: the operator makes no changes.
     Paused,
-    /// That its instances are stopped.
+    /// `spec.offline`: the instances are stopped.
     Offline,
 }
 
 /// One instance.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Instance {
-    /// Its name, which is also its Pod's.
+    /// The name of the instance and its Pod.
     pub name: String,
     /// Its Pod, if there is one.
     pub pod: Option<Pod>,
-    /// Its agent.
+    /// The fault state reported by its agent.
     pub agent: Agent,
 }
 
 /// A Pod.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pod {
-    /// Its uid.
+    /// The Pod's UID.
     pub uid: String,
-    /// It is on its way out.
+    /// The Pod has a deletion timestamp.
     pub is_deleted: bool,
 }
 
-/// What an agent says.
+/// The result of polling an agent for its faults.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Agent {
-    /// Nothing, now.
+    /// The agent did not respond, or was not polled.
     Silent,
-    /// What is broken there.
+    /// The agent reported these faults.
     Says(Faults),
 }
 
-/// Whoever writes, and knows what was acknowledged.
+/// The state of the test writer, which records acknowledged writes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Writer {
-    /// Nobody writes, and nobody remembers having written.
+    /// No writer or write history exists.
     Absent,
-    /// It gets ready to write; why it cannot yet, where that is known.
+    /// Creating the test tables, with the last error if any.
     Begins(Option<String>),
-    /// It writes.
+    /// Writing, or verifying the writes.
     Writes(Tally),
-    /// It has stopped, and compared.
+    /// Stopped, with verification complete.
     Compared(Found),
 }
 
-/// What came of the comparison of what was acknowledged with what is there.
+/// The result of comparing acknowledged writes with the stored rows.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Found {
-    /// All of them.
+    /// Totals for the whole run.
     pub writes: Writes,
-    /// What must hold.
+    /// The result of each invariant check.
     pub invariants: Vec<Invariant>,
 }
 
-/// How the writes are doing.
+/// Live statistics of the test writer.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Tally {
-    /// When one was last acknowledged.
+    /// The time of the last acknowledged write.
     pub last_acknowledged: Option<Timestamp>,
-    /// Since the last drill began, however it went; all of them before the first.
+    /// Totals since the latest drill started, or of all writes before the first drill.
     pub writes: Writes,
-    /// The end of the longest time since then in which none went through.
+    /// The end of the longest write downtime in that period.
     pub available_again: Option<Timestamp>,
 }
 
 impl Observed {
-    /// Everybody who can be hit, or is.
+    /// All current and potential fault targets, including the operator.
     pub(crate) fn instances(&self) -> impl Iterator<Item = &Instance> {
         let instances = self.cluster.iter().flat_map(|cluster| &cluster.instances);
         let leaving = self.cluster.iter().flat_map(|cluster| &cluster.leaving);
-        // With its Pod went what was broken in it, and no other comes.
+        // A removed instance's faults end with its Pod, which is not recreated.
         let leaving = leaving.filter(|instance| instance.pod.is_some());
         instances.chain(leaving).chain(&self.operator)
     }
 
-    /// By its name.
     pub(crate) fn instance(&self, name: &str) -> Option<&Instance> {
         self.instances().find(|instance| instance.name == name)
     }

@@ -1,15 +1,15 @@
-//! Lengths of time, read from the resources and written for people.
+//! Parsing and formatting of durations in game day resources.
 
 use jiff::SignedDuration;
 
-/// `90s`, `5m`, `2h`, `1d`; the error is a sentence for whoever wrote it.
+/// Parses a duration such as `90s`, `5m`, `2h` or `1d`. The error is a status message.
 pub(crate) fn period(text: &str) -> Result<SignedDuration, String> {
     let seconds = api::period_seconds(text).and_then(|it| i64::try_from(it).ok());
     let length = seconds.map(SignedDuration::from_secs);
-    length.ok_or_else(|| format!("{text:?} is no length of time: write a number and s, m, h or d"))
+    length.ok_or_else(|| format!("Invalid duration {text:?}. Use a number and s, m, h or d."))
 }
 
-/// As [`period`] reads it, in the largest unit that is whole.
+/// Formats a duration in whole hours, minutes or seconds, as accepted by [`parse_duration`].
 pub(crate) fn written(length: SignedDuration) -> String {
     let seconds = length.as_secs();
     match seconds {
@@ -34,6 +34,6 @@ mod tests {
 
     #[test]
     fn what_is_no_length_is_told_what_to_write() {
-        assert!(period("5min").unwrap_err().contains("write"));
+        assert!(period("5min").unwrap_err().contains("Use a number"));
     }
 }

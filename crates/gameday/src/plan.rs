@@ -1,7 +1,7 @@
-//! plan: the switchboard of a run. Total, pure, one step per pass. What a pass decides
-//! is written into the status first, and done by a later pass that reads it there: so
-//! nothing is ever broken that the status does not tell of, and a crash between any two
-//! steps is only a pause.
+//! The state machine of a run: a pure, total function that yields one step per pass.
+//!
+//! Each decision is written to the status first and executed by a later pass. Every fault is
+//! therefore recorded before injection, and a crash between steps loses no decision.
 
 mod begin;
 mod end;
@@ -20,10 +20,10 @@ use crate::guards::{Permit, permit};
 use crate::observed::{Observed, Writer};
 use crate::period::written;
 
-/// The world is looked at so often while something is under way.
+/// The polling interval while a run is in progress.
 const SOON: SignedDuration = SignedDuration::from_secs(1);
 
-/// The next step of a run.
+/// Plans the next step of a run.
 pub fn plan(seen: &Observed) -> Step {
     let Next { status, step } = next(seen);
     if status == seen.run.status {
@@ -33,7 +33,7 @@ pub fn plan(seen: &Observed) -> Step {
     }
 }
 
-/// What the status should say now, and the step that is right once it does.
+/// The desired status, and the step to take once it is stored.
 struct Next {
     status: GameDayRunStatus,
     step: Step,
@@ -45,14 +45,14 @@ impl Next {
         Self { status, step }
     }
 
-    /// The status has changed, or there is nothing to do for a moment.
+    /// Stores any status change and polls again, without another action.
     fn look_again(status: GameDayRunStatus, seen: &Observed) -> Self {
         let step = Step::Wait(seen.now + SOON);
         Self { status, step }
     }
 }
 
-/// What goes on only as long as it is permitted.
+/// Plans a phase that continues only while the safety checks pass.
 type Stage = fn(&Observed, &Permit<'_>, GameDayRunStatus) -> Next;
 
 fn next(seen: &Observed) -> Next {
@@ -72,7 +72,7 @@ fn next(seen: &Observed) -> Next {
     }
 }
 
-/// Something is, or is about to be, broken.
+/// Plans the Injecting and Recovering phases.
 fn breaking(seen: &Observed, permit: &Permit<'_>, status: GameDayRunStatus) -> Next {
     let Permit { cluster, template } = permit;
     let Writer::Writes(tally) = &seen.writer else {
@@ -81,11 +81,11 @@ fn breaking(seen: &Observed, permit: &Permit<'_>, status: GameDayRunStatus) -> N
     let most = template.abort_after;
     let is_too_long = |last: Timestamp| seen.now.duration_since(last) > most;
     if tally.last_acknowledged.is_none_or(is_too_long) {
-        let why = format!("no write went through for {}", written(most));
+        let why = format!("Writes were unavailable for more than {}.", written(most));
         return end::because(seen, status, Verdict::Fail, why);
     }
     let Some(drill) = template.last(&status) else {
-        let why = "its status tells of a drill that it does not have".to_owned();
+        let why = "The run's status refers to a drill that is not in its spec.".to_owned();
         return end::early(seen, status, why);
     };
     if status.phase == Phase::Injecting {
@@ -95,12 +95,12 @@ fn breaking(seen: &Observed, permit: &Permit<'_>, status: GameDayRunStatus) -> N
     }
 }
 
-/// This moment, as the status holds it.
+/// The current time, at the precision of the status.
 fn now(seen: &Observed) -> Time {
     whole(seen.now)
 }
 
-/// The status holds whole seconds: a finer clock would differ from what it reads back.
+/// The status stores whole seconds. A more precise time would differ when read back.
 fn whole(at: Timestamp) -> Time {
     Time(Timestamp::from_second(at.as_second()).unwrap_or(at))
 }

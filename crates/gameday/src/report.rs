@@ -1,6 +1,5 @@
-//! The report of a run as Markdown, from its status alone. In the table times are counted
-//! from the first fault of their drill, so that two runs can be laid side by side; the
-//! timeline has them as they were. Never judges: the verdicts are those of the status.
+//! Renders a run's status as a Markdown report. Times in the drill table are relative to each
+//! drill's first fault, so that runs can be compared. The timeline uses absolute times.
 
 use std::fmt::Write;
 
@@ -8,7 +7,7 @@ use api::{DrillRecord, Finding, GameDayRunSpec, GameDayRunStatus, Invariant, Wri
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-/// The page of one run.
+/// Renders the report of one run.
 pub fn markdown(name: &str, spec: &GameDayRunSpec, status: &GameDayRunStatus) -> String {
     let verdict = status.verdict.map(|verdict| verdict.to_string());
     let verdict = verdict.unwrap_or_else(|| status.phase.to_string());
@@ -33,13 +32,13 @@ pub fn markdown(name: &str, spec: &GameDayRunSpec, status: &GameDayRunStatus) ->
             page.push_str(&row(drill));
         }
         page.push_str(TIMES);
-        page.push_str("\n| at | drill | |\n|---|---|---|\n");
+        page.push_str("\n| Time (UTC) | Drill | Event |\n|---|---|---|\n");
         for (at, drill, what) in timeline(&status.drills) {
             let _ = writeln!(page, "| {} | {drill} | {what} |", at.strftime("%H:%M:%S"));
         }
     }
     if !status.invariants.is_empty() {
-        page.push_str("\n| must hold | holds | |\n|---|---|---|\n");
+        page.push_str("\n| Invariant | Holds | Details |\n|---|---|---|\n");
     }
     for Invariant {
         name, holds, why, ..
@@ -48,7 +47,7 @@ pub fn markdown(name: &str, spec: &GameDayRunSpec, status: &GameDayRunStatus) ->
         let holds = match holds {
             Some(true) => "yes",
             Some(false) => "**no**",
-            None => "not known",
+            None => "unknown",
         };
         let _ = writeln!(page, "| {name} | {holds} | {why} |");
     }
@@ -61,10 +60,14 @@ pub fn markdown(name: &str, spec: &GameDayRunSpec, status: &GameDayRunStatus) ->
     page
 }
 
-const DRILLS: &str = "\n| drill | scenario | hit | verdict | injected | detected | decided | promoted | first write | Healthy | no writes for | acknowledged | unknown |\n|---|---|---|---|---|---|---|---|---|---|---|---|---|\n";
+const DRILLS: &str = "\n| Drill | Scenario | Targets | Verdict | Injected | Detected | Decided | Promoted | \
+     First write | Healthy | Write downtime | Acknowledged | Unknown \
+     |\n|---|---|---|---|---|---|---|---|---|---|---|---|---|\n";
 
-/// Else it looks as if two servers took writes at once.
-const TIMES: &str = "\n`first write` is when a client had its answer. `detected`, `decided`, `promoted` and `Healthy` are when the cluster's status said so, a moment later: a new primary may have answered before `promoted`.\n";
+/// Without this note, the table could suggest that two servers accepted writes at once.
+const TIMES: &str = "\n`First write` is measured by the client. `Detected`, `Decided`, `Promoted` and `Healthy` \
+     come from the cluster status, which lags slightly, so `First write` may precede \
+     `Promoted`.\n";
 
 fn row(drill: &DrillRecord) -> String {
     let faults = drill.faults.iter();
@@ -110,37 +113,44 @@ fn line(writes: &Writes) -> String {
         unavailable_milliseconds,
         lost,
     } = writes;
-    let lost = lost.map_or("not known how many".to_owned(), |lost| lost.to_string());
+    let lost = lost.map_or("unknown".to_owned(), |lost| lost.to_string());
     format!(
-        "\nOf {attempted} writes {acknowledged} were answered OK, {unknown} were not answered, {lost} are lost; the longest time without one was {unavailable_milliseconds} ms.\n"
+        "\nWrites: {attempted} attempted, {acknowledged} acknowledged, {unknown} with unknown \
+         outcome. Lost writes: {lost}. Longest write downtime: {unavailable_milliseconds} ms.\n"
     )
 }
 
-/// What happened, in its order: faults, roles, writes.
+/// Lists faults, role changes and write recovery in chronological order.
 fn timeline(drills: &[DrillRecord]) -> Vec<(Timestamp, &str, String)> {
     let mut all: Vec<(Timestamp, &str, String)> = Vec::new();
     for drill in drills {
         let (before, after) = (&drill.primary_before, drill.primary_after.as_deref());
         let gap = drill.writes.unwrap_or_default().unavailable_milliseconds;
         let marks = [
-            (&drill.detected_at, "not Healthy".to_owned()),
-            (&drill.decided_at, "the primary changes".to_owned()),
+            (
+                &drill.detected_at,
+                "Cluster is no longer Healthy".to_owned(),
+            ),
+            (
+                &drill.decided_at,
+                "Failover or switchover started".to_owned(),
+            ),
             (
                 &drill.promoted_at,
-                format!("{before} is not the primary any more"),
+                format!("{before} was replaced as primary"),
             ),
             (
                 &drill.first_write_at,
-                format!("writes go through again, after {gap} ms"),
+                format!("Writes resumed after {gap} ms"),
             ),
             (
                 &drill.healthy_at,
-                format!("Healthy; the primary is {}", after.unwrap_or("nobody")),
+                format!("Cluster is Healthy (primary: {})", after.unwrap_or("none")),
             ),
         ];
         let faults = drill.faults.iter().flat_map(|fault| {
-            let hit = format!("{} hits {}", drill.scenario, fault.instance);
-            let over = format!("nothing is broken in {} any more", fault.instance);
+            let hit = format!("{} injected into {}", drill.scenario, fault.instance);
+            let over = format!("Fault ended on {}", fault.instance);
             [(&fault.injected_at, hit), (&fault.undone_at, over)]
         });
         let all_marks = faults.chain(marks);
@@ -158,7 +168,10 @@ fn item(finding: &Finding) -> String {
         repeat,
     } = finding;
     let drill = drill.as_ref().map(|drill| format!("{drill}: "));
-    let repeat = repeat.as_ref().map(|repeat| format!(" Again: `{repeat}`."));
+    let repeat = repeat
+        .as_ref()
+        .map(|repeat| format!(" To reproduce: `{repeat}`."));
+    let text = text.trim_end_matches('.');
     format!(
         "- {}{text}.{}\n",
         drill.unwrap_or_default(),

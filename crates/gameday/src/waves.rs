@@ -1,6 +1,5 @@
-//! Who is hit next in a drill. A drill that restarts one instance after another is a row
-//! of waves; the faults that are recorded say which have been. Never hits an instance
-//! twice in one drill.
+//! Selects the next targets of a drill. A wave is a set of faults injected together; a rolling
+//! restart has one wave per instance. Each instance is targeted at most once per drill.
 
 use api::{FaultRecord, RestartOrder, Target};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -9,8 +8,8 @@ use wire::Faults;
 use crate::drill::{Drill, How, Whom};
 use crate::observed::{Agent, Cluster, Instance, Observed};
 
-/// The faults of the next wave; none when the drill has had its last. The error says
-/// what is missing for it.
+/// Plans the next wave of faults, which is empty once the drill is complete. The error explains why
+/// a target is not ready.
 pub(crate) fn next(
     drill: &Drill,
     before: &[FaultRecord],
@@ -38,7 +37,7 @@ pub(crate) fn next(
         }
         Whom::All(RestartOrder::AllAtOnce) => left,
         Whom::All(RestartOrder::PrimaryFirst) if before.is_empty() => of_primary,
-        // Who became the primary meanwhile has its turn like any other.
+        // An instance that was promoted meanwhile is restarted too.
         Whom::All(RestartOrder::ReplicasFirst | RestartOrder::PrimaryFirst) => {
             first(&replicas, &of_primary)
         }
@@ -48,7 +47,7 @@ pub(crate) fn next(
         .collect()
 }
 
-/// By a rule that can be followed by hand: the seed, and the number of the drill.
+/// Picks a replica reproducibly: seed plus drill index, modulo the number of replicas.
 fn one_of<'i>(replicas: &[&'i Instance], seen: &Observed) -> Vec<&'i Instance> {
     let turn = seen.run.spec.seed.unsigned_abs() + seen.run.status.drills.len() as u64;
     let count = replicas.len().max(1) as u64;
@@ -60,17 +59,19 @@ fn first<'i>(some: &[&'i Instance], others: &[&'i Instance]) -> Vec<&'i Instance
     some.iter().chain(others).take(1).copied().collect()
 }
 
-/// Names the very thing that is meant.
+/// Builds a fault record that identifies the exact Pod or process.
 fn planned(instance: &Instance, how: How, seen: &Observed) -> Result<FaultRecord, String> {
     let name = &instance.name;
     let hits = match how {
         How::DeletePod | How::EvictPod => match &instance.pod {
             Some(pod) if !pod.is_deleted => pod.uid.clone(),
-            Some(_) | None => return Err(format!("{name} has no Pod that could be deleted")),
+            Some(_) | None => return Err(format!("Pod {name} is missing or already terminating.")),
         },
         How::Agent(_) | How::Operator(_) => match &instance.agent {
             Agent::Says(faults) if !faults.active.is_empty() => {
-                return Err(format!("{name} is still broken by another game day"));
+                return Err(format!(
+                    "A fault from another game day is still active on {name}."
+                ));
             }
             Agent::Says(Faults {
                 unwilling: Some(why),
@@ -79,10 +80,10 @@ fn planned(instance: &Instance, how: How, seen: &Observed) -> Result<FaultRecord
             Agent::Says(faults) => faults
                 .server
                 .clone()
-                .ok_or_else(|| format!("mysqld of {name} does not run"))?,
+                .ok_or_else(|| format!("The mysqld process of {name} is not running."))?,
             Agent::Silent => {
                 return Err(format!(
-                    "the agent of {name} takes no faults from game days, or does not answer"
+                    "The agent of {name} is unreachable or has fault injection disabled."
                 ));
             }
         },

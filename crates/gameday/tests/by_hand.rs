@@ -1,9 +1,6 @@
-//! The command that a finding names does the same again.
+//! Manual runs, including the reproduction command in a finding.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test stops where its picture is wrong"
-)]
+#![allow(clippy::unwrap_used, reason = "test helpers panic on unexpected state")]
 
 mod world;
 
@@ -13,7 +10,7 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 use world::World;
 
-/// Of the small world.
+/// The model's start time.
 const MORNING: &str = "2026-01-06T01:00:00Z";
 
 fn weekly() -> GameDaySpec {
@@ -23,7 +20,7 @@ fn weekly() -> GameDaySpec {
     serde_json::from_value(json!({"run": run})).unwrap()
 }
 
-/// Who is hit by each drill, and the words of the command that repeats the last.
+/// Returns each drill's target and the arguments of the command that repeats the last drill.
 fn play(what: (Option<&str>, Option<i64>)) -> (Vec<String>, Vec<String>) {
     let run = by_hand("weekly", &weekly(), what, MORNING.parse().unwrap()).unwrap();
     let mut world = World::of(run);
@@ -56,11 +53,14 @@ fn a_drill_that_is_repeated_alone_hits_the_same_replica() {
         assert_eq!((name, drill, hit.len()), ("weekly", "two", 2));
         let (again, same) = play((Some(drill), Some(seed.parse().unwrap())));
         assert_eq!(again, hit[1..]);
-        assert_eq!(same, command, "and so does that of its own finding");
+        assert_eq!(
+            same, command,
+            "the repeated run must report the same command"
+        );
     }
 }
 
-/// Where no controller is there for days, it breaks nothing when one comes.
+/// A controller that starts days later must not inject faults.
 #[test]
 fn a_run_by_hand_has_the_window_of_its_game_day() {
     let now: Timestamp = MORNING.parse().unwrap();
@@ -90,6 +90,6 @@ fn two_runs_within_a_minute_have_another_seed_unless_it_is_given() {
 #[test]
 fn a_drill_that_there_is_not_is_told_with_those_that_there_are() {
     let refused = by_hand("weekly", &weekly(), (Some("three"), None), Timestamp::MIN);
-    let sentence = "weekly has no drill three; it has one, two";
+    let sentence = "GameDay weekly has no drill named three (available: one, two)";
     assert_eq!(refused.unwrap_err(), sentence);
 }

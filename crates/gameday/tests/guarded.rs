@@ -1,10 +1,6 @@
-//! Runs that begin nothing, or wait: not allowed, not steady, or others need what they
-//! would break.
+//! Runs that are refused or delayed by permissions, cluster health or other runs.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test stops where its picture is wrong"
-)]
+#![allow(clippy::unwrap_used, reason = "test helpers panic on unexpected state")]
 
 mod world;
 
@@ -22,10 +18,10 @@ fn where_no_operator_leads_nothing_is_broken() {
     assert!(world.broken.is_empty());
     assert_eq!(status.verdict, Some(Verdict::Refused));
     let why = status.why.unwrap();
-    assert!(why.contains("no operator has renewed its lease"), "{why}");
+    assert!(why.contains("No operator has renewed its Lease"), "{why}");
 }
 
-/// All clusters need it: whoever breaks it waits for the others, and they for it.
+/// All clusters depend on the operator, so operator faults exclude all other faults.
 #[test]
 fn while_the_operator_is_broken_no_other_run_breaks_anything() {
     let other = |breaks_operator| Elsewhere {
@@ -58,7 +54,13 @@ fn whoever_works_on_the_cluster_is_waited_for() {
     world.settle();
     let status = world.status();
     assert_eq!(status.phase, Phase::Waiting);
-    assert!(status.why.as_ref().unwrap().contains("spec.paused of shop"));
+    assert!(
+        status
+            .why
+            .as_ref()
+            .unwrap()
+            .contains("shop has spec.paused set")
+    );
     world.mode = Mode::Run;
     world.play();
     assert_eq!(world.status().verdict, Some(Verdict::Pass));
@@ -68,7 +70,7 @@ fn whoever_works_on_the_cluster_is_waited_for() {
 fn whoever_does_not_allow_it_is_named_and_nothing_begins() {
     type Change = fn(&mut World);
     let cases: [(Change, &str); 9] = [
-        (|world| world.allowed.anywhere = false, "switched off"),
+        (|world| world.allowed.anywhere = false, "are disabled"),
         (
             |world| world.allowed.in_namespace = Consent::NoLabel,
             "mysql.katazuke.dev/game-days=allowed",
@@ -82,18 +84,18 @@ fn whoever_does_not_allow_it_is_named_and_nothing_begins() {
         (|world| world.is_deleted = true, "deleted"),
         (
             |world| world.spec.end_by = Some(Time(world.now)),
-            "its window ended",
+            "The run's window ended",
         ),
         (
             |world| world.spec.run.steady_for = "soon".to_owned(),
-            "no length of time",
+            "Invalid duration",
         ),
         (
             |world| {
                 world.spec = World::with(FAIL).spec;
                 world.operator = None;
             },
-            "whoever runs it names shop in KATAZUKE_OPERATOR_FAULTS",
+            "list shop in KATAZUKE_OPERATOR_FAULTS",
         ),
     ];
     for (change, why) in cases {
@@ -119,7 +121,7 @@ fn a_run_that_needs_approval_waits_for_it() {
     assert_eq!(world.status().verdict, Some(Verdict::Pass));
 }
 
-/// What it waited for is known when its window is over, and one that names no end has an hour.
+/// An expired run keeps its last status message. Without `endBy`, the window is one hour.
 #[test]
 fn a_run_that_waited_for_its_whole_window_says_for_what() {
     for end in [None, Some("2026-01-06T02:00:00Z")] {
@@ -131,7 +133,7 @@ fn a_run_that_waited_for_its_whole_window_says_for_what() {
         let status = world.status();
         assert_eq!(status.verdict, Some(Verdict::Refused));
         let why = status.why.unwrap();
-        let expected = "its window ended at 2026-01-06T02:00:00Z; until then: somebody set spec.paused of shop, so nobody would mend it";
+        let expected = "The run's window ended at 2026-01-06T02:00:00Z. Last status: Cluster shop has spec.paused set, so the operator would not repair it.";
         assert_eq!(why, expected);
     }
 }

@@ -1,10 +1,6 @@
-//! Runs that end before their time: stopped, deleted, no longer allowed, or without the
-//! controller that began them. None leaves a fault behind.
+//! Runs that are stopped, deleted, disallowed or lose their controller leave no fault active.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test stops where its picture is wrong"
-)]
+#![allow(clippy::unwrap_used, reason = "test helpers panic on unexpected state")]
 
 mod world;
 
@@ -14,8 +10,7 @@ use jiff::Timestamp;
 use wire::Fault;
 use world::{FAIL, FREEZE, KILL, World};
 
-/// In each of its seconds somebody ends it: by a word, by deleting it, by taking back
-/// what was allowed.
+/// Aborts the run in each way, at every second of its duration.
 #[test]
 fn whenever_a_run_is_ended_what_it_broke_is_undone_at_once() {
     let ends: [fn(&mut World); 7] = [
@@ -35,12 +30,12 @@ fn whenever_a_run_is_ended_what_it_broke_is_undone_at_once() {
                 undone += usize::from(world.is_broken());
                 end(&mut world);
                 world.settle();
-                // The operator looks once a second.
+                // The operator polls once a second.
                 world.pass_a_second();
                 world.settle();
                 assert!(!world.is_broken() && !world.is_held, "second {second}");
                 let Some(verdict) = world.status().verdict else {
-                    // Whoever works on a cluster is waited for.
+                    // A run that has not started waits for maintenance to end.
                     let works_on_it = world.mode != Mode::Run || world.is_account_changed;
                     assert!(works_on_it && world.status().phase == Phase::Waiting);
                     continue;
@@ -71,7 +66,7 @@ fn a_run_that_ends_while_it_waits_leaves_the_faults_of_others_alone() {
     assert_eq!(world.status().verdict, Some(Verdict::Refused));
 }
 
-/// It is asked to undo what is broken there as long as it is there.
+/// Faults are reverted on a removed instance as long as its Pod exists.
 #[test]
 fn an_instance_that_is_taken_out_in_the_middle_is_undone() {
     let drills = r#"[
@@ -93,13 +88,12 @@ fn an_instance_that_is_taken_out_in_the_middle_is_undone() {
     assert!(!world.is_broken() && !world.is_held);
     let status = world.status();
     assert_eq!(status.verdict, Some(Verdict::Aborted));
-    let why =
-        "somebody takes shop-3 out of shop while it is broken: make a new run when that is over";
+    let why = "Instance shop-3 is being removed from cluster shop while it has an active fault. Start a new run after the maintenance.";
     assert_eq!(status.why.as_deref(), Some(why));
 }
 
-/// The controller dies before or after each of its steps, is away for a while, and has
-/// lost its writer. Whatever it broke ends by itself, and nothing is broken twice.
+/// The controller crashes before or after each step and restarts later without its writer. Faults
+/// must expire on their own and must not be repeated.
 #[test]
 fn a_controller_that_dies_at_any_step_leaves_no_fault_behind() {
     for (drills, most) in [(KILL, 1), (FREEZE, 1), (FAIL, 2)] {
@@ -126,7 +120,7 @@ fn a_controller_that_dies_at_any_step_leaves_no_fault_behind() {
     }
 }
 
-/// At the step of this number, which may or may not be done; false if it has fewer.
+/// Runs until just before or after the given step. Returns false if the run has fewer steps.
 fn dies(world: &mut World, dies_at: usize, is_done: bool) -> bool {
     let (mut step, mut last) = (0, None);
     loop {
@@ -151,7 +145,7 @@ fn dies(world: &mut World, dies_at: usize, is_done: bool) -> bool {
     }
 }
 
-/// For how long a run that is deleted while nobody answers is held, in seconds.
+/// The seconds for which an unreachable agent delays the deletion of a run.
 fn is_held_for(world: &mut World) -> i64 {
     while !world.is_broken() {
         world.settle();
@@ -171,13 +165,14 @@ fn an_agent_that_does_not_confirm_holds_a_deletion_only_until_its_timer_has_run_
     assert!((120..=190).contains(&held), "held for {held} s");
     let findings = world.status().findings;
     assert!(
-        findings[0].text.contains("nobody confirmed"),
+        findings[0]
+            .text
+            .contains("to confirm that all faults were reverted"),
         "{findings:?}"
     );
 }
 
-/// It says that it is still broken, again and again: it cannot wake a mysqld, or one that it
-/// killed does not end.
+/// The agent keeps reporting an active fault: mysqld cannot be resumed or does not exit.
 #[test]
 fn an_agent_that_cannot_undo_holds_a_deletion_no_longer() {
     for (drills, longest) in [(FREEZE, 120..=190), (KILL, 50..=65)] {
@@ -197,7 +192,7 @@ fn an_agent_that_cannot_undo_holds_a_deletion_no_longer() {
     }
 }
 
-/// Its agents went with their Pods, and what was broken in them too.
+/// Deleting the Pods also removes their agents and faults.
 #[test]
 fn a_namespace_that_is_deleted_waits_for_nobody_who_went_with_it() {
     let mut world = World::with(FREEZE);

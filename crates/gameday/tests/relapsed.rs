@@ -1,9 +1,6 @@
-//! What happens when a drill seems to be over, or before its fault bites.
+//! Failures that occur after a drill has passed or before its fault takes effect.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test stops where its picture is wrong"
-)]
+#![allow(clippy::unwrap_used, reason = "test helpers panic on unexpected state")]
 
 mod world;
 
@@ -22,7 +19,7 @@ fn until(world: &mut World, holds: impl Fn(&World) -> bool) {
     }
 }
 
-/// Healthy after its first drill, and then these are away for so long.
+/// Takes the given instances down after the first drill has passed.
 fn relapses(drills: &str, away: &[usize], minutes: i64) -> World {
     let mut world = World::with(drills);
     until(&mut world, |world| {
@@ -41,11 +38,11 @@ fn what_happens_until_the_next_drill_begins_counts_for_the_last() {
     let cases: [(&[usize], &str); 2] = [
         (
             &[0, 1, 2],
-            "after kill had gone as expected, no write went through for 31000 ms, and 30s was expected at most",
+            "Drill kill failed after initial recovery. Writes were unavailable for 31000 ms (limit 30s).",
         ),
         (
             &[2],
-            "after kill had gone as expected, it was not steady again within 5m: shop is Degraded: an instance is away",
+            "Drill kill failed after initial recovery. The cluster did not stabilize within 5m. Cluster shop is Degraded: An instance is down.",
         ),
     ];
     for drills in [KILL, TWO] {
@@ -72,14 +69,13 @@ fn a_cluster_that_is_steady_again_in_time_goes_on() {
     }
 }
 
-/// The order to hit a replica does not arrive, and meanwhile the primary dies by itself: the
-/// replica takes its place.
+/// The fault request for a replica is lost. Meanwhile the primary fails for an unrelated reason.
 #[test]
 fn a_fault_is_not_injected_on_top_of_another() {
     let drills = r#"[{"name": "kill", "scenario": "KillMysqld", "target": "Replica"}]"#;
     for (never_fails_over, why) in [
-        (true, "shop is Degraded"),
-        (false, "shop-1 is the primary now"),
+        (true, "Cluster shop is Degraded"),
+        (false, "The primary changed from shop-0 to shop-1"),
     ] {
         let mut world = World::with(drills);
         (world.never_bites, world.never_fails_over) = (true, never_fails_over);
@@ -90,26 +86,30 @@ fn a_fault_is_not_injected_on_top_of_another() {
             world.pass_a_second();
             world.settle();
         }
-        assert_eq!(world.status().phase, Phase::Injecting, "it may have bitten");
+        assert_eq!(
+            world.status().phase,
+            Phase::Injecting,
+            "the fault may be active"
+        );
         (world.never_bites, world.silent) = (false, None);
         world.play();
         let status = world.status();
         assert_eq!(status.verdict, Some(Verdict::Aborted), "{status:#?}");
         let told = status.why.unwrap();
         assert!(
-            told.starts_with("kill has hit nobody yet") && told.contains(why),
+            told.starts_with("Drill kill was aborted before fault injection") && told.contains(why),
             "{told}"
         );
         assert!(world.broken.is_empty(), "{:?}", world.broken);
     }
 }
 
-/// A new instance is cloned, or settings are rolled out: nobody can tell whose doing it is.
+/// A clone or rolling restart could be the cause, so the result is inconclusive.
 #[test]
 fn what_goes_wrong_while_somebody_changes_the_spec_is_no_failure() {
     let cases: [(Phase, &str); 2] = [
-        (Phase::Recovering, "not Healthy again within 5m"),
-        (Phase::Steadying, "after kill had gone as expected"),
+        (Phase::Recovering, "The cluster did not recover within 5m"),
+        (Phase::Steadying, "Drill kill failed after initial recovery"),
     ];
     for (phase, told) in cases {
         let mut world = World::with(KILL);
@@ -123,8 +123,9 @@ fn what_goes_wrong_while_somebody_changes_the_spec_is_no_failure() {
         let status = world.status();
         assert_eq!(status.verdict, Some(Verdict::Aborted), "{status:#?}");
         let why = status.why.unwrap();
-        let begins =
-            format!("somebody changed the spec of shop meanwhile, which may be why: {told}");
+        let begins = format!(
+            "The result is inconclusive because the spec of cluster shop changed during the drill. {told}"
+        );
         assert!(why.starts_with(&begins), "{why}");
     }
 }

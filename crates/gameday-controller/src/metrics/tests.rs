@@ -1,4 +1,4 @@
-//! Every metric once, compared with the page in docs.
+//! Checks metric values and compares the metric list with docs/metrics.md.
 
 use kube::runtime::reflector;
 use kube::runtime::watcher::Event;
@@ -33,7 +33,7 @@ fn finished(name: &str, hour: u8, verdict: &str) -> GameDayRun {
     run(name, &status)
 }
 
-/// Two faults, of which one is undone.
+/// A run with one active and one reverted fault.
 fn under_way() -> GameDayRun {
     let at = "2026-01-06T09:00:00Z";
     run(
@@ -48,7 +48,7 @@ fn under_way() -> GameDayRun {
     )
 }
 
-/// Of the day before all runs; the weekly one has run since.
+/// A GameDay that missed a run on the day before all other runs. Only `weekly` has run since.
 fn missed(name: &str) -> GameDay {
     let drills = json!([{"name": "kill", "scenario": "KillMysqld"}]);
     serde_json::from_value(json!({
@@ -67,7 +67,7 @@ fn filled() -> Arc<Metrics> {
         finished("weekly-3", 3, "Fail"),
         finished("weekly-1", 1, "Pass"),
         finished("weekly-2", 2, "Pass"),
-        // Takes back nothing that the one before found.
+        // An aborted run does not resolve the earlier failure.
         finished("weekly-5", 5, "Aborted"),
         under_way(),
     ] {
@@ -108,8 +108,8 @@ fn what_is_told_of_runs_is_what_they_say() {
     );
 }
 
-/// What is found stands until the same drills pass. What shows nothing takes nothing back,
-/// and is told where all went well before, unless somebody stopped it.
+/// A failure is reported until the same drills pass. A Refused or Aborted run can replace a Pass,
+/// unless a user stopped it, but not a failure.
 #[test]
 fn only_a_run_that_passes_with_the_same_drills_takes_back_what_was_found() {
     let of = |verdict: &str, drill: &str| {
@@ -118,7 +118,7 @@ fn only_a_run_that_passes_with_the_same_drills_takes_back_what_was_found() {
         drill.clone_into(&mut status.drills[0].name);
         if matches!(verdict, "Fail" | "Invalid") {
             status.findings = vec![api::Finding {
-                text: "it is lost".to_owned(),
+                text: "A write was lost.".to_owned(),
                 drill: Some(drill.to_owned()),
                 repeat: None,
             }];

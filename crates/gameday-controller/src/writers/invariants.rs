@@ -1,5 +1,5 @@
-//! What must hold in every run, from the record of the writes and what each server has
-//! at the end. Pure. What could not be read proves nothing, neither way.
+//! Checks the invariants of a run against its write history and each server's final rows. Data that
+//! could not be read makes a check inconclusive.
 
 use api::{Invariant, Writes};
 use gameday::observed::Found;
@@ -7,8 +7,8 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use verify::{Copy, History, Report, Standing, judge, terms};
 
-/// What must hold, in the order in which it matters. `changes` is how often the primary
-/// changed while it was written, where that is known; `writes` is what was written.
+/// Checks all invariants, most important first. `changes` is the number of primary changes during
+/// the writes, if known.
 pub(crate) fn found(
     history: &History,
     copies: &[Copy],
@@ -19,7 +19,7 @@ pub(crate) fn found(
     let lost = nothing_lost(&report);
     Found {
         writes: Writes {
-            // None is lost, or nobody can tell.
+            // Report no count if the check was inconclusive.
             lost: lost.holds.map(|_| report.lost as u64),
             ..writes
         },
@@ -41,7 +41,7 @@ fn invariant(name: &str, holds: Option<bool>, why: String) -> Invariant {
     }
 }
 
-/// Why not everything that was written could be compared.
+/// Returns the reason that some writes could not be verified.
 fn unclear(report: &Report) -> Option<String> {
     let unread = report.instances.iter().find_map(|instance| {
         let why = instance.not_compared.as_ref()?;
@@ -55,20 +55,20 @@ fn nothing_lost(report: &Report) -> Invariant {
     let (holds, why) = match (report.lost_writes.first(), unclear(report)) {
         (Some(first), _) => {
             let lost = report.lost;
-            let why =
-                format!("{lost} of {ok} writes that were answered OK are lost, such as {first}");
+            let why = format!("{lost} of {ok} acknowledged writes were lost. Example: {first}");
             (Some(false), why)
         }
         (None, Some(why)) => {
             let why = format!(
-                "none of {ok} writes that were answered OK is known to be lost, but not everything could be compared: {why}"
+                "No loss was found among {ok} acknowledged writes, but verification is \
+                 incomplete: {why}"
             );
             (None, why)
         }
         (None, None) => {
             let servers = report.instances.len().saturating_sub(1);
             let why =
-                format!("all {ok} writes that were answered OK are on each of {servers} instances");
+                format!("All {ok} acknowledged writes are present on all {servers} instances.");
             (Some(true), why)
         }
     };
@@ -86,22 +86,23 @@ fn nothing_from_nowhere(report: &Report) -> Invariant {
             let rows = report.never_attempted;
             (
                 Some(false),
-                format!("{rows} rows are there that nobody wrote, such as {first}"),
+                format!("Found {rows} rows that match no attempted write. Example ID: {first}"),
             )
         }
-        (None, Some(why)) => (None, format!("not everything could be compared: {why}")),
+        (None, Some(why)) => (None, format!("Verification is incomplete: {why}")),
         (None, None) => {
             let tried = report.attempted;
             (
                 Some(true),
-                format!("every row that is there is one of {tried} that were tried"),
+                format!("Every row matches one of the {tried} attempted writes."),
             )
         }
     };
     invariant("NothingFromNowhere", holds, why)
 }
 
-/// Two primaries show as a fork, and as more servers one after another than there were.
+/// Detects split-brain: either two writes share a sequence position, or the acknowledging server
+/// changed more often than the primary.
 fn one_server_at_a_time(history: &History, report: &Report, changes: Option<u64>) -> Invariant {
     let turns = terms(history).len();
     let primaries = changes.map(|changes| changes.saturating_add(1));
@@ -110,42 +111,47 @@ fn one_server_at_a_time(history: &History, report: &Report, changes: Option<u64>
             let forked = report.forked;
             (
                 Some(false),
-                format!("two servers took writes at once, in {forked} places such as {fork}"),
+                format!(
+                    "Two servers accepted writes simultaneously, causing {forked} conflicts. \
+                     Example: {fork}"
+                ),
             )
         }
         (None, Some(primaries)) if turns as u64 > primaries => {
             let why = format!(
-                "the server that said OK changed {} times, and the primary {} times",
+                "The server acknowledging writes changed {} times, but the primary changed only \
+                 {} times.",
                 turns - 1,
                 primaries - 1
             );
             (Some(false), why)
         }
-        (None, _) if report.ok == 0 => (None, "no write was answered OK".to_owned()),
+        (None, _) if report.ok == 0 => (None, "No write was acknowledged.".to_owned()),
         (None, None) => (
             None,
-            "no two writes have the same place; how often the primary changed is not known"
-                .to_owned(),
+            "No writes conflict, but the number of primary changes is unknown.".to_owned(),
         ),
         (None, Some(_)) => {
-            let why = format!(
-                "no two writes have the same place; {turns} servers said OK, one after another"
-            );
+            let why =
+                format!("No writes conflict, and {turns} servers acknowledged writes in sequence.");
             (Some(true), why)
         }
     };
     invariant("OneServerAtATime", holds, why)
 }
 
-/// Whatever the primary had is on each instance that has caught up with it, and nothing
-/// else, whether or not anybody was promised it.
+/// Checks that every caught-up instance has exactly the primary's rows, acknowledged or not.
 fn all_agree(copies: &[Copy]) -> Invariant {
     let name = "InstancesAgree";
     let Some((Ok(primary), instances)) = copies
         .split_first()
         .map(|(primary, instances)| (&primary.reading, instances))
     else {
-        return invariant(name, None, "the primary could not be read".to_owned());
+        return invariant(
+            name,
+            None,
+            "Failed to read the test rows from the primary.".to_owned(),
+        );
     };
     let mut unclear = None;
     for Copy {
@@ -157,25 +163,28 @@ fn all_agree(copies: &[Copy]) -> Invariant {
     {
         match (reading, standing) {
             (Err(why), _) | (Ok(_), Standing::Behind(why)) => {
-                unclear = unclear.or(Some(format!("{address}: {why}")));
+                unclear = unclear.or(Some(format!("Failed to verify {address}: {why}")));
             }
             (Ok(reading), Standing::CaughtUp | Standing::Endpoint) => {
                 let lacks = primary.ids.difference(&reading.ids).count();
                 if lacks > 0 {
-                    let why = format!("{address} lacks {lacks} rows that the primary has");
+                    let why =
+                        format!("Instance {address} lacks {lacks} rows that the primary has.");
                     return invariant(name, Some(false), why);
                 }
                 match beyond.as_ref().map(|beyond| (beyond.len(), beyond.first())) {
                     Ok((rows, Some(first))) => {
                         let why = format!(
-                            "{address} has {rows} rows that the primary lacks, such as {first}"
+                            "Instance {address} has {rows} rows that the primary lacks. Example \
+                             ID: {first}"
                         );
                         return invariant(name, Some(false), why);
                     }
                     Ok((_, None)) => {}
                     Err(why) => {
                         let why = format!(
-                            "{address} has more rows than the primary had, which did not answer again: {why}"
+                            "Instance {address} has extra rows, and rechecking them on the \
+                             primary failed: {why}"
                         );
                         unclear = unclear.or(Some(why));
                     }
@@ -184,8 +193,7 @@ fn all_agree(copies: &[Copy]) -> Invariant {
         }
     }
     let (rows, count) = (primary.ids.len(), instances.len());
-    let all =
-        format!("all {rows} rows of the primary are on each of {count} instances, and no other");
+    let all = format!("All {count} instances have the same {rows} rows as the primary.");
     invariant(
         name,
         unclear.is_none().then_some(true),

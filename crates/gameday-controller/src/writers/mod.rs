@@ -1,7 +1,6 @@
-//! Whoever writes to a cluster while it is broken, and remembers what was answered OK:
-//! one task per run, which makes tables, writes until it is told to stop, and compares.
-//! It dies with the process; what it wrote down on disk may outlive it, and is then
-//! compared as well. Never holds a run up: whoever asks is told how far it is.
+//! Test writers: one background task per run creates tables, writes until stopped, then verifies
+//! the acknowledged writes. The reconciler polls it without blocking. A history stored on disk
+//! survives a controller restart and is still verified.
 
 mod invariants;
 mod mysql;
@@ -23,59 +22,59 @@ use crate::context::Clock;
 
 pub use mysql::MySql;
 
-/// Whoever asks for a comparison asks every second, and tells the epoch.
+/// How long to wait for the final epoch, which the reconciler normally supplies every second.
 const TOLD_WITHIN: Duration = Duration::from_secs(30);
 
-/// Between two attempts to make the tables.
+/// The interval between attempts to create the test tables.
 const AGAIN: Duration = Duration::from_secs(2);
 
-/// A cluster, and as whom it is written to.
+/// The cluster and credentials for test writes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Target {
-    /// Its namespace.
+    /// The cluster's namespace.
     pub namespace: String,
-    /// Its name.
+    /// The cluster's name.
     pub cluster: String,
-    /// How many instances it has.
+    /// The number of instances.
     pub instances: u32,
     /// The application's account.
     pub account: Account,
     /// The application's database.
     pub database: String,
-    /// By which the servers' certificates hold, as PEM.
+    /// The PEM CA certificate that verifies the servers.
     pub authority: String,
 }
 
-/// What the writers do on the servers.
+/// The database operations of a test writer.
 pub trait Database: Send + Sync {
-    /// Makes the tables; where it fails, says why.
+    /// Creates the test tables, replacing any leftovers.
     fn make(&self, at: Target) -> BoxFuture<'static, Result<(), String>>;
-    /// Writes until told to stop; every answer goes to the record.
+    /// Writes until stopped and sends the outcome of every attempt to the channel.
     fn write(
         &self,
         at: Target,
         record: mpsc::UnboundedSender<Attempt>,
         stopped: watch::Receiver<bool>,
     ) -> BoxFuture<'static, ()>;
-    /// Reads everything back: through the Service, then from each instance.
+    /// Reads all rows through the primary Service, then from each instance.
     fn read(&self, at: Target, history: Arc<History>) -> BoxFuture<'static, Vec<Copy>>;
-    /// Removes the tables; where it fails, says why.
+    /// Drops the test tables.
     fn remove(&self, at: Target) -> BoxFuture<'static, Result<(), String>>;
 }
 
-/// The writers of all runs, by the uid of the run.
+/// The test writers, by run UID.
 pub(crate) struct Writers {
     database: Arc<dyn Database>,
     clock: Clock,
-    /// Where the records are, if they are kept on disk.
+    /// The directory of history files, if they are persisted.
     records: Option<PathBuf>,
-    /// Held by whoever has read a record back: after a crash there may be many, and all
-    /// of them at once are more than there is memory for.
+    /// Held while a recovered history is in memory. After a crash, loading all of them at once
+    /// could exhaust memory.
     recalling: Arc<tokio::sync::Mutex<()>>,
     all: Mutex<BTreeMap<String, Writing>>,
 }
 
-/// One writer; dropping it ends it.
+/// A running writer. Dropping the handle aborts its task.
 struct Writing {
     state: Arc<Mutex<State>>,
     stop: watch::Sender<bool>,
@@ -84,30 +83,30 @@ struct Writing {
 
 struct State {
     stage: Stage,
-    /// Of the cluster, when the writer began.
+    /// The cluster's epoch when the writer started.
     epoch_before: Option<u64>,
-    /// Of the cluster, after its last write was answered.
+    /// The cluster's epoch after the last write completed.
     epoch_after: watch::Sender<EpochAfter>,
-    /// Whoever asked it to compare was told before that it writes no more.
+    /// Writing had already stopped at the previous verification request.
     is_known_to_rest: bool,
-    /// Whom it is compared with: there may be fewer instances by then, or another password.
+    /// The target for verification. The instance count or password may have changed by then.
     compared_with: Target,
 }
 
 #[derive(Clone, Copy)]
 enum EpochAfter {
     NotYet,
-    /// The cluster was looked at, and may not have told it.
+    /// The cluster was observed, though its epoch may be unknown.
     Seen(Option<u64>),
 }
 
 enum Stage {
-    /// The tables are not made yet, and perhaps why.
+    /// Creating the test tables, with the last error if any.
     Begins(Option<String>),
     Writes(Keeper),
     Compares,
     Compared(Found),
-    /// The record could not be kept, so nothing can be proved.
+    /// The history was lost, so the writes cannot be verified.
     Forgot,
 }
 
@@ -126,7 +125,7 @@ impl Writers {
         }
     }
 
-    /// How far it is, with what was written since this moment.
+    /// Returns a writer's state, with statistics from `since` onward.
     pub(crate) fn look(&self, run: &str, since: Option<Timestamp>) -> Writer {
         let all = lock(&self.all);
         let Some(writing) = all.get(run) else {
@@ -144,19 +143,19 @@ impl Writers {
         }
     }
 
-    /// As whom it writes, if there is one that was not told to compare yet.
+    /// Returns the writer's credentials. A verification request may update them.
     pub(crate) fn account(&self, run: &str) -> Option<Account> {
         let all = lock(&self.all);
         let state = lock(&all.get(run)?.state);
         Some(state.compared_with.account.clone())
     }
 
-    /// Whether a writer that is no more left its record.
+    /// Whether a history file exists without a running writer.
     pub(crate) fn recalls(&self, run: &str) -> bool {
         !lock(&self.all).contains_key(run) && self.path(run).is_some_and(|path| path.exists())
     }
 
-    /// Begins to write, unless somebody does.
+    /// Starts a writer, unless the run has one with an intact history.
     pub(crate) fn start(&self, run: &str, target: Target, epoch: Option<u64>) {
         let mut all = lock(&self.all);
         let remembers = |writing: &Writing| !matches!(lock(&writing.state).stage, Stage::Forgot);
@@ -166,16 +165,16 @@ impl Writers {
         }
     }
 
-    /// Has the writer stop and compare, if there is one; with the cluster as it is now, where
-    /// that is known.
+    /// Stops the writer and starts verification, against the updated target if one is given.
+    /// Returns false if the run has no writer.
     pub(crate) fn compare(&self, run: &str, epoch: Option<u64>, now: Option<&Target>) -> bool {
         let all = lock(&self.all);
         let Some(writing) = all.get(run) else {
             return false;
         };
         let mut state = lock(&writing.state);
-        // What is known of the cluster now may have been read before the last write was
-        // answered, and the primary may have changed in between.
+        // Accept only an epoch read after writing stopped. An earlier one could miss a primary
+        // change before the last write.
         if state.is_known_to_rest {
             state.epoch_after.send_replace(EpochAfter::Seen(epoch));
         }
@@ -188,28 +187,27 @@ impl Writers {
         true
     }
 
-    /// Compares what a writer wrote down that is no more.
+    /// Verifies the history file left by a previous writer.
     pub(crate) fn recall(&self, run: &str, target: Target) {
         let work = self.work(run, target, None);
         lock(&self.all).insert(run.to_owned(), work.begin(Work::recall));
     }
 
-    /// Where tables stay, says why.
     pub(crate) async fn remove_tables(&self, target: Target) -> Result<(), String> {
         self.database.remove(target).await
     }
 
-    /// Ends the writer, and removes its record.
+    /// Aborts the writer and removes its history file.
     pub(crate) fn forget(&self, run: &str) {
         drop(lock(&self.all).remove(run));
         if let Some(path) = self.path(run).filter(|path| path.exists())
             && let Err(error) = std::fs::remove_file(&path)
         {
-            tracing::warn!(%error, path = %path.display(), "a record stays");
+            tracing::warn!(%error, path = %path.display(), "failed to remove write history");
         }
     }
 
-    /// Ends the writers of all runs but these, and removes their records.
+    /// Aborts the writers of all runs except these, and removes their history files.
     pub(crate) fn keep_only(&self, runs: &BTreeSet<String>) {
         lock(&self.all).retain(|run, _| runs.contains(run));
         let folder = self.records.iter().filter_map(|path| path.read_dir().ok());
@@ -246,10 +244,10 @@ impl Writers {
     }
 }
 
-/// Of a record.
+/// The file name suffix of a write history.
 pub(crate) const SUFFIX: &str = ".writes.jsonl";
 
-/// What the task of one writer has.
+/// The background task of one writer.
 struct Work {
     database: Arc<dyn Database>,
     clock: Clock,
@@ -301,14 +299,14 @@ impl Work {
         }
     }
 
-    /// In memory alone where there is no room on disk.
+    /// Opens the history, falling back to memory if the file cannot be created.
     fn keeper(&self) -> Option<Keeper> {
         let begun = tally::micros(self.clock.now());
         let begin = |path| Keeper::begin(path, Some(self.target.place()), begun);
         let kept = begin(self.path.as_deref()).or_else(|error| {
             tracing::warn!(
                 error = verify::chain(&error),
-                "the writes are kept in memory alone"
+                "failed to create the write history file; keeping the history in memory"
             );
             begin(None)
         });
@@ -318,12 +316,13 @@ impl Work {
     fn forget(&self, error: &verify::KeepError) {
         tracing::error!(
             error = verify::chain(error),
-            "the record of the writes is lost"
+            "write history lost; the run cannot be verified"
         );
         self.set(Stage::Forgot);
     }
 
-    /// Until the last writer has gone. A line goes to the page cache: that takes no time.
+    /// Records attempts until all senders are dropped. Appends only reach the page cache, so they
+    /// do not stall the runtime.
     async fn keep(&self, mut attempts: mpsc::UnboundedReceiver<Attempt>) {
         while let Some(attempt) = attempts.recv().await {
             let more = match attempts.is_empty() {
@@ -351,7 +350,7 @@ impl Work {
         )));
     }
 
-    /// While it wrote, where that is known.
+    /// The number of primary changes during the writes, if known.
     async fn changes_of_primary(&self) -> Option<u64> {
         let (before, mut after) = {
             let state = lock(&self.state);
@@ -365,7 +364,7 @@ impl Work {
         }
     }
 
-    /// What was written down by a process that is no more.
+    /// Loads and verifies the history file left by a previous process.
     async fn recall(self, _: watch::Receiver<bool>) {
         self.set(Stage::Compares);
         let recalling = self.recalling.clone();

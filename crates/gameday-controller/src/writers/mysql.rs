@@ -1,6 +1,5 @@
-//! The writers on real servers: `crates/verify` against the Service of the primary, as
-//! the application's own account, in tables that no application has. Never asks an
-//! operator anything.
+//! Runs the `verify` workload against the primary Service, as the application user and in dedicated
+//! tables. It does not involve the operator.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,28 +13,26 @@ use verify::{
 
 use super::{Database, Target};
 
-/// Few writes: what is wanted is an answer every moment, not a load.
+/// The write rate is low: the goal is to measure availability, not to generate load.
 const CLIENTS: u32 = 4;
 const PAUSE: Duration = Duration::from_millis(200);
 const PROBE_EVERY: Duration = Duration::from_millis(100);
-/// As many can wait at once when nothing answers.
+/// Limits the probes in flight while the primary is unresponsive.
 const PROBES_AT_ONCE: usize = 20;
-/// A cluster that has no primary just now has one soon.
+/// Long enough to outlast a change of primary.
 const MAKE: Duration = Duration::from_secs(20);
-/// How long the primary may take to answer with everything, and each instance to catch
-/// up with it.
+/// The time allowed for reading the primary, and for each instance to catch up with it.
 const SETTLE: Duration = Duration::from_mins(2);
-/// Whoever deletes a run does not wait for long.
+/// Kept short because it delays the deletion of a run.
 const REMOVE: Duration = Duration::from_secs(10);
-/// How the tables begin.
 const PREFIX: &str = "katazuke_gameday";
 
-/// Real servers.
+/// The database implementation for real MySQL servers.
 #[derive(Debug, Clone, Copy)]
 pub struct MySql;
 
 impl Target {
-    /// The tables that a game day makes and removes; one run at a time has them.
+    /// The location of the test tables, which one run at a time uses.
     pub(super) fn place(&self) -> Place {
         Place {
             schema: self.database.clone(),
@@ -80,7 +77,7 @@ impl Database for MySql {
             pause: PAUSE,
             probe_every: PROBE_EVERY,
             probes_at_once: PROBES_AT_ONCE,
-            // No other run can have had it.
+            // Time-based IDs do not collide with those of earlier runs.
             first_id: wall_micros(),
             gtids: true,
         };

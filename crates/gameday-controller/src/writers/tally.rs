@@ -1,14 +1,14 @@
-//! How the writes are doing, from the record while it grows. Pure: a moment is given.
+//! Computes write statistics from a history that may still be growing.
 
 use api::Writes;
 use gameday::observed::Tally;
 use jiff::Timestamp;
 use verify::{Answer, Attempt, History, PROBE};
 
-/// A shorter time without a write is how often it is tried, and no outage.
+/// A shorter gap reflects the probe interval and is not an outage.
 const OUTAGE_MICROS_MIN: u64 = 1_000_000;
 
-/// Microseconds since 1970, as the record counts.
+/// Converts to Unix microseconds, the unit of the history.
 pub(crate) fn micros(at: Timestamp) -> u64 {
     u64::try_from(at.as_microsecond()).unwrap_or_default()
 }
@@ -17,11 +17,11 @@ fn moment(micros: u64) -> Option<Timestamp> {
     Timestamp::from_microsecond(i64::try_from(micros).ok()?).ok()
 }
 
-/// Of the answers since this moment, or of all.
+/// Summarizes the attempts that completed at or after `since`, or all attempts if it is `None`.
 pub(crate) fn tally(history: &History, since: Option<Timestamp>, now: Timestamp) -> Tally {
     let since = since.map(micros).unwrap_or_default();
     let at = |attempt: &Attempt| history.on_the_wall(attempt.ended_micros);
-    // In the order of their answers: what is old is not looked at.
+    // Attempts are ordered by completion time, so the scan can stop at the first older one.
     let recent = history.attempts.iter().rev();
     let recent = recent.take_while(|attempt| at(attempt) >= since);
     let (mut writes, mut good) = (Writes::default(), Vec::new());
@@ -41,7 +41,7 @@ pub(crate) fn tally(history: &History, since: Option<Timestamp>, now: Timestamp)
         .clone()
         .find(|one| one.is_acknowledged())
         .map(at);
-    // The time without a write may have begun before.
+    // The outage may have started before `since`.
     let older = acknowledged.skip(usize::try_from(writes.attempted).unwrap_or(usize::MAX));
     let mut probes = older.filter(|one| one.client == PROBE && one.is_acknowledged());
     good.push(probes.next().map_or(history.on_the_wall(0), at));
@@ -55,7 +55,7 @@ pub(crate) fn tally(history: &History, since: Option<Timestamp>, now: Timestamp)
     }
 }
 
-/// The longest time between two of these moments, and its end; one that lasts has none.
+/// Returns the longest gap between successful probes and its end, which is `None` if ongoing.
 fn longest(good: &[u64], now: u64) -> (u64, Option<u64>) {
     let ended = good
         .windows(2)
@@ -77,7 +77,7 @@ mod tests {
         moment(number * SECOND).unwrap()
     }
 
-    /// A probe each second from 1 on; `+` was acknowledged, `?` not answered, `!` refused.
+    /// One probe per second from second 1: `+` is acknowledged, `?` unknown and `!` failed.
     fn history(answers: &str) -> History {
         let mut keeper = Keeper::begin(None, None, 0).unwrap();
         for (number, answer) in (1..).zip(answers.chars()) {

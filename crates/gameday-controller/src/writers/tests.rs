@@ -1,10 +1,10 @@
-//! What a process that was killed has left behind, and how it is read back.
+//! Tests of history recovery after a crash and of epoch tracking.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::*;
 
-/// Counts who compares at the same time.
+/// Counts concurrent verifications.
 #[derive(Default)]
 struct Counting {
     now: Arc<AtomicUsize>,
@@ -16,7 +16,7 @@ impl Database for Counting {
         Box::pin(async { Ok(()) })
     }
 
-    /// Two writes, before and after a change of the primary, and it writes no more.
+    /// Writes once before and once after a primary change, then stops.
     fn write(
         &self,
         _: Target,
@@ -91,7 +91,7 @@ async fn records_are_read_back_one_after_the_other() {
     assert_eq!(most.load(Ordering::Relaxed), 1);
 }
 
-/// What was read of the cluster before the last write was answered may be a primary too few.
+/// An epoch read before the last write completed may miss a primary change.
 #[tokio::test(start_paused = true)]
 async fn a_primary_that_changes_at_the_very_end_is_no_second_one() {
     let writers = Writers::new(Arc::new(Counting::default()), Clock::real(), None);

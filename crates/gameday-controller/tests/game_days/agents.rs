@@ -1,5 +1,4 @@
-//! The agents of the small cluster, in memory, and everything that lets a game day reach
-//! them: the Secret, the label, the consent. Without TLS: what is tested is what is said.
+//! In-memory agents without TLS, and the Secrets, label and opt-in that game days require.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -24,7 +23,7 @@ use wire::{Fault, FaultReply, FaultRequest, Faults, Injection, Outcome};
 
 use super::ground::{Cluster, GROUP, NAMESPACE, is_told};
 
-/// Everything that has to be there before anything may be broken.
+/// Creates the objects that permit game days.
 pub(crate) fn allow(api: &FakeApi) {
     let label = json!({manifests::labels::GAME_DAYS: manifests::labels::GAME_DAYS_ALLOWED});
     let namespace = json!({
@@ -71,7 +70,7 @@ fn secret(api: &FakeApi, name: &str, parts: &[(&str, &String)]) {
     api.put("v1", "secrets", serde_json::to_value(secret).unwrap());
 }
 
-/// The way to the agents for one life of the controller.
+/// Connects one controller process to the fake agents.
 pub(crate) struct Streets {
     pub(crate) api: FakeApi,
     pub(crate) cluster: Arc<Mutex<Cluster>>,
@@ -150,7 +149,7 @@ impl Agent {
         Outcome::Done
     }
 
-    /// As the real one: another life than the one that is meant is never broken.
+    /// Like the real agent, rejects a fault that targets another mysqld process.
     fn inject(&self, injection: Injection) -> Outcome {
         let Injection {
             id, server, fault, ..

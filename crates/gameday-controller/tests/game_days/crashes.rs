@@ -1,5 +1,5 @@
-//! The controller dies before or after each thing that it does, and another takes its
-//! place. Nothing is broken twice, nothing that no status tells of, and nothing is left.
+//! Crashes the controller before and after each side effect, then starts a replacement. No fault
+//! may be repeated, unrecorded or left active.
 
 use fake_api::border::Side;
 use serde_json::Value;
@@ -8,8 +8,7 @@ use super::ground::World;
 use super::life::Life;
 use super::runs::{freeze, kill};
 
-/// Everything but looking: between two looks nothing has happened. The lease is nobody's
-/// run.
+/// Excludes reads, which change nothing, and Lease updates, which belong to no run.
 fn is_deed(call: &str) -> bool {
     let looks = ["GET ", "WATCH "];
     let is_look = looks.iter().any(|verb| call.starts_with(verb)) || call.ends_with(" Look");
@@ -18,7 +17,7 @@ fn is_deed(call: &str) -> bool {
 
 struct End {
     verdict: Value,
-    /// Of the first life.
+    /// The side effects of the first controller process.
     calls: Vec<String>,
 }
 
@@ -31,12 +30,12 @@ async fn run(drills: &Value, crash: Option<(usize, Side)>) -> End {
     }
     world.run("weekly-1", drills);
     let is_over = |world: &World| border.is_over() || world.is_over("weekly-1");
-    world.until("the end of a life", is_over).await;
+    world.until("a crash or completion", is_over).await;
     if border.is_over() {
         life = Life::begin(&world, "gameday-1");
     }
     world
-        .until("the end", |world| world.is_over("weekly-1"))
+        .until("the run finishes", |world| world.is_over("weekly-1"))
         .await;
     drop(life);
     let cluster = world.cluster();

@@ -1,6 +1,5 @@
-//! MySQL as the writers meet it: an answer every tenth of a second while the cluster
-//! takes writes, and every row that was answered OK on every server, unless it is lost
-//! on purpose.
+//! A fake database that acknowledges a write every 100 ms while the cluster is writable and stores
+//! it on every server.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -57,7 +56,7 @@ impl Database for Rows {
         })
     }
 
-    /// From whom it is told to read, as whom it is told to be.
+    /// Honors the target's instance count and credentials.
     fn read(&self, at: Target, _: Arc<History>) -> BoxFuture<'static, Vec<Copy>> {
         let cluster = self.0.clone();
         Box::pin(async move {

@@ -1,4 +1,4 @@
-//! A game day makes its runs by schedule, each once, and keeps no more than it should.
+//! A GameDay creates each scheduled run once and enforces its history limit.
 
 use std::time::Duration;
 
@@ -16,14 +16,14 @@ fn weekly(world: &World) {
         json!({
             "apiVersion": GROUP, "kind": "GameDay",
             "metadata": {"name": "weekly", "namespace": NAMESPACE},
-            // Every ten minutes: a test should not take a week, even of virtual time.
+            // Every ten minutes: simulating a week would be slow even in virtual time.
             "spec": {"schedule": "*/10 * * * *", "window": "5m", "historyLimit": {"passed": 2, "others": 1},
                 "run": {"cluster": "shop", "steadyFor": "10s", "drills": kill()}},
         }),
     );
 }
 
-/// Nobody would hear of it on a day of its own.
+/// No scheduled run would ever reveal the problem.
 #[tokio::test(start_paused = true)]
 async fn a_game_day_without_a_schedule_says_soon_that_a_run_would_be_refused() {
     let world = World::begin();
@@ -38,14 +38,14 @@ async fn a_game_day_without_a_schedule_says_soon_that_a_run_would_be_refused() {
             .as_str()
             .is_some_and(|why| why.contains(words))
     };
-    let allowed = |world: &World| says(world, "when somebody makes a run");
+    let allowed = |world: &World| says(world, "must be started manually");
     world.until("a status", allowed).await;
     world.pass(Duration::from_mins(1)).await;
     let begun = Instant::now();
     world.api.change("namespaces", NAMESPACE, |it| {
         it["metadata"]["labels"] = json!({});
     });
-    let refused = |world: &World| says(world, "refused: this namespace does not allow");
+    let refused = |world: &World| says(world, "refused. This namespace does not allow");
     world.until("the reason", refused).await;
     assert!(begun.elapsed() < Duration::from_secs(30));
 }
@@ -64,7 +64,7 @@ async fn a_game_day_runs_by_its_schedule_whoever_leads() {
     weekly(&world);
     let mut life = Life::begin(&world, "gameday-0");
     for number in 1..=4 {
-        // Each run is made by another controller than the last.
+        // A different controller process creates each run.
         world.pass(Duration::from_mins(10)).await;
         life = Life::begin(&world, &format!("gameday-{number}"));
     }
@@ -78,7 +78,7 @@ async fn a_game_day_runs_by_its_schedule_whoever_leads() {
         .await;
     let day = world.api.get("gamedays", NAMESPACE, "weekly").unwrap();
     assert_eq!(day["status"]["lastRun"]["verdict"], "Pass", "{day:#}");
-    // One for each time that the schedule names, whoever led then.
+    // One fault per scheduled time, regardless of the leader.
     let broken = world.cluster().broken.len();
     assert_eq!(broken, 4, "{:#?}", world.told());
     drop(life);

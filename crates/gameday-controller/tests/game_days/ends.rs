@@ -1,5 +1,4 @@
-//! A run that somebody ends in the middle: what it broke is undone first, and who does
-//! not answer is not taken for whole.
+//! Aborted runs revert their faults first, and do not assume that unreachable agents have.
 
 use std::time::Duration;
 
@@ -12,7 +11,7 @@ use super::ground::{NAMESPACE, World};
 use super::life::Life;
 use super::runs::freeze;
 
-/// With a frozen primary.
+/// Starts a run and waits until the primary is frozen.
 async fn broken() -> (World, Life) {
     let world = World::begin();
     let life = Life::begin(&world, "gameday-0");
@@ -23,10 +22,10 @@ async fn broken() -> (World, Life) {
     (world, life)
 }
 
-/// Its status, once it has ended before its time for this reason.
+/// Waits for the run to abort with this message and returns its status.
 async fn ends_aborted(world: &World, why: &str) -> Value {
     world
-        .until("the end", |world| world.is_over("weekly-1"))
+        .until("the run finishes", |world| world.is_over("weekly-1"))
         .await;
     let status = world.status("weekly-1");
     assert_eq!(status["verdict"], "Aborted", "{status:#}");
@@ -47,7 +46,7 @@ async fn a_run_that_is_deleted_goes_when_everything_is_undone() {
     let (world, _life) = broken().await;
     let begun = Instant::now();
     world.api.delete("gamedayruns", "weekly-1");
-    world.until("it goes", is_gone).await;
+    world.until("the run is deleted", is_gone).await;
     assert!(!world.cluster().is_broken() && !world.cluster().tables);
     assert!(
         begun.elapsed() < Duration::from_secs(30),
@@ -61,8 +60,8 @@ async fn an_agent_that_does_not_answer_is_not_taken_for_whole() {
     let begun = Instant::now();
     world.cluster().servers[0].is_mute = true;
     world.api.delete("gamedayruns", "weekly-1");
-    world.until("it goes", is_gone).await;
-    // The fault lasts two minutes, and a minute more is waited.
+    world.until("the run is deleted", is_gone).await;
+    // The fault lasts two minutes, followed by a one-minute grace period.
     let held = begun.elapsed().as_secs();
     assert!((170..200).contains(&held), "held for {held} s");
 }
@@ -79,7 +78,7 @@ async fn whoever_takes_back_what_was_allowed_ends_it() {
                 });
                 world.api.put("v1", "configmaps", off);
             },
-            "all game days are switched off",
+            "All game days are disabled",
         ),
         (
             |world| {
@@ -87,7 +86,7 @@ async fn whoever_takes_back_what_was_allowed_ends_it() {
                     it["metadata"]["labels"] = json!({});
                 });
             },
-            "this namespace does not allow game days",
+            "This namespace does not allow game days",
         ),
         (
             |world| {
@@ -95,7 +94,7 @@ async fn whoever_takes_back_what_was_allowed_ends_it() {
                     it["spec"]["gameDays"] = json!({"blastClassMax": 1});
                 });
             },
-            "shop allows blast class 1 at most",
+            "Cluster shop allows blast class 1 at most",
         ),
         (
             |world| {
@@ -103,11 +102,11 @@ async fn whoever_takes_back_what_was_allowed_ends_it() {
                     it["spec"]["stop"] = json!(true);
                 });
             },
-            "somebody stopped this run",
+            "The run was stopped",
         ),
         (
             |world| world.api.delete("secrets", "shop-gameday"),
-            "no game day may break shop",
+            "Cluster shop does not allow game days",
         ),
     ];
     for (end, why) in ends {
@@ -118,7 +117,7 @@ async fn whoever_takes_back_what_was_allowed_ends_it() {
     }
 }
 
-/// The writes are compared all the same, as whoever the application is now.
+/// The writes are still verified, using the new credentials.
 #[tokio::test(start_paused = true)]
 async fn whoever_changes_the_password_of_the_application_ends_it() {
     let (world, _life) = broken().await;
@@ -127,21 +126,25 @@ async fn whoever_changes_the_password_of_the_application_ends_it() {
     world.api.change("secrets", "shop-app", |secret| {
         secret["data"]["password"] = json!(ByteString(password.into()));
     });
-    let status = ends_aborted(&world, "somebody changed the account").await;
+    let status = ends_aborted(
+        &world,
+        "The application credentials of cluster shop changed",
+    )
+    .await;
     assert_eq!(status["writes"]["lost"], 0, "{status:#}");
     assert!(!world.cluster().is_broken());
 }
 
-/// A replica is frozen, and whoever owns the cluster has other plans for it.
+/// A user changes the cluster's spec while a replica is frozen.
 #[tokio::test(start_paused = true)]
 async fn whoever_works_on_the_cluster_by_hand_ends_it() {
     for (spec, why) in [
-        (json!({"paused": true}), "somebody set spec.paused of shop"),
+        (json!({"paused": true}), "Cluster shop has spec.paused set"),
         (
             json!({"offline": true}),
-            "somebody set spec.offline of shop",
+            "Cluster shop has spec.offline set",
         ),
-        (json!({"replicas": 2}), "shop has 2 instances"),
+        (json!({"replicas": 2}), "Cluster shop has 2 instances"),
     ] {
         let world = World::begin();
         let _life = Life::begin(&world, "gameday-0");
@@ -162,8 +165,7 @@ async fn whoever_works_on_the_cluster_by_hand_ends_it() {
     }
 }
 
-/// A namespace that took back the rights as well: nobody can be asked, and nothing is
-/// taken for undone before its timer has run out.
+/// Without RBAC permissions the agents are unreachable, so the run waits for its faults to expire.
 #[tokio::test(start_paused = true)]
 async fn a_run_without_rights_waits_for_the_timers() {
     let (world, _life) = broken().await;
@@ -174,7 +176,7 @@ async fn a_run_without_rights_waits_for_the_timers() {
         is_read.then_some(Fault::Refuse(403))
     })));
     world
-        .until("the end", |world| world.is_over("weekly-1"))
+        .until("the run finishes", |world| world.is_over("weekly-1"))
         .await;
     let held = begun.elapsed().as_secs();
     assert!((170..200).contains(&held), "held for {held} s");

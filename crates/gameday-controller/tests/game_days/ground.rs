@@ -1,6 +1,5 @@
-//! One cluster of three instances behind the API server: its Pods come back, its primary
-//! is replaced, its status says so. Complains when something is broken that the status of
-//! no run tells of.
+//! A fake three-instance cluster that recreates Pods, fails over and updates its status. It tracks
+//! faults that no run recorded before injection.
 
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -17,20 +16,20 @@ use super::operator::Operator;
 pub(crate) const GROUP: &str = "mysql.katazuke.dev/v1alpha1";
 pub(crate) const NAMESPACE: &str = "db";
 const TICK: Duration = Duration::from_millis(100);
-/// How long an instance is away that was hit at once.
+/// An instance's downtime after an instantaneous fault.
 const AWAY: Duration = Duration::from_secs(4);
-/// Nothing that a test waits for takes longer.
+/// The timeout of every wait.
 const LONGEST: Duration = Duration::from_hours(2);
 
 /// An instance.
 pub(crate) struct Server {
     pub(crate) name: String,
-    /// Rises with each mysqld.
+    /// Increases with each mysqld start.
     pub(crate) life: u32,
     pub(crate) back_at: Instant,
     pub(crate) active: Option<(String, Fault, Instant)>,
     pub(crate) over: Vec<String>,
-    /// Its agent takes connections and never answers.
+    /// The agent accepts connections but does not respond.
     pub(crate) is_mute: bool,
 }
 
@@ -51,17 +50,17 @@ pub(crate) struct Cluster {
     pub(crate) servers: Vec<Server>,
     primary: usize,
     epoch: u64,
-    /// Faults are answered, and nothing happens.
+    /// Fault requests succeed but have no effect.
     pub(crate) never_bites: bool,
-    /// What was broken, a line each.
+    /// One line per injected fault.
     pub(crate) broken: Vec<String>,
-    /// What no status told of.
+    /// Faults missing from every run's status.
     pub(crate) untold: Vec<String>,
-    /// Tables that are there.
+    /// Whether the test tables exist.
     pub(crate) tables: bool,
-    /// Answered OK, and on the servers.
+    /// The IDs of acknowledged, stored rows.
     pub(crate) rows: Vec<u64>,
-    /// Of the application's account.
+    /// The application password.
     pub(crate) password: String,
     pub(crate) operator: Operator,
 }
@@ -72,7 +71,7 @@ impl Cluster {
         server.back_at <= Instant::now() && server.active.is_none()
     }
 
-    /// A write needs the primary and somebody who acknowledges.
+    /// A write needs the primary and one acknowledging replica.
     pub(crate) fn takes_writes(&self) -> bool {
         let serving = (0..self.servers.len()).filter(|one| self.serves(*one));
         self.serves(self.primary) && serving.count() > 1
@@ -101,7 +100,7 @@ impl Cluster {
         }
     }
 
-    /// mysqld ends, and another begins.
+    /// Restarts mysqld.
     pub(crate) fn restart(&mut self, server: usize) {
         let server = &mut self.servers[server];
         server.life += 1;
@@ -109,7 +108,7 @@ impl Cluster {
         server.active = None;
     }
 
-    /// Of a cluster whose spec is of this generation.
+    /// The cluster status for this spec generation.
     fn status(&self, generation: &Value) -> Value {
         let is_well = (0..self.servers.len()).all(|one| self.serves(one));
         let (situation, ready) = match is_well {
@@ -118,7 +117,7 @@ impl Cluster {
         };
         let at = "2026-01-01T00:00:00Z";
         json!({
-            "observedGeneration": generation, "situation": situation, "why": "an instance is away",
+            "observedGeneration": generation, "situation": situation, "why": "An instance is down.",
             "primary": self.primary(),
             "conditions": [{"type": "Ready", "status": ready, "reason": situation,
                 "message": "", "lastTransitionTime": at}],
@@ -127,7 +126,7 @@ impl Cluster {
     }
 }
 
-/// Everything but the controller.
+/// The environment in which the controller runs.
 pub(crate) struct World {
     pub(crate) api: FakeApi,
     cluster: Arc<Mutex<Cluster>>,
@@ -136,7 +135,7 @@ pub(crate) struct World {
 }
 
 impl World {
-    /// A cluster that allows everything.
+    /// Starts a cluster that allows all scenarios.
     pub(crate) fn begin() -> Self {
         let begun = Instant::now();
         let cluster = Cluster {
@@ -171,7 +170,7 @@ impl World {
         self.cluster.clone()
     }
 
-    /// Whoever owns the cluster wants so many instances.
+    /// Changes `spec.replicas` and the number of servers.
     pub(crate) fn scale(&self, replicas: usize) {
         let servers = &mut self.cluster().servers;
         servers.truncate(replicas);
@@ -181,7 +180,7 @@ impl World {
         });
     }
 
-    /// Somebody makes a run by hand.
+    /// Creates a manual run.
     pub(crate) fn run(&self, name: &str, drills: &Value) {
         let run = json!({"cluster": "shop", "steadyFor": "10s", "drills": drills});
         self.api.put(
@@ -209,12 +208,12 @@ impl World {
         held.is_some_and(|held| !held.is_empty())
     }
 
-    /// Over, with nothing left to do for it.
+    /// Whether the run has finished and its finalizer is removed.
     pub(crate) fn is_over(&self, run: &str) -> bool {
         self.status(run)["phase"] == "Finished" && !self.is_held(run)
     }
 
-    /// Waits for something; says what is there if it does not come.
+    /// Waits for a condition. On timeout, panics with the runs and events.
     pub(crate) async fn until(&self, what: &str, holds: impl Fn(&Self) -> bool) {
         let begun = Instant::now();
         while !holds(self) {
@@ -228,12 +227,12 @@ impl World {
         }
     }
 
-    /// Lets time pass.
+    /// Advances virtual time.
     pub(crate) async fn pass(&self, time: Duration) {
         tokio::time::sleep(time).await;
     }
 
-    /// Every event, in order: about whom, and what.
+    /// The object, reason and message of every Event, in order.
     pub(crate) fn told(&self) -> Vec<String> {
         self.api.with(|store| {
             let made = store.history.iter();
@@ -252,7 +251,7 @@ impl World {
     }
 }
 
-/// When every test begins.
+/// The wall-clock time at which every test starts.
 pub(crate) const MORNING: &str = "2026-01-06T01:00:00Z";
 
 async fn work(api: FakeApi, cluster: Arc<Mutex<Cluster>>, begun: Instant) {
@@ -280,7 +279,7 @@ async fn work(api: FakeApi, cluster: Arc<Mutex<Cluster>>, begun: Instant) {
     }
 }
 
-/// A Pod that was deleted goes, and there is another.
+/// Replaces a deleted Pod.
 fn kubelet(api: &FakeApi, cluster: &mut Cluster, at: usize) {
     let name = cluster.servers[at].name.clone();
     let pod = api.get("pods", NAMESPACE, &name);
@@ -322,8 +321,7 @@ fn kubelet(api: &FakeApi, cluster: &mut Cluster, at: usize) {
     );
 }
 
-/// Whether the status of a run, one that outlives it, named this very thing: now, or at a
-/// version.
+/// Whether a run with a finalizer recorded this exact target, now or at a resource version.
 pub(crate) fn is_told(api: &FakeApi, instance: &str, hits: &str, version: Option<u64>) -> bool {
     let runs = Place {
         group_version: GROUP.to_owned(),

@@ -1,5 +1,4 @@
-//! One life of the controller: its client, its way to the agents, its border. What it
-//! knew dies with it.
+//! One simulated controller process. Dropping it loses its in-memory state.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -27,7 +26,7 @@ pub(crate) struct Life {
 }
 
 impl Life {
-    /// Under a name that no other life has.
+    /// Starts a controller. `name` must be unique.
     pub(crate) fn begin(world: &World, name: &str) -> Self {
         Self::with_history(world, name, None)
     }

@@ -1,11 +1,9 @@
-//! The controller over an API server in memory, and a small cluster behind it that is
-//! really broken: agents that take faults, an operator of a few lines that mends, a
-//! database that remembers. All in virtual time.
+//! Runs the controller in virtual time against a fake API server, agents, operator and database.
 
 #![allow(
     clippy::unwrap_used,
     clippy::panic,
-    reason = "helpers of tests, which clippy takes for other code"
+    reason = "clippy does not recognize test helpers as test code"
 )]
 
 mod agents;

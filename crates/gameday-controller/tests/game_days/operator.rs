@@ -1,5 +1,5 @@
-//! The operator of the small cluster, as far as game days break it. It is asked, and tells,
-//! in its ConfigMap; what it suffers keeps it from making Pods anew.
+//! Operator fault tests, with a fake operator that exchanges faults through its ConfigMap. Some
+//! faults keep it from recreating Pods.
 
 use std::time::Duration;
 
@@ -17,13 +17,13 @@ use super::life::Life;
 
 #[derive(Default)]
 pub(crate) struct Operator {
-    /// Rises with whoever leads.
+    /// Increases with each new leader.
     life: u32,
     active: Option<(String, OperatorFault, Instant)>,
     over: Vec<String>,
 }
 
-/// Whoever runs it lets game days of the cluster break it.
+/// Enables operator faults for the cluster.
 pub(crate) fn allow(api: &FakeApi) {
     let map = json!({
         "apiVersion": "v1", "kind": "ConfigMap", "data": {ALLOWED: "db/mall\ndb/shop\n"},
@@ -39,7 +39,7 @@ pub(crate) fn allow(api: &FakeApi) {
 }
 
 impl Operator {
-    /// What begins now, and whether a run tells of it.
+    /// Returns any newly started fault, and whether a run recorded it.
     pub(crate) fn look(&mut self, api: &FakeApi) -> Option<(String, bool)> {
         let asked = asked(api);
         let is_asked = |id: &str| asked.as_ref().is_some_and(|asked| asked.id == id);
@@ -69,7 +69,7 @@ impl Operator {
         begun
     }
 
-    /// Its lease, now and then, where nothing keeps it from that.
+    /// Renews the Lease periodically, unless a fault prevents it.
     pub(crate) fn renew(&self, api: &FakeApi, since: Duration) {
         let is_refused = self.active.as_ref().is_some_and(|(_, fault, _)| {
             matches!(
@@ -103,7 +103,7 @@ impl Operator {
         });
     }
 
-    /// Whether it makes a Pod anew now; one that is to crash does so there.
+    /// Whether the operator can recreate a Pod now. Triggers any pending crash fault.
     pub(crate) fn makes_a_pod(&mut self) -> bool {
         match self.active.as_ref().map(|active| active.1) {
             Some(OperatorFault::FailApi { .. } | OperatorFault::ConflictApi { .. }) => false,
@@ -138,7 +138,7 @@ async fn an_operator_is_broken_while_it_has_a_pod_to_make_anew() {
     ]);
     world.run("weekly-1", &drills);
     world
-        .until("the end", |world| world.is_over("weekly-1"))
+        .until("the run finishes", |world| world.is_over("weekly-1"))
         .await;
     let status = world.status("weekly-1");
     assert_eq!(status["verdict"], "Pass", "{status:#}");
@@ -173,11 +173,11 @@ async fn a_run_that_is_deleted_leaves_no_operator_broken() {
     let begun = Instant::now();
     world.api.delete("gamedayruns", "weekly-1");
     let is_gone = |world: &World| world.status("weekly-1").is_null();
-    world.until("it goes", is_gone).await;
+    world.until("the run is deleted", is_gone).await;
     assert!(!is_broken(&world) && begun.elapsed() < Duration::from_secs(30));
 }
 
-/// With a broken operator, until somebody who is in a hurry takes its finalizer off.
+/// Starts an operator fault, then removes the run's finalizer and deletes it.
 async fn vanished(fail: &Value) -> (World, Life) {
     let world = World::begin();
     let life = Life::begin(&world, "gameday-0");
@@ -199,12 +199,14 @@ async fn a_run_that_vanishes_writes_no_more_and_the_next_may_break_the_operator(
     let written = world.cluster().rows.len();
     world.pass(Duration::from_secs(15)).await;
     assert_eq!(world.cluster().rows.len(), written);
-    // One that is made at once, under the same name, while nobody watches.
+    // Also recreate a run under the same name while the watches are down.
     let (another, _other_life) = vanished(&fail).await;
     another.api.break_watches(0, true);
     for (world, next) in [(another, "weekly-1"), (world, "weekly-2")] {
         world.run(next, &fail);
-        world.until("the end", |world| world.is_over(next)).await;
+        world
+            .until("the run finishes", |world| world.is_over(next))
+            .await;
         let status = world.status(next);
         assert_eq!(status["verdict"], "Pass", "{next}: {status:#}");
     }
@@ -220,7 +222,7 @@ async fn an_operator_that_nobody_lets_be_broken_is_left_alone() {
         &json!([{"name": "lease", "scenario": "LoseLease"}]),
     );
     world
-        .until("the end", |world| world.is_over("weekly-1"))
+        .until("the run finishes", |world| world.is_over("weekly-1"))
         .await;
     let status = world.status("weekly-1");
     assert_eq!(status["verdict"], "Refused", "{status:#}");

@@ -1,4 +1,4 @@
-//! Whole runs, each as the events and the report tell of it.
+//! Complete runs, checked through their events and reports.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ async fn a_run_breaks_what_it_says_and_reports_what_came_of_it() {
     ]);
     world.run("weekly-1", &drills);
     world
-        .until("the end", |world| world.is_over("weekly-1"))
+        .until("the run finishes", |world| world.is_over("weekly-1"))
         .await;
     let status = world.status("weekly-1");
     assert_eq!(status["verdict"], "Pass", "{status:#}");
@@ -54,21 +54,21 @@ async fn a_run_breaks_what_it_says_and_reports_what_came_of_it() {
     assert_eq!(
         world.told(),
         [
-            "weekly-1 RunStarted: it has its turn, and waits for the cluster to be steady",
-            "shop DrillStarted: game day run weekly-1, restart: RestartEveryServer hits shop-1 on purpose",
-            "weekly-1 DrillStarted: restart: RestartEveryServer hits shop-1 on purpose",
-            "shop DrillStarted: game day run weekly-1, restart: RestartEveryServer hits shop-2 on purpose",
-            "weekly-1 DrillStarted: restart: RestartEveryServer hits shop-2 on purpose",
-            "shop DrillStarted: game day run weekly-1, restart: RestartEveryServer hits shop-0 on purpose",
-            "weekly-1 DrillStarted: restart: RestartEveryServer hits shop-0 on purpose",
-            "weekly-1 DrillPassed: restart went as expected",
-            "shop DrillStarted: game day run weekly-1, kill: KillMysqld hits shop-1 on purpose",
-            "weekly-1 DrillStarted: kill: KillMysqld hits shop-1 on purpose",
-            "weekly-1 DrillPassed: kill went as expected",
-            "shop DrillStarted: game day run weekly-1, freeze: FreezeMysqld hits shop-0 on purpose",
-            "weekly-1 DrillStarted: freeze: FreezeMysqld hits shop-0 on purpose",
-            "weekly-1 DrillPassed: freeze went as expected",
-            "weekly-1 RunPassed: everything went as expected",
+            "weekly-1 RunStarted: The run started and is waiting for a stable cluster.",
+            "shop DrillStarted: Game day run weekly-1: Drill restart is injecting fault RestartEveryServer into shop-1.",
+            "weekly-1 DrillStarted: Drill restart is injecting fault RestartEveryServer into shop-1.",
+            "shop DrillStarted: Game day run weekly-1: Drill restart is injecting fault RestartEveryServer into shop-2.",
+            "weekly-1 DrillStarted: Drill restart is injecting fault RestartEveryServer into shop-2.",
+            "shop DrillStarted: Game day run weekly-1: Drill restart is injecting fault RestartEveryServer into shop-0.",
+            "weekly-1 DrillStarted: Drill restart is injecting fault RestartEveryServer into shop-0.",
+            "weekly-1 DrillPassed: Drill restart passed.",
+            "shop DrillStarted: Game day run weekly-1: Drill kill is injecting fault KillMysqld into shop-1.",
+            "weekly-1 DrillStarted: Drill kill is injecting fault KillMysqld into shop-1.",
+            "weekly-1 DrillPassed: Drill kill passed.",
+            "shop DrillStarted: Game day run weekly-1: Drill freeze is injecting fault FreezeMysqld into shop-0.",
+            "weekly-1 DrillStarted: Drill freeze is injecting fault FreezeMysqld into shop-0.",
+            "weekly-1 DrillPassed: Drill freeze passed.",
+            "weekly-1 RunPassed: All drills passed.",
         ]
     );
     let report = || world.api.get("configmaps", NAMESPACE, "weekly-1-report");
@@ -86,17 +86,17 @@ async fn what_does_not_bite_is_no_pass() {
     world.cluster().never_bites = true;
     world.run("weekly-1", &kill());
     world
-        .until("the end", |world| world.is_over("weekly-1"))
+        .until("the run finishes", |world| world.is_over("weekly-1"))
         .await;
     let status = world.status("weekly-1");
     assert_eq!(status["verdict"], "Invalid");
     assert_eq!(
         status["why"],
-        "kill did not bite shop-0, so nothing was shown"
+        "Drill kill is inconclusive: its fault had no effect on shop-0."
     );
 }
 
-/// It went as expected at first: the count of the writes goes on until the next drill.
+/// The drill passes at first, but downtime counts against it until the next drill.
 #[tokio::test(start_paused = true)]
 async fn writes_that_are_away_after_a_drill_fail_the_run() {
     let world = World::begin();
@@ -115,7 +115,7 @@ async fn writes_that_are_away_after_a_drill_fail_the_run() {
         server.back_at = Instant::now() + Duration::from_mins(25);
     }
     world
-        .until("the end", |world| world.is_over("weekly-1"))
+        .until("the run finishes", |world| world.is_over("weekly-1"))
         .await;
     let status = world.status("weekly-1");
     assert_eq!(status["verdict"], "Fail", "{status:#}");
@@ -123,7 +123,7 @@ async fn writes_that_are_away_after_a_drill_fail_the_run() {
     assert_eq!(world.cluster().broken.len(), 1);
 }
 
-/// The fourth instance is not looked for where it was when the run began.
+/// Verification must skip the removed fourth instance.
 #[tokio::test(start_paused = true)]
 async fn a_cluster_that_is_scaled_down_between_drills_is_compared_as_it_is() {
     let world = World::begin();
@@ -138,7 +138,7 @@ async fn a_cluster_that_is_scaled_down_between_drills_is_compared_as_it_is() {
     world.until("the first drill is over", passed).await;
     world.scale(3);
     world
-        .until("the end", |world| world.is_over("weekly-1"))
+        .until("the run finishes", |world| world.is_over("weekly-1"))
         .await;
     let status = world.status("weekly-1");
     assert_eq!(status["verdict"], "Pass", "{status:#}");
@@ -158,12 +158,12 @@ async fn an_eviction_that_a_budget_refuses_is_told_and_tried_again() {
     let evict = json!([{"name": "evict", "scenario": "EvictPod", "target": "Replica"}]);
     world.run("weekly-1", &evict);
     world
-        .until("the end", |world| world.is_over("weekly-1"))
+        .until("the run finishes", |world| world.is_over("weekly-1"))
         .await;
     assert_eq!(world.status("weekly-1")["verdict"], "Pass");
     assert_eq!(world.cluster().broken, ["delete shop-2"]);
     let told = world.told();
-    let refusal = "weekly-1 FaultRefused: cannot evict Pod shop-2: refused by the test";
+    let refusal = "weekly-1 FaultRefused: The eviction was rejected and will be retried: failed to evict Pod shop-2: refused by the test";
     assert!(told.iter().any(|line| line == refusal), "{told:#?}");
 }
 
@@ -178,7 +178,9 @@ async fn two_runs_for_one_cluster_are_one_after_the_other() {
         .until("the second begins", |world| begun(&world.status("two")))
         .await;
     assert_eq!(world.status("one")["phase"], "Finished");
-    world.until("the end", |world| world.is_over("two")).await;
+    world
+        .until("the run finishes", |world| world.is_over("two"))
+        .await;
     let broken = world.cluster().broken.clone();
     assert_eq!(broken, ["Freeze { seconds: 120 } shop-0", "Kill shop-1"]);
 }
@@ -194,7 +196,9 @@ async fn nobody_waits_for_a_run_that_waits_for_approval() {
     let waits = |world: &World| world.status("asks")["phase"] == "Waiting";
     world.until("the first waits", waits).await;
     world.run("goes", &kill());
-    world.until("the end", |world| world.is_over("goes")).await;
+    world
+        .until("the run finishes", |world| world.is_over("goes"))
+        .await;
     assert_eq!(world.status("goes")["verdict"], "Pass");
     assert!(waits(&world));
 }
@@ -203,7 +207,7 @@ async fn nobody_waits_for_a_run_that_waits_for_approval() {
 async fn a_run_that_cannot_go_on_says_so_and_stops_no_other() {
     let world = World::begin();
     let _life = Life::begin(&world, "gameday-0");
-    // Another cluster, whose certificate for game days is none.
+    // Another cluster, with an invalid game day certificate.
     world.api.put(
         super::ground::GROUP,
         "mysqlclusters",
@@ -225,12 +229,16 @@ async fn a_run_that_cannot_go_on_says_so_and_stops_no_other() {
         run["spec"]["run"]["cluster"] = json!("mall");
     });
     world.run("good", &kill());
-    world.until("the end", |world| world.is_over("good")).await;
+    world
+        .until("the run finishes", |world| world.is_over("good"))
+        .await;
     assert_eq!(world.status("good")["verdict"], "Pass");
     let told = world.told();
     let told = told.iter().filter(|line| line.starts_with("bad "));
     assert_eq!(
         told.collect::<Vec<_>>(),
-        ["bad PassFailed: Secret mall-gameday cannot be used: cannot prepare TLS: no items found"]
+        [
+            "bad PassFailed: Reconciliation failed and will be retried: invalid certificate in Secret mall-gameday: failed to configure TLS: no items found"
+        ]
     );
 }

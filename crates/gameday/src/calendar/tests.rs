@@ -1,4 +1,4 @@
-//! A GameDay over days, with a model of the API server that keeps what is written.
+//! Scheduling over several days, against a model of the API server.
 
 use api::{Approval, Drill, HistoryLimit, Hypothesis, RunTemplate, Scenario};
 
@@ -48,7 +48,7 @@ fn weekly(schedule: Option<&str>) -> Calendar {
     }
 }
 
-/// Does what is planned until it waits; what it did, a line each.
+/// Performs planned actions until the scheduler waits. Returns the creations and deletions.
 fn settle(day: &mut Calendar, verdict: Verdict) -> Vec<String> {
     let mut told = Vec::new();
     for _ in 0..20 {
@@ -78,7 +78,7 @@ fn settle(day: &mut Calendar, verdict: Verdict) -> Vec<String> {
             other @ (Step::Settled | Step::Do(_)) => panic!("{other:?}"),
         }
     }
-    panic!("it does not settle: {:?}", day.status);
+    panic!("the scheduler did not settle: {:?}", day.status);
 }
 
 #[test]
@@ -99,11 +99,11 @@ fn every_tuesday_at_ten_in_tokyo_a_run_is_made_once() {
         day.status.next_run.clone().unwrap().0,
         at("2026-01-13T01:00:00Z")
     );
-    // Nor again when somebody deletes its report within the window.
+    // Deleting the run within its window does not recreate it.
     day.runs.clear();
     assert_eq!(settle(&mut day, Verdict::Pass), Vec::<String>::new());
     assert_eq!(day.status.last_run.clone().unwrap().name, "weekly-29461020");
-    // Nor when another run was made by hand, and is the last one since.
+    // Neither does a later manual run that replaces `status.lastRun`.
     day.runs.push(Known {
         name: "weekly-by-hand".to_owned(),
         uid: "by-hand".to_owned(),
@@ -141,7 +141,7 @@ fn whoever_suspends_a_game_day_misses_nothing() {
     assert_eq!(day.status.last_missed, None);
 }
 
-/// Nobody expects one at the moment at which maintenance ends.
+/// A run must not start unexpectedly when maintenance ends.
 #[test]
 fn a_moment_that_passed_while_nothing_was_planned_is_not_made_up_for() {
     type Change = fn(&mut Calendar);
@@ -201,9 +201,9 @@ fn what_cannot_be_read_is_told_and_makes_no_run() {
     let why = day.status.why.clone().unwrap();
     assert_eq!(
         why,
-        "there is no time zone \"Asia/Tokio\"; Asia/Tokyo is one"
+        "Unknown time zone \"Asia/Tokio\". Use an IANA name such as Asia/Tokyo."
     );
-    // It waits for a change of its spec, and for nothing else.
+    // Only a spec change can help, so no timer is set.
     assert_eq!(plan(&day), Step::Wait(Timestamp::MAX));
     let mut day = weekly(Some("0 0 30 2 *"));
     settle(&mut day, Verdict::Pass);
@@ -263,13 +263,13 @@ fn a_run_that_would_be_refused_is_told_before_its_day() {
             let ready = &status.conditions[0];
             (ready.status.clone(), ready.message.clone())
         }
-        Step::Do(_) | Step::Wait(_) | Step::Settled => panic!("nothing is told"),
+        Step::Do(_) | Step::Wait(_) | Step::Settled => panic!("expected a status update"),
     };
     assert_eq!(ready(&seen).0, "True");
-    seen.refusal = Some("there is no MySQLCluster shop".to_owned());
+    seen.refusal = Some("MySQLCluster shop was not found.".to_owned());
     let (status, message) = ready(&seen);
     assert_eq!(status, "False");
-    assert!(message.ends_with("it would be refused: there is no MySQLCluster shop"));
+    assert!(message.ends_with("would currently be refused. MySQLCluster shop was not found."));
     seen.spec.suspend = true;
     assert_eq!(ready(&seen).0, "True");
 }

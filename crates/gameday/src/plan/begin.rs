@@ -1,5 +1,4 @@
-//! A run that nobody looked at yet, and one that waits its turn. What a guard refuses
-//! here was never begun: no finalizer, no writer, nothing to undo.
+//! The Unseen and Waiting phases. A run refused here has no finalizer, writer or faults yet.
 
 use api::{GameDayRunStatus, Phase, Verdict};
 use jiff::Timestamp;
@@ -24,10 +23,10 @@ pub(super) fn begin(seen: &Observed, mut status: GameDayRunStatus) -> Next {
 
 pub(super) fn wait(seen: &Observed, _: &Permit<'_>, mut status: GameDayRunStatus) -> Next {
     let waits_for = if seen.run.spec.waits_for_approval() {
-        Some("it waits for somebody to set spec.approved to true".to_owned())
+        Some("Waiting for approval. Set spec.approved to true to start the run.".to_owned())
     } else {
         let before_us = seen.before_us.as_ref();
-        let before_us = before_us.map(|run| format!("{run} is under way in the same cluster"));
+        let before_us = before_us.map(|run| format!("Waiting for run {run} on the same cluster."));
         before_us.or_else(|| by_hand(seen))
     };
     if waits_for.is_none() {
@@ -35,7 +34,7 @@ pub(super) fn wait(seen: &Observed, _: &Permit<'_>, mut status: GameDayRunStatus
         status.started_at = Some(now(seen));
     }
     status.why = waits_for;
-    // Its window is the only thing that ends by itself.
+    // Only the end of the window needs a timer.
     let step = Step::Wait(window_end(&seen.run).unwrap_or(Timestamp::MAX));
     Next { status, step }
 }

@@ -1,5 +1,5 @@
-//! The end of a run, whatever its reason: undo, compare, report, let go. Never blocks a
-//! deletion for longer than the longest fault lasts by itself.
+//! Ends a run: reverts faults, verifies writes and removes the finalizer. Unconfirmed faults block
+//! deletion only until they expire, plus a grace period.
 
 use api::{DrillRecord, Finding, GameDayRunSpec, GameDayRunStatus, Invariant, Phase, Verdict};
 use jiff::{SignedDuration, Timestamp};
@@ -12,14 +12,15 @@ use crate::drill::{OPERATOR, Template};
 use crate::guards::silence;
 use crate::observed::{Agent, Cluster, Found, Observed, Writer};
 
-/// The agent's timer, and then some.
+/// How long to keep waiting for confirmation after a fault should have expired.
 const SLACK: SignedDuration = SignedDuration::from_secs(60);
 
-pub(super) const NO_WRITER: &str = "the controller of game days ended in the middle, and with it whoever knew which writes were acknowledged";
+pub(super) const NO_WRITER: &str = "The test writer was lost during the run, usually because the game day controller \
+     restarted. Start a new run.";
 
-const NO_CLUSTER: &str = "the cluster was deleted before its writes were compared";
+const NO_CLUSTER: &str = "The cluster was deleted before the test writes were verified.";
 
-/// The run ends before its end: it was refused if it broke nothing yet.
+/// Ends the run early: Refused if no drill has started, otherwise Aborted.
 pub(super) fn early(seen: &Observed, status: GameDayRunStatus, why: String) -> Next {
     let verdict = if status.drills.is_empty() {
         Verdict::Refused
@@ -29,8 +30,8 @@ pub(super) fn early(seen: &Observed, status: GameDayRunStatus, why: String) -> N
     because(seen, status, verdict, why)
 }
 
-/// A drill did not go as expected. Where somebody changed the spec of the cluster since it
-/// began, that may be why, and nothing was shown.
+/// Fails the run because a drill missed its expectations. If the cluster's spec changed during the
+/// drill, that may be the cause, so the run is aborted instead.
 pub(super) fn unexpected(
     seen: &Observed,
     cluster: &Cluster,
@@ -43,13 +44,16 @@ pub(super) fn unexpected(
         .and_then(|drill| drill.generation_before);
     if before.is_some_and(|before| before != cluster.generation) {
         let name = &seen.run.spec.run.cluster;
-        let why = format!("somebody changed the spec of {name} meanwhile, which may be why: {why}");
+        let why = format!(
+            "The result is inconclusive because the spec of cluster {name} changed during the \
+             drill. {why}"
+        );
         return early(seen, status, why);
     }
     because(seen, status, Verdict::Fail, why)
 }
 
-/// The run ends, for this reason. Whatever is broken is undone first.
+/// Sets the verdict and enters the Undoing phase, which reverts any remaining faults.
 pub(super) fn because(
     seen: &Observed,
     mut status: GameDayRunStatus,
@@ -72,13 +76,13 @@ pub(super) fn because(
     Next::look_again(status, seen)
 }
 
-/// With the command that does the same again.
+/// Builds a finding with the command that reproduces it.
 fn finding(seen: &Observed, drill: Option<&DrillRecord>, text: String) -> Finding {
     let GameDayRunSpec { game_day, seed, .. } = &seen.run.spec;
     let drill = drill.map(|drill| drill.name.clone());
     let repeat = game_day.as_ref().zip(drill.as_ref()).map(|(day, drill)| {
-        // Whoever is chosen follows from the seed and the number of the drill, and there
-        // it is the first.
+        // The target replica depends on the seed plus the drill's index. A drill run alone has
+        // index 0, so add the index to the seed.
         let mut before = seen.run.spec.run.drills.iter();
         let before = before
             .position(|one| one.name == *drill)
@@ -102,15 +106,15 @@ pub(super) fn undo(seen: &Observed, mut status: GameDayRunStatus) -> Next {
     }
     let over = over_by(seen, &status);
     let is_in_time = over.is_some_and(|over| seen.now < over.at);
-    // What ends at once is not waited for where nobody answers.
+    // Do not wait for an unreachable agent if the fault was instantaneous.
     let has_timer = over.is_some_and(|over| over.has_timer);
     let (mut broken, mut silent) = (None, Vec::new());
     for instance in seen.instances() {
         match &instance.agent {
             Agent::Says(faults) if !faults.active.iter().any(|id| is_of(&seen.run.uid, id)) => {}
-            // It ends what is asked no more, and has not told that yet.
+            // The request was withdrawn, but the operator has not confirmed that yet.
             Agent::Says(_) if instance.name == OPERATOR => silent.push(OPERATOR),
-            // It has had its time, and goes on trying by itself.
+            // The deadline has passed. The agent keeps retrying on its own.
             Agent::Says(_) if over.is_some() && !is_in_time => silent.push(&instance.name),
             Agent::Says(_) => broken = Some(&instance.name),
             Agent::Silent if has_timer => silent.push(instance.name.as_str()),
@@ -132,7 +136,8 @@ pub(super) fn undo(seen: &Observed, mut status: GameDayRunStatus) -> Next {
     }
     if !silent.is_empty() {
         let text = format!(
-            "nobody confirmed that everything is undone in {}, and its time has run out: look at the agent's log",
+            "Timed out waiting for {} to confirm that all faults were reverted. A fault may \
+             still be active; check the Pod logs.",
             silent.join(", ")
         );
         status.findings.push(finding(seen, None, text));
@@ -146,15 +151,15 @@ pub(super) fn undo(seen: &Observed, mut status: GameDayRunStatus) -> Next {
     Next::look_again(status, seen)
 }
 
-/// When nothing can be broken any more.
+/// The time by which all faults should have ended.
 #[derive(Clone, Copy)]
 struct Over {
     at: Timestamp,
-    /// It lasts until then, unless somebody ends it.
+    /// The fault has a duration and stays active until it expires or is reverted.
     has_timer: bool,
 }
 
-/// Of the last drill's faults; `None` if there was none.
+/// Returns the deadline of the latest drill's faults, or `None` if there are none.
 fn over_by(seen: &Observed, status: &GameDayRunStatus) -> Option<Over> {
     let template = Template::read(&seen.run.spec.run, silence(seen)).ok()?;
     let record = status.drills.last()?;
@@ -168,7 +173,7 @@ fn over_by(seen: &Observed, status: &GameDayRunStatus) -> Option<Over> {
 
 pub(super) fn verify(seen: &Observed, mut status: GameDayRunStatus) -> Next {
     match &seen.writer {
-        // Whoever deleted the run does not wait for its report.
+        // A deleted run skips verification, because it gets no report.
         Writer::Writes(_) if !seen.run.is_deleted && seen.cluster.is_some() => {
             return Next::act(status, Action::Compare);
         }
@@ -186,8 +191,7 @@ pub(super) fn verify(seen: &Observed, mut status: GameDayRunStatus) -> Next {
     Next::look_again(status, seen)
 }
 
-/// What does not hold fails any run. What nobody could tell proves nothing, and a run
-/// that proved nothing has not passed.
+/// A violated invariant fails any run. An inconclusive one changes Pass to Invalid.
 fn weigh(seen: &Observed, status: &mut GameDayRunStatus, found: &Found) {
     let Found { writes, invariants } = found;
     let (mut told, mut verdict) = (Vec::new(), status.verdict);
@@ -211,8 +215,8 @@ fn weigh(seen: &Observed, status: &mut GameDayRunStatus, found: &Found) {
     status.verdict = verdict;
 }
 
-/// In which a write of this moment was lost: the first drill that ended after it. Later
-/// ones found it lost already.
+/// Attributes a lost write to the first drill that ended after it was acknowledged, or else to the
+/// last drill.
 fn drill_of<'s>(status: &'s GameDayRunStatus, since: Option<&Time>) -> Option<&'s DrillRecord> {
     let ended_after = |drill: &&DrillRecord| {
         let ended = drill.healthy_at.as_ref();

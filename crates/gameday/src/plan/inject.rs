@@ -1,6 +1,5 @@
-//! A wave of faults that stands in the status: each is injected until it is seen to
-//! bite. What does not bite in time makes the drill invalid: a test in which nothing
-//! happened is not one that passed. Never takes an answer for the effect.
+//! The Injecting phase: retries each recorded fault until its effect is observed. A successful
+//! response is not enough. A fault that has no effect in time makes the drill Invalid.
 
 use api::{DrillRecord, FaultRecord, GameDayRunStatus, Phase, Verdict};
 use jiff::SignedDuration;
@@ -12,7 +11,7 @@ use crate::drill::{Drill, How};
 use crate::guards;
 use crate::observed::{Agent, Cluster, Instance, Observed};
 
-/// After this nothing is injected any more.
+/// How long to retry an injection.
 const BITES_WITHIN: SignedDuration = SignedDuration::from_secs(30);
 
 pub(super) fn inject(
@@ -45,7 +44,7 @@ pub(super) fn inject(
     };
     if seen.now > fault.planned_at.0 + BITES_WITHIN {
         let why = format!(
-            "{name} did not bite {}, so nothing was shown",
+            "Drill {name} is inconclusive: its fault had no effect on {}.",
             fault.instance
         );
         return end::because(seen, status, Verdict::Invalid, why);
@@ -57,7 +56,7 @@ pub(super) fn inject(
             return end::early(
                 seen,
                 status,
-                format!("{name} has hit nobody yet, and {why}"),
+                format!("Drill {name} was aborted before fault injection. {why}"),
             );
         }
     }
@@ -65,17 +64,17 @@ pub(super) fn inject(
     Next::act(status, action)
 }
 
-/// Whether something else happened between a plan and its first effect.
+/// Whether the cluster changed between planning a wave of faults and its first observed effect.
 enum Overtaken {
     No,
-    /// Something happened, and this wave may be why: an order may have reached whoever
-    /// does not answer.
+    /// The cluster changed, but this wave may be the cause: an unreachable target may have received
+    /// the request.
     Unclear,
     By(String),
 }
 
-/// One more fault on top of another reaches further than anybody allowed: the replica that
-/// was meant may be the primary by now. Once a wave bites, it is what happens.
+/// A fault on top of an unrelated failure could exceed the allowed blast class: the target replica
+/// may be the primary by now. Once a wave takes effect, changes are attributed to it.
 fn overtaken(seen: &Observed, cluster: &Cluster, drill: &Drill, record: &DrillRecord) -> Overtaken {
     let planned = record.faults.last().map(|fault| &fault.planned_at);
     let is_hit = |fault: &FaultRecord| fault.injected_at.is_some();
@@ -85,11 +84,11 @@ fn overtaken(seen: &Observed, cluster: &Cluster, drill: &Drill, record: &DrillRe
         return Overtaken::No;
     }
     let (before, now) = (record.primary_before.as_str(), cluster.primary.as_deref());
-    // Between the waves of a drill the primary may change.
+    // The primary may legitimately change between the waves of a drill.
     let is_another = now != Some(before) && !record.faults.iter().any(is_hit);
     let another = is_another.then(|| {
-        let now = now.unwrap_or("nobody");
-        format!("{now} is the primary now, and no longer {before}")
+        let now = now.unwrap_or("none");
+        format!("The primary changed from {before} to {now}.")
     });
     match another.or_else(|| guards::unsteady(seen, cluster)) {
         None => Overtaken::No,
@@ -98,7 +97,7 @@ fn overtaken(seen: &Observed, cluster: &Cluster, drill: &Drill, record: &DrillRe
     }
 }
 
-/// Whether nothing can have reached it that is not seen to bite.
+/// Whether a fault with no observed effect is certain not to have been injected.
 fn is_untouched(how: How, fault: &FaultRecord, seen: &Observed) -> bool {
     match how.of(&fault.instance) {
         How::DeletePod | How::EvictPod => true,
@@ -110,13 +109,13 @@ fn is_untouched(how: How, fault: &FaultRecord, seen: &Observed) -> bool {
     }
 }
 
-/// Of one fault; the same in every attempt.
+/// Returns a fault's ID, which is stable across retries.
 pub(super) fn id(seen: &Observed, drill: &str, fault: &FaultRecord) -> String {
     format!("{}/{drill}/{}", seen.run.uid, fault.instance)
 }
 
-/// Whether it is the id of a fault of this run: another one for the same cluster may be
-/// under way while this one ends.
+/// Whether a fault ID belongs to the run with this UID. Another run may be active on the same
+/// cluster while this one ends.
 pub fn is_of(run: &str, id: &str) -> bool {
     let rest = id.strip_prefix(run);
     rest.is_some_and(|rest| rest.starts_with('/'))
@@ -152,7 +151,7 @@ fn action(how: How, fault: &FaultRecord, id: String, cluster: &Cluster) -> Actio
     }
 }
 
-/// Whoever wrote the drill does not say how large a volume is.
+/// Adds the cluster's volume size, which the drill does not specify, to a disk fill fault.
 const fn of_size(mut fault: Fault, size: u64) -> Fault {
     if let Fault::Fill { volume_bytes, .. } = &mut fault {
         *volume_bytes = size;
@@ -160,8 +159,8 @@ const fn of_size(mut fault: Fault, size: u64) -> Fault {
     fault
 }
 
-/// Whether its effect is there, whoever caused it. A process that is asked to end may take
-/// its time.
+/// Whether the fault's effect is visible, regardless of its cause. A process that is still shutting
+/// down counts.
 fn bites(how: How, fault: &FaultRecord, id: &str, instance: &Instance) -> bool {
     let how = how.of(&fault.instance);
     match (how, &instance.agent) {
@@ -179,7 +178,7 @@ fn bites(how: How, fault: &FaultRecord, id: &str, instance: &Instance) -> bool {
     }
 }
 
-/// Whether nothing of it is left: another Pod or process is there, or its time is over.
+/// Whether the fault is no longer active, or the targeted Pod or process has been replaced.
 pub(super) fn is_over(how: How, fault: &FaultRecord, id: &str, instance: &Instance) -> bool {
     let how = how.of(&fault.instance);
     match (how, &instance.agent) {
@@ -198,7 +197,7 @@ pub(super) fn is_over(how: How, fault: &FaultRecord, id: &str, instance: &Instan
     }
 }
 
-/// Such a fault is over when another process is there.
+/// Such a fault ends when a replacement process is running.
 const fn ends_a_process(how: How) -> bool {
     match how {
         How::Agent(Fault::Kill | Fault::Stop)
@@ -222,7 +221,7 @@ const fn ends_a_process(how: How) -> bool {
     }
 }
 
-/// Whether nobody put back what was changed.
+/// Whether the operator failed to revert changed settings before the fault expired.
 pub(super) fn is_neglected(id: &str, instance: &Instance) -> bool {
     match &instance.agent {
         Agent::Says(faults) => faults.neglected.iter().any(|neglected| neglected == id),

@@ -1,5 +1,5 @@
-//! After the fault: the times of the way back, the next wave, and in the end the
-//! hypothesis. A cluster that did not do what was expected is not broken any further.
+//! The Recovering phase: records milestones, starts the next wave of faults and finally checks the
+//! hypothesis. No further faults are injected after a failed expectation.
 
 use api::{DrillRecord, GameDayRunStatus, Phase, PrimaryAfterwards, Verdict, Writes};
 use jiff::{SignedDuration, Timestamp};
@@ -12,7 +12,7 @@ use crate::observed::{Cluster, Observed, Writer};
 use crate::period::written;
 use crate::{guards, waves};
 
-/// Healthy for so long is recovered, and not only between two troubles.
+/// How long the cluster must stay Healthy to count as recovered.
 const SETTLED: SignedDuration = SignedDuration::from_secs(10);
 
 pub(super) fn recover(
@@ -38,7 +38,7 @@ pub(super) fn recover(
     let lasting = record.faults.iter().find(|fault| fault.undone_at.is_none());
     let trouble = match lasting {
         Some(fault) => Some(format!(
-            "{} is still broken in {}",
+            "The fault of drill {} is still active on {}.",
             record.name, fault.instance
         )),
         None => guards::left_alone(seen).or_else(|| guards::unsteady(seen, cluster)),
@@ -46,7 +46,10 @@ pub(super) fn recover(
     if let Some(why) = trouble {
         let within = drill.expected.recovered_within;
         if seen.now > ended(drill, record) + within {
-            let why = format!("not Healthy again within {}: {why}", written(within));
+            let why = format!(
+                "The cluster did not recover within {}. {why}",
+                written(within)
+            );
             return end::unexpected(seen, cluster, status, why);
         }
         status.steady_since = None;
@@ -59,7 +62,7 @@ pub(super) fn recover(
     go_on(seen, cluster, drill, status)
 }
 
-/// Recovered: the next wave, or the end of the drill.
+/// After recovery, starts the next wave or completes the drill.
 fn go_on(seen: &Observed, cluster: &Cluster, drill: &Drill, mut status: GameDayRunStatus) -> Next {
     let Some(record) = status.drills.last_mut() else {
         return Next::look_again(status, seen);
@@ -72,7 +75,7 @@ fn go_on(seen: &Observed, cluster: &Cluster, drill: &Drill, mut status: GameDayR
             status.steady_since = None;
             return Next::look_again(status, seen);
         }
-        // Something is away that was there a moment ago: it is not settled after all.
+        // The next target has become unavailable, so the cluster is not stable yet.
         Err(_) => {
             status.steady_since = None;
             return Next::look_again(status, seen);
@@ -84,18 +87,18 @@ fn go_on(seen: &Observed, cluster: &Cluster, drill: &Drill, mut status: GameDayR
     let mut surprises = surprises(&drill.expected, record);
     surprises.extend(neglected(seen, record));
     if !surprises.is_empty() {
-        return end::unexpected(seen, cluster, status, surprises.join("; "));
+        return end::unexpected(seen, cluster, status, surprises.join(" "));
     }
     if let Some(why) = cut_short(drill, record) {
         return end::because(seen, status, Verdict::Invalid, why);
     }
     record.verdict = Some(Verdict::Pass);
-    status.why = Some(format!("{} went as expected", record.name));
+    status.why = Some(format!("Drill {} passed.", record.name));
     status.phase = Phase::Steadying;
     Next::look_again(status, seen)
 }
 
-/// What became of the writes since the drill began.
+/// Stores the write statistics since the start of the drill.
 pub(super) fn count(seen: &Observed, record: &mut DrillRecord) {
     if let Writer::Writes(tally) = &seen.writer {
         record.writes = Some(tally.writes);
@@ -103,7 +106,7 @@ pub(super) fn count(seen: &Observed, record: &mut DrillRecord) {
     }
 }
 
-/// Settings that somebody changes are put back by the operator, and not by a timer.
+/// Reports changed settings that the agent's timer reverted because the operator did not.
 fn neglected(seen: &Observed, record: &DrillRecord) -> Vec<String> {
     let faults = record.faults.iter().filter(|fault| {
         let instance = seen.instance(&fault.instance);
@@ -111,12 +114,12 @@ fn neglected(seen: &Observed, record: &DrillRecord) -> Vec<String> {
     });
     let instances = faults.map(|fault| &fault.instance);
     instances
-        .map(|instance| format!("nobody put the settings of {instance} back"))
+        .map(|instance| format!("The operator did not revert the changed settings on {instance}."))
         .collect()
 }
 
-/// What the operator was to suffer for a time ended before: another cluster needed it, its
-/// process ended, or somebody took it back. It has shown little.
+/// Reports a timed operator fault that ended early, which makes the drill inconclusive. Either
+/// another cluster needed the operator, the process exited, or the request was withdrawn.
 fn cut_short(drill: &Drill, record: &DrillRecord) -> Option<String> {
     let lasts = match drill.how {
         How::Operator(
@@ -124,13 +127,13 @@ fn cut_short(drill: &Drill, record: &DrillRecord) -> Option<String> {
             | OperatorFault::SlowApi { .. }
             | OperatorFault::ConflictApi { .. },
         ) => drill.how.lasts(),
-        // They end when they have bitten.
+        // These end once they have taken effect.
         How::Operator(
             OperatorFault::CrashBeforeWrite
             | OperatorFault::CrashAfterWrite
             | OperatorFault::LoseLease,
         )
-        // What mends an instance may end them as well.
+        // Repairing the instance may legitimately end these early.
         | How::DeletePod
         | How::EvictPod
         | How::Agent(_) => return None,
@@ -142,15 +145,15 @@ fn cut_short(drill: &Drill, record: &DrillRecord) -> Option<String> {
         .as_ref()?
         .0
         .duration_since(fault.planned_at.0);
-    // Both are whole seconds.
+    // Allow for both timestamps being truncated to seconds.
     let is_short = lasted + SignedDuration::from_secs(1) < lasts;
     is_short.then(|| {
         let (name, lasted, lasts) = (&record.name, written(lasted), written(lasts));
-        format!("{name} ended after {lasted} of {lasts}, so it has shown little")
+        format!("Drill {name} is inconclusive: its fault ended after {lasted} of {lasts}.")
     })
 }
 
-/// When the last fault was over, or has to be.
+/// The actual or scheduled end of the last fault.
 fn ended(drill: &Drill, record: &DrillRecord) -> Timestamp {
     let ends = record.faults.iter().map(|fault| match &fault.undone_at {
         Some(undone) => undone.0,
@@ -159,7 +162,7 @@ fn ended(drill: &Drill, record: &DrillRecord) -> Timestamp {
     ends.max().unwrap_or(Timestamp::MIN)
 }
 
-/// What is seen for the first time of the way back.
+/// Records when detection, the failover decision and promotion are first observed.
 pub(super) fn mark(seen: &Observed, cluster: &Cluster, record: &mut DrillRecord) {
     let primary = cluster.primary.as_ref();
     let decided = cluster.is_changing || cluster.epoch > record.epoch_before;
@@ -179,18 +182,18 @@ pub(super) fn mark(seen: &Observed, cluster: &Cluster, record: &mut DrillRecord)
     }
 }
 
-/// Where the drill did not go as its hypothesis says, a sentence each.
+/// Returns one message for each unmet expectation.
 fn surprises(expected: &Expected, record: &DrillRecord) -> Vec<String> {
     let before = &record.primary_before;
     let stayed = record.primary_after.as_ref() == Some(before);
     let primary = match expected.primary {
         PrimaryAfterwards::Changes if record.promoted_at.is_none() => Some(format!(
-            "{before} is still the primary, and another was expected"
+            "Expected a new primary, but {before} is still the primary."
         )),
         PrimaryAfterwards::Stays if !stayed => {
-            let after = record.primary_after.as_deref().unwrap_or("nobody");
+            let after = record.primary_after.as_deref().unwrap_or("none");
             Some(format!(
-                "{after} is the primary now, and {before} was expected to stay it"
+                "The primary changed unexpectedly from {before} to {after}."
             ))
         }
         PrimaryAfterwards::Changes | PrimaryAfterwards::Stays | PrimaryAfterwards::Either => None,
@@ -199,14 +202,14 @@ fn surprises(expected: &Expected, record: &DrillRecord) -> Vec<String> {
     primary.into_iter().chain(writes).collect()
 }
 
-/// Where writes were away for longer than was expected.
+/// Reports write downtime above the expected maximum.
 pub(super) fn outage(expected: &Expected, writes: Writes) -> Option<String> {
     let most = expected.writes_unavailable_at_most;
     let unavailable = writes.unavailable_milliseconds;
     let too_long = i128::from(unavailable) > most.as_millis();
     too_long.then(|| {
         format!(
-            "no write went through for {unavailable} ms, and {} was expected at most",
+            "Writes were unavailable for {unavailable} ms (limit {}).",
             written(most)
         )
     })

@@ -1,6 +1,5 @@
-//! Steady state first: a cluster that is in trouble by itself shows nothing about a
-//! fault, and must not get another one. Never begins a drill in the pass in which the
-//! cluster was first seen steady.
+//! The Steadying phase: waits for a healthy, writable cluster before each drill and after the last.
+//! A fault in a cluster that is already unhealthy would be unsafe and inconclusive.
 
 use api::{DrillRecord, FaultRecord, GameDayRunStatus, Phase, Verdict};
 use jiff::{SignedDuration, Timestamp};
@@ -14,7 +13,7 @@ use crate::observed::{Cluster, Observed, Writer};
 use crate::period::written;
 use crate::waves;
 
-/// A cluster that is not steady for so long will not be by waiting.
+/// How long to wait for a steady cluster before ending the run.
 const PATIENCE: SignedDuration = SignedDuration::from_mins(30);
 
 pub(super) fn steady(seen: &Observed, permit: &Permit<'_>, mut status: GameDayRunStatus) -> Next {
@@ -51,33 +50,34 @@ pub(super) fn steady(seen: &Observed, permit: &Permit<'_>, mut status: GameDayRu
     let since = status.steady_since.get_or_insert_with(|| now(seen));
     let begins = since.0 + template.steady_for;
     if seen.now < begins {
-        let what = next.map_or("the run ends".to_owned(), |next| {
-            format!("{} begins", next.name)
+        let what = next.map_or("The run ends".to_owned(), |next| {
+            format!("Drill {} starts", next.name)
         });
-        status.why = Some(format!("{what} at {begins}"));
+        status.why = Some(format!("{what} at {begins}."));
         let step = Step::Wait(begins.min(seen.now + super::SOON));
         return Next { status, step };
     }
     let Some(drill) = next else {
-        let why = "everything went as expected".to_owned();
+        let why = "All drills passed.".to_owned();
         return end::because(seen, status, Verdict::Pass, why);
     };
     status.drills.push(record(drill, faults, cluster));
     status.phase = Phase::Injecting;
     status.steady_since = None;
-    status.why = Some(format!("{} is under way", drill.name));
+    status.why = Some(format!("Drill {} is in progress.", drill.name));
     Next::look_again(status, seen)
 }
 
-/// What happens until the next drill begins counts for the last one: why that did not go
-/// as expected after all.
+/// Reports a failure after a drill passed. Problems count against a drill until the next starts.
 fn relapse(seen: &Observed, permit: &Permit<'_>, status: &mut GameDayRunStatus) -> Option<String> {
     let Permit { cluster, template } = permit;
     let Drill { name, expected, .. } = template.last(status)?;
     if let Writer::Writes(tally) = &seen.writer
         && let Some(outage) = outage(expected, tally.writes)
     {
-        return Some(format!("after {name} had gone as expected, {outage}"));
+        return Some(format!(
+            "Drill {name} failed after initial recovery. {outage}"
+        ));
     }
     let Some(why) = unsteady(seen, cluster) else {
         status.unsteady_since = None;
@@ -85,17 +85,18 @@ fn relapse(seen: &Observed, permit: &Permit<'_>, status: &mut GameDayRunStatus) 
     };
     let within = expected.recovered_within;
     let unsteady = status.unsteady_since.get_or_insert_with(|| now(seen)).0;
-    // One that is steady now and then does not recover either.
+    // The second limit catches a flapping cluster, which keeps resetting the first.
     let limits = [(Some(unsteady), within), (begun(status), PATIENCE)];
     let mut limits = limits.into_iter();
     let (_, most) = limits.find(|(since, most)| since.is_some_and(|at| seen.now > at + *most))?;
     Some(format!(
-        "after {name} had gone as expected, it was not steady again within {}: {why}",
+        "Drill {name} failed after initial recovery. The cluster did not stabilize within {}. \
+         {why}",
         written(most)
     ))
 }
 
-/// The drill that was over is not.
+/// Withdraws the latest drill's Pass verdict and ends the run.
 fn reopen(seen: &Observed, cluster: &Cluster, mut status: GameDayRunStatus, why: String) -> Next {
     if let Some(record) = status.drills.last_mut() {
         (record.verdict, record.healthy_at) = (None, None);
@@ -104,7 +105,7 @@ fn reopen(seen: &Observed, cluster: &Cluster, mut status: GameDayRunStatus, why:
     end::unexpected(seen, cluster, status, why)
 }
 
-/// Since when it is waited for a steady cluster.
+/// The time at which the run started waiting for a steady cluster.
 fn begun(status: &GameDayRunStatus) -> Option<Timestamp> {
     let last = status.drills.last();
     let last = last.and_then(|drill| drill.healthy_at.as_ref());
@@ -113,7 +114,11 @@ fn begun(status: &GameDayRunStatus) -> Option<Timestamp> {
 
 fn not_yet(seen: &Observed, mut status: GameDayRunStatus, why: String) -> Next {
     if begun(&status).is_some_and(|since| seen.now > since + PATIENCE) {
-        return end::early(seen, status, format!("it was never steady: {why}"));
+        return end::early(
+            seen,
+            status,
+            format!("Timed out waiting for a stable cluster. {why}"),
+        );
     }
     status.steady_since = None;
     status.why = Some(why);

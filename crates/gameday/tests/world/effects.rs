@@ -1,9 +1,9 @@
-//! What faults do to an instance of the small world.
+//! The effects of faults on a model instance.
 
 use jiff::{SignedDuration, Timestamp};
 use wire::Fault;
 
-/// Whether an instance can neither write nor acknowledge with it.
+/// Whether the fault keeps an instance from writing and acknowledging.
 pub fn keeps_from_serving(fault: Fault) -> bool {
     match fault {
         Fault::Kill
@@ -15,7 +15,7 @@ pub fn keeps_from_serving(fault: Fault) -> bool {
     }
 }
 
-/// The operator has seen it after a few seconds.
+/// The operator reverts changed settings after five seconds.
 pub fn is_put_back((_, fault, until): &(String, Fault, Timestamp), now: Timestamp) -> bool {
     let begun = *until - SignedDuration::from_secs(i64::from(fault.seconds()));
     matches!(fault, Fault::Change { .. }) && now >= begun + SignedDuration::from_secs(5)

@@ -1,6 +1,6 @@
-//! A small world: one cluster of three instances with its agents, a writer, and an API
-//! server that keeps a run as JSON. It performs what is planned, refuses as the real
-//! ones do, and complains when something is broken that the status does not tell of.
+//! A model of a three-instance cluster, its agents, a test writer and an API server that stores one
+//! run as JSON. It executes planned actions, enforces their preconditions, and panics if a fault is
+//! not recorded in the status.
 
 #![allow(
     clippy::unwrap_used,
@@ -8,24 +8,24 @@
     clippy::struct_excessive_bools,
     unreachable_pub,
     dead_code,
-    reason = "each test is a crate that uses its part of the world"
+    reason = "each test crate uses only part of the model"
 )]
 
+mod actions;
 mod effects;
 mod operator;
 
 use std::fmt::Write;
 
 use api::{GameDayRunSpec, GameDayRunStatus, Invariant, Writes};
-use gameday::drill::OPERATOR;
 use gameday::observed::{
     Agent, Allowed, Cluster, Consent, Elsewhere, Found, Instance, Mode, Observed, Pod, Run, Tally,
     Writer,
 };
-use gameday::{Action, Step, plan};
+use gameday::{Step, plan};
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use wire::{Fault, Faults, Injection};
+use wire::{Fault, Faults};
 
 use effects::{is_put_back, keeps_from_serving};
 use operator::Operator;
@@ -34,7 +34,7 @@ pub const KILL: &str = r#"[{"name": "kill", "scenario": "KillMysqld", "target": 
 pub const FAIL: &str = r#"[{"name": "fail", "scenario": "FailApi", "lasts": "2m"}]"#;
 pub const FREEZE: &str = r#"[{"name": "freeze", "scenario": "FreezeMysqld", "lasts": "2m"}]"#;
 
-/// An instance, and when it is back after it was hit.
+/// A model instance.
 #[derive(Debug, Clone)]
 pub struct Server {
     pub name: String,
@@ -49,36 +49,36 @@ pub struct Server {
 #[derive(Debug, Clone)]
 pub struct World {
     pub now: Timestamp,
-    /// When the run was.
+    /// The run's creation time.
     pub created: Timestamp,
     pub spec: GameDayRunSpec,
     pub is_deleted: bool,
-    /// So is everything around it.
+    /// The run's namespace is being deleted.
     pub is_namespace_ending: bool,
     pub is_held: bool,
     pub is_gone: bool,
     pub stored: String,
     pub allowed: Allowed,
     pub servers: Vec<Server>,
-    /// So many of them there should be.
+    /// The desired number of instances.
     pub replicas: usize,
     pub mode: Mode,
-    /// Rises when somebody changes the spec.
+    /// Increases with each spec change.
     pub generation: i64,
     pub silence: SignedDuration,
-    /// Where whoever runs it lets game days of this cluster break it.
+    /// Present if operator faults are allowed.
     pub operator: Option<Operator>,
     pub primary: usize,
     pub epoch: u64,
-    /// How long an instance is away that was hit at once.
+    /// An instance's downtime after an instantaneous fault.
     pub away: SignedDuration,
-    /// Nobody takes the place of a primary that is away.
+    /// A failed primary is not replaced.
     pub never_fails_over: bool,
-    /// Injections are answered, and nothing happens.
+    /// Fault requests succeed but have no effect.
     pub never_bites: bool,
-    /// What somebody changed stays changed.
+    /// The operator does not revert changed settings.
     pub never_puts_back: bool,
-    /// What an agent broke stays broken, whatever it is told.
+    /// Agents fail to revert their faults.
     pub never_undoes: bool,
     /// The agent of this instance does not answer.
     pub silent: Option<usize>,
@@ -87,11 +87,11 @@ pub struct World {
     pub writer: Option<Writes>,
     pub is_account_changed: bool,
     pub compared: bool,
-    /// One that was answered at this moment is not there.
+    /// A write acknowledged at this time is lost.
     pub loses_a_write: Option<Timestamp>,
     pub last_acknowledged: Timestamp,
     pub longest: (i64, Option<Timestamp>),
-    /// What was broken, a line each.
+    /// One line per injected fault.
     pub broken: Vec<String>,
 }
 
@@ -159,7 +159,7 @@ impl World {
         serde_json::from_str(&self.stored).unwrap()
     }
 
-    /// One second of everything but the controller.
+    /// Advances everything except the controller by one second.
     pub fn pass_a_second(&mut self) {
         self.now += SignedDuration::from_secs(1);
         let now = self.now;
@@ -260,7 +260,7 @@ impl World {
                 mode: self.mode,
                 silence: self.silence,
                 situation: if healthy { "Healthy" } else { "Degraded" }.to_owned(),
-                why: "an instance is away".to_owned(),
+                why: "An instance is down.".to_owned(),
                 is_ready: healthy,
                 primary: Some(primary.clone()),
                 epoch: self.epoch,
@@ -297,7 +297,7 @@ impl World {
         let invariant = Invariant {
             name: "NoAcknowledgedLost".to_owned(),
             holds: Some(lost.is_none()),
-            why: format!("{missing} of them are missing"),
+            why: format!("{missing} writes were lost."),
             since: lost.map(Time),
         };
         Found {
@@ -320,139 +320,13 @@ impl World {
         }
     }
 
-    /// Performs a step; a line about it.
-    pub fn act(&mut self, action: Action) -> String {
-        match action {
-            Action::Record(status) => {
-                let why = status.why.as_ref().map(|why| format!(": {why}"));
-                self.stored = serde_json::to_string(&status).unwrap();
-                format!("record {:?}{}", status.phase, why.unwrap_or_default())
-            }
-            Action::Hold => {
-                self.is_held = true;
-                "hold".to_owned()
-            }
-            Action::LetGo => {
-                self.is_held = false;
-                "let go".to_owned()
-            }
-            Action::StartWriter => {
-                self.writer.get_or_insert_default();
-                "write".to_owned()
-            }
-            Action::Compare => {
-                self.compared = true;
-                "compare".to_owned()
-            }
-            Action::DeletePod { instance, uid } | Action::EvictPod { instance, uid } => {
-                self.told_of(&instance, &uid);
-                let ordinal = self.ordinal(&instance);
-                let back_at = self.now + self.away;
-                let server = &mut self.servers[ordinal];
-                if format!("pod-{ordinal}-{}", server.pod) == uid && !self.never_bites {
-                    server.pod += 1;
-                    server.life += 1;
-                    server.back_at = back_at;
-                    server.active.clear();
-                    self.broken.push(format!("delete {instance}"));
-                }
-                format!("delete {instance}")
-            }
-            Action::Inject {
-                instance,
-                injection,
-            } => self.inject(&instance, injection),
-            Action::Undo { instance } => {
-                let ordinal = self.ordinal(&instance);
-                let server = &mut self.servers[ordinal];
-                if !self.never_undoes {
-                    let undone = server.active.drain(..).map(|fault| fault.0);
-                    server.over.extend(undone);
-                }
-                format!("undo {instance}")
-            }
-            Action::AskOperator(injection) => {
-                self.told_of(OPERATOR, &injection.server);
-                let told = format!("{:?} {OPERATOR}", injection.fault);
-                let operator = self.operator.as_mut().unwrap();
-                if operator.asked.as_ref() != Some(&injection) {
-                    operator.asked = Some(injection);
-                    self.broken.push(told.clone());
-                }
-                told
-            }
-            Action::ReleaseOperator => {
-                self.operator.as_mut().unwrap().asked = None;
-                format!("release {OPERATOR}")
-            }
-            other
-            @ (Action::CreateRun { .. } | Action::DeleteRun { .. } | Action::RecordDay(_)) => {
-                panic!("not of a run: {other:?}")
-            }
-        }
-    }
-
-    fn inject(&mut self, instance: &str, injection: Injection) -> String {
-        self.told_of(instance, &injection.server);
-        let ordinal = self.ordinal(instance);
-        let Injection {
-            id, server, fault, ..
-        } = injection;
-        let (back_at, now) = (self.now + self.away, self.now);
-        let told = format!("{fault:?} {instance}");
-        let hit = &mut self.servers[ordinal];
-        let was = hit.over.contains(&id) || hit.active.iter().any(|active| active.0 == id);
-        if format!("life-{}", hit.life) != server || was || self.never_bites {
-            return told;
-        }
-        match fault {
-            // A process that cannot be reaped.
-            Fault::Kill | Fault::Stop if self.never_undoes => hit.active.push((id, fault, now)),
-            Fault::Kill | Fault::Stop => {
-                hit.life += 1;
-                hit.back_at = back_at;
-                hit.over.push(id);
-            }
-            Fault::Freeze { .. }
-            | Fault::Slow { .. }
-            | Fault::Fill { .. }
-            | Fault::Silence { .. }
-            | Fault::Cut { .. }
-            | Fault::Change { .. } => {
-                let until = now + SignedDuration::from_secs(i64::from(fault.seconds()));
-                hit.active.push((id, fault, until));
-            }
-        }
-        self.broken.push(told.clone());
-        told
-    }
-
-    fn ordinal(&self, instance: &str) -> usize {
-        let found = self
-            .servers
-            .iter()
-            .position(|server| server.name == instance);
-        found.unwrap()
-    }
-
-    /// Nothing is broken that is not in the status, under a finalizer.
-    fn told_of(&self, instance: &str, hits: &str) {
-        let status = self.status();
-        let mut faults = status.drills.iter().flat_map(|drill| &drill.faults);
-        let is_told = faults.any(|fault| fault.instance == instance && fault.hits == hits);
-        assert!(
-            is_told && self.is_held,
-            "untold: {instance} {hits} {status:?}"
-        );
-    }
-
     pub fn is_broken(&self) -> bool {
         let operator = self.operator.as_ref();
         operator.is_some_and(|operator| operator.active.is_some())
             || self.servers.iter().any(|server| !server.active.is_empty())
     }
 
-    /// Steps until it waits, is settled or is told the same again; a line each.
+    /// Executes and lists actions until the planner waits, finishes or repeats itself.
     pub fn settle(&mut self) -> Vec<String> {
         let (mut told, mut last) = (Vec::new(), None);
         for _ in 0..50 {
@@ -463,7 +337,7 @@ impl World {
                     told.push(self.act(action));
                 }
                 Step::Wait(until) => {
-                    assert!(until > self.now, "it waits for what has been");
+                    assert!(until > self.now, "the deadline is in the past");
                     return told;
                 }
                 Step::Settled => {
@@ -472,10 +346,10 @@ impl World {
                 }
             }
         }
-        panic!("it never rests: {told:#?}");
+        panic!("the planner did not settle: {told:#?}");
     }
 
-    /// Until the run is over; each step with its second, one that is tried again once.
+    /// Runs to completion and returns a timed transcript without retries.
     pub fn play(&mut self) -> String {
         let begun = self.now;
         let (mut story, mut before) = (String::new(), String::new());

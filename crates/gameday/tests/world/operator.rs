@@ -1,24 +1,23 @@
-//! The operator of the small world.
+//! The model's operator.
 
 use gameday::drill::OPERATOR;
 use gameday::observed::{Agent, Instance};
 use jiff::{SignedDuration, Timestamp};
 use wire::{Faults, Injection, OperatorFault};
 
-/// The operator, as far as it can be broken.
+/// The operator's fault state.
 #[derive(Debug, Clone, Default)]
 pub struct Operator {
     pub life: u32,
     pub asked: Option<Injection<OperatorFault>>,
     pub active: Option<(String, Timestamp)>,
     pub over: Vec<String>,
-    /// Another cluster needs it.
+    /// The reason for rejecting faults, such as another cluster needing the operator.
     pub unwilling: Option<String>,
 }
 
 impl Operator {
-    /// It looks once a second. One that is told to crash does so at once, and another is
-    /// there.
+    /// Polls for a fault request, once a second. A crashed operator is replaced immediately.
     pub fn pass(&mut self, now: Timestamp) {
         let is_asked = |id: &String| self.asked.as_ref().is_some_and(|asked| asked.id == *id);
         let ended = self

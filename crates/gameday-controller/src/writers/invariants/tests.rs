@@ -1,4 +1,4 @@
-//! Each invariant once kept, once broken and once not known, whole sentences included.
+//! Checks the result and message of each invariant when satisfied, violated and inconclusive.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use verify::{Answer, Attempt, Keeper, More, PROBE, Reading};
 
 use super::*;
 
-/// Writes 1, 2, 3 …, each answered OK by the server with this letter.
+/// Builds writes 1, 2, 3, …, each acknowledged by the server with the corresponding letter.
 fn history(servers: &str) -> Keeper {
     let mut keeper = Keeper::begin(None, None, 0).unwrap();
     for (id, server) in (1..).zip(servers.chars()) {
@@ -42,7 +42,7 @@ fn copy(address: &str, standing: Standing, ids: &[u64]) -> Copy {
     }
 }
 
-/// A line each.
+/// Returns one line per invariant.
 fn told(servers: &str, changes: Option<u64>, copies: &[Copy]) -> Vec<String> {
     let history = history(servers).end().unwrap();
     lines(&found(&history, copies, changes, Writes::default()).invariants)
@@ -73,10 +73,12 @@ fn a_cluster_that_kept_its_word() {
     assert_eq!(
         told,
         [
-            "NoAcknowledgedLost holds: all 3 writes that were answered OK are on each of 2 instances",
-            "NothingFromNowhere holds: every row that is there is one of 3 that were tried",
-            "OneServerAtATime holds: no two writes have the same place; 2 servers said OK, one after another",
-            "InstancesAgree holds: all 3 rows of the primary are on each of 2 instances, and no other",
+            "NoAcknowledgedLost holds: All 3 acknowledged writes are present on all 2 \
+             instances.",
+            "NothingFromNowhere holds: Every row matches one of the 3 attempted writes.",
+            "OneServerAtATime holds: No writes conflict, and 2 servers acknowledged writes in \
+             sequence.",
+            "InstancesAgree holds: All 2 instances have the same 3 rows as the primary.",
         ]
     );
 }
@@ -87,10 +89,12 @@ fn a_cluster_that_broke_every_promise() {
     assert_eq!(
         told,
         [
-            "NoAcknowledgedLost is broken: 2 of 3 writes that were answered OK are lost, such as write 2, answered OK at 1970-01-01T00:00:00.000025Z by b; missing on shop-1; still on primary, shop-0",
-            "NothingFromNowhere is broken: 1 rows are there that nobody wrote, such as 9",
-            "OneServerAtATime is broken: the server that said OK changed 2 times, and the primary 1 times",
-            "InstancesAgree is broken: shop-1 lacks 2 rows that the primary has",
+            "NoAcknowledgedLost is broken: 2 of 3 acknowledged writes were lost. Example: write 2, acknowledged at 1970-01-01T00:00:00.000025Z by b; missing on shop-1; still on primary, shop-0",
+            "NothingFromNowhere is broken: Found 1 rows that match no attempted write. Example \
+             ID: 9",
+            "OneServerAtATime is broken: The server acknowledging writes changed 2 times, but \
+             the primary changed only 1 times.",
+            "InstancesAgree is broken: Instance shop-1 lacks 2 rows that the primary has.",
         ]
     );
 }
@@ -103,10 +107,12 @@ fn what_could_not_be_read_proves_nothing() {
     assert_eq!(
         told,
         [
-            "NoAcknowledgedLost is not known: none of 1 writes that were answered OK is known to be lost, but not everything could be compared: shop-1: no connection",
-            "NothingFromNowhere is not known: not everything could be compared: shop-1: no connection",
-            "OneServerAtATime is not known: no two writes have the same place; how often the primary changed is not known",
-            "InstancesAgree is not known: shop-1: no connection",
+            "NoAcknowledgedLost is not known: No loss was found among 1 acknowledged writes, \
+             but verification is incomplete: shop-1: no connection",
+            "NothingFromNowhere is not known: Verification is incomplete: shop-1: no connection",
+            "OneServerAtATime is not known: No writes conflict, but the number of primary \
+             changes is unknown.",
+            "InstancesAgree is not known: Failed to verify shop-1: no connection",
         ]
     );
 }
@@ -130,11 +136,13 @@ fn a_row_that_an_instance_alone_has_is_a_disagreement_once_the_primary_said_so_a
     };
     assert_eq!(
         agree(Ok([2].into())),
-        "InstancesAgree is broken: shop-1 has 1 rows that the primary lacks, such as 2"
+        "InstancesAgree is broken: Instance shop-1 has 1 rows that the primary lacks. Example \
+         ID: 2"
     );
     assert_eq!(
         agree(Err("no connection".to_owned())),
-        "InstancesAgree is not known: shop-1 has more rows than the primary had, which did not answer again: no connection"
+        "InstancesAgree is not known: Instance shop-1 has extra rows, and rechecking them on \
+         the primary failed: no connection"
     );
     let late = agree(Ok(BTreeSet::new()));
     assert!(late.starts_with("InstancesAgree holds"), "{late}");
