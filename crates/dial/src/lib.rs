@@ -1,7 +1,8 @@
-//! One connection to one agent: TCP to the Pod's address, mutual TLS under the
-//! instance's name, HTTP/2, JSON. What carries the bytes is a [`Dialer`]'s, so
-//! that a test may put agents in memory behind it. For every controller; what may be
-//! asked, the agent decides by the certificate. Never retries and never interprets.
+//! The client that controllers use to call an agent: JSON over HTTP/2 with mutual TLS. It connects
+//! to the Pod IP and verifies the instance's DNS name. The agent authorizes requests by client
+//! certificate. Retries are up to the caller.
+//!
+//! A [`Dialer`] provides the transport, so that tests can use in-memory agents.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -25,46 +26,46 @@ use tokio_rustls::TlsConnector;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-/// TCP, TLS and HTTP/2 together; a Pod on a lost node answers nothing.
+/// Covers the TCP, TLS and HTTP/2 handshakes. A Pod on a failed node does not respond at all.
 const CONNECT: Duration = Duration::from_secs(1);
-/// A state is a few kilobytes; a set with very many gaps may be more.
+/// Response size limit. Agent state is a few kilobytes unless a GTID set has many gaps.
 pub const BODY_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// What failed, in the words of what was being done.
+/// A failure to connect to or call an agent.
 #[derive(Debug, thiserror::Error)]
 pub enum DialError {
-    /// Certificate or name.
-    #[error("cannot prepare TLS: {0}")]
+    /// A certificate, key or server name is invalid.
+    #[error("failed to configure TLS: {0}")]
     Prepare(String),
-    /// Nothing answered in time.
-    #[error("{0} did not answer in {n} ms", n = CONNECT.as_millis())]
+    /// The connection attempt timed out.
+    #[error("connection to {0} timed out after {n} ms", n = CONNECT.as_millis())]
     Timeout(SocketAddr),
-    /// TCP or TLS.
-    #[error("cannot connect to {address}: {n}", n = words(source))]
+    /// The TCP or TLS handshake failed.
+    #[error("failed to connect to {address}: {n}", n = words(source))]
     Connect {
-        /// Where.
+        /// The agent's address.
         address: SocketAddr,
-        /// How it failed.
+        /// The underlying error.
         source: std::io::Error,
     },
-    /// HTTP.
-    #[error("cannot talk to the agent: {0}")]
+    /// The HTTP exchange failed.
+    #[error("request to the agent failed: {0}")]
     Http(#[from] hyper::Error),
-    /// Not 200.
-    #[error("the agent answered {status}: {text}")]
+    /// The response status was not 200.
+    #[error("the agent returned {status}: {text}")]
     Status {
         /// HTTP status.
         status: StatusCode,
-        /// Its body.
+        /// The response body.
         text: String,
     },
-    /// Not what `wire` says.
-    #[error("the agent's answer cannot be read: {0}")]
+    /// The body could not be read or does not match the wire format.
+    #[error("invalid response from the agent: {0}")]
     Answer(String),
 }
 
-/// rustls counts the seconds since a certificate ended: a sentence must not tick,
-/// and says what can be done.
+/// Rewords certificate validity errors. The rustls text includes the current time, which would
+/// change the cluster status on every pass, and suggests no action.
 fn words(error: &std::io::Error) -> String {
     let inner = error.get_ref().and_then(|inner| inner.downcast_ref());
     let Some(rustls::Error::InvalidCertificate(invalid)) = inner else {
@@ -73,34 +74,35 @@ fn words(error: &std::io::Error) -> String {
     let day = |time: &UnixTime| {
         let seconds = i64::try_from(time.as_secs()).unwrap_or(i64::MAX);
         OffsetDateTime::from_unix_timestamp(seconds)
-            .map_or("a day".to_owned(), |time| time.date().to_string())
+            .map_or("an unknown date".to_owned(), |time| time.date().to_string())
     };
     if let CertificateError::ExpiredContext { not_after, .. } = invalid {
         return format!(
-            "the certificate that it shows expired on {}; the one in its Secret is renewed in time, and a Pod that is made anew has it",
+            "the agent's certificate expired on {}; recreate the Pod to load the renewed \
+             certificate from its Secret",
             day(not_after)
         );
     }
     if let CertificateError::NotValidYetContext { not_before, .. } = invalid {
         return format!(
-            "the certificate that it shows is valid from {} on; the clocks of the nodes differ",
+            "the agent's certificate is not valid until {}; check the nodes for clock skew",
             day(not_before)
         );
     }
     error.to_string()
 }
 
-/// Bytes to and from an agent.
+/// A bidirectional byte stream to an agent.
 pub trait Carrier: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Carrier for T {}
 
-/// A carrier on its way.
+/// A connection attempt in progress.
 pub type Dialling = BoxFuture<'static, std::io::Result<Box<dyn Carrier>>>;
 
-/// Makes the way to an agent.
+/// Opens transports to agents.
 pub trait Dialer: Send + Sync {
-    /// To this address, where an agent with this name must answer.
+    /// Connects to `address`, where the agent must present a certificate for `name`.
     fn dial(
         &self,
         address: SocketAddr,
@@ -109,7 +111,7 @@ pub trait Dialer: Send + Sync {
     ) -> Dialling;
 }
 
-/// The network: TCP, and TLS in it.
+/// Connects with TLS over TCP.
 #[derive(Debug, Clone, Copy)]
 pub struct Network;
 
@@ -129,28 +131,28 @@ impl Dialer for Network {
     }
 }
 
-/// A connection; dropping the last clone of it closes it.
+/// A connection to an agent. Dropping the last clone closes it.
 #[derive(Clone)]
 pub struct Connection {
     sender: SendRequest<Full<Bytes>>,
     authority: String,
-    /// Cancelled when the stream on it ended: answers on it are not waited for.
+    /// Cancelled when the state stream ends, so that callers stop waiting for responses.
     pub cut: CancellationToken,
     _driver: Arc<AbortOnDropHandle<()>>,
 }
 
-/// Who calls, and whom it trusts, as PEM. Never shown: there is a key in it.
+/// PEM-encoded client credentials. Not `Debug`, because it contains a private key.
 #[derive(Clone, Copy)]
 pub struct Credentials<'a> {
-    /// The authority of the agents.
+    /// The CA certificate used to verify agents.
     pub authority: &'a str,
-    /// Our certificate.
+    /// The client certificate.
     pub certificate: &'a str,
-    /// Its key.
+    /// The client's private key.
     pub key: &'a str,
 }
 
-/// Our side of mutual TLS with the agents of one cluster.
+/// Builds the mutual TLS client configuration for the agents of one cluster.
 pub fn tls(credentials: Credentials<'_>) -> Result<Arc<ClientConfig>, DialError> {
     let Credentials {
         authority,
@@ -179,7 +181,7 @@ pub fn tls(credentials: Credentials<'_>) -> Result<Arc<ClientConfig>, DialError>
     Ok(Arc::new(config))
 }
 
-/// Connects.
+/// Opens an HTTP/2 connection to the agent `name` at `address`.
 pub async fn connect(
     dialer: &dyn Dialer,
     address: SocketAddr,
@@ -194,7 +196,7 @@ pub async fn connect(
         let (sender, driver) = http2::handshake(TokioExecutor::new(), TokioIo::new(stream)).await?;
         let driver = tokio::spawn(async move {
             if let Err(error) = driver.await {
-                tracing::debug!(%error, "connection to an agent ended");
+                tracing::debug!(%error, "agent connection closed with an error");
             }
         });
         Ok(Connection {
@@ -210,13 +212,13 @@ pub async fn connect(
 }
 
 impl Connection {
-    /// Begins a stream.
+    /// Sends a GET request and returns the streaming response body.
     pub async fn get(&self, path: &str) -> Result<Incoming, DialError> {
         let answer = self.send(Method::GET, path, Bytes::new()).await?;
         Ok(answer.into_body())
     }
 
-    /// Asks, and waits for the answer; the caller bounds the time.
+    /// Sends a JSON request and decodes the response. The caller must apply a timeout.
     pub async fn post<Q, A>(&self, path: &str, question: &Q) -> Result<A, DialError>
     where
         Q: Serialize + Sync,
@@ -285,7 +287,8 @@ mod tests {
         let said = told(1_767_400_000);
         assert!(
             said.starts_with(
-                "cannot connect to 10.0.0.1:1: the certificate that it shows expired on 2026-01-01;"
+                "failed to connect to 10.0.0.1:1: the agent's certificate expired on \
+                 2026-01-01;"
             ),
             "{said}"
         );

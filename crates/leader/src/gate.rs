@@ -1,7 +1,6 @@
-//! The one way to the API server: tells of every write, refuses every write while
-//! we do not lead, and gives up what is not answered in time. So a forgotten check
-//! elsewhere cannot write in another's term, and one lost answer holds nothing up
-//! for longer. Reads and the lease itself pass.
+//! Kubernetes client middleware that rejects writes unless this process is the leader, reports
+//! writes to an observer and applies timeouts. A missing leadership check elsewhere therefore
+//! cannot cause a write during another leader's term. Reads and Lease updates are always allowed.
 
 use std::sync::{Arc, RwLock};
 use std::task::{Context, Poll};
@@ -14,28 +13,28 @@ use tower::{BoxError, Layer, Service};
 
 use crate::lease::{NotLeading, Term};
 
-/// A request about one object is given up after this time. It may be done all
-/// the same: whoever asked looks again before it asks again.
+/// Timeout for single-object requests. A request that timed out may still have been applied, so
+/// callers read the object again before retrying.
 const ANSWER: Duration = Duration::from_secs(5);
-/// A list may be long; of a watch, only its begin is waited for.
+/// Timeout for lists, which may be large, and for establishing a watch.
 const ANSWER_LIST: Duration = Duration::from_mins(1);
 
-/// The API server took the request and never said what became of it.
+/// An API request timed out and its outcome is unknown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the API server did not answer in {} s", .0.as_secs())]
+#[error("the API server did not respond within {} s", .0.as_secs())]
 pub struct Unanswered(Duration);
 
-/// The term that all clients of this process write in.
+/// The leadership term shared by all Kubernetes clients of this process.
 #[derive(Clone)]
 pub struct CurrentTerm(Arc<RwLock<Term>>);
 
 impl CurrentTerm {
-    /// Begins with none: a standby writes nothing.
+    /// Starts with `term`, normally an inactive one so that a standby cannot write.
     pub fn new(term: Term) -> Self {
         Self(Arc::new(RwLock::new(term)))
     }
 
-    /// A new term has begun.
+    /// Replaces the current term.
     pub fn set(&self, term: Term) {
         *self
             .0
@@ -43,7 +42,7 @@ impl CurrentTerm {
             .unwrap_or_else(std::sync::PoisonError::into_inner) = term;
     }
 
-    /// Refuses once the lease may be another's.
+    /// Fails if another replica may hold the Lease.
     pub fn check(&self) -> Result<(), NotLeading> {
         self.0
             .read()
@@ -52,20 +51,20 @@ impl CurrentTerm {
     }
 }
 
-/// Whoever counts writes.
+/// Is notified of API writes, for metrics and rate limiting.
 pub trait Witness: Send + Sync {
-    /// A write is asked for.
+    /// Called before a write request is sent.
     fn asked(&self, verb: &Method, resource: &str);
-    /// An object was written.
+    /// Called after a named object was written successfully.
     fn written(&self, resource: &str, namespace: &str, name: &str);
 }
 
-/// Puts the gate in front of a client.
+/// A client layer that allows only the leader to write.
 #[derive(Clone)]
 pub struct Gate {
-    /// Whether we lead.
+    /// The current leadership term.
     pub term: CurrentTerm,
-    /// Where writes are counted.
+    /// Is notified of each write.
     pub witness: Arc<dyn Witness>,
 }
 
@@ -80,7 +79,7 @@ impl<S> Layer<S> for Gate {
     }
 }
 
-/// A client's service behind the gate.
+/// The service produced by [`LeaderOnlyLayer`].
 #[derive(Clone)]
 pub struct Gated<S> {
     inner: S,
@@ -125,7 +124,7 @@ where
                 Ok(answer) => answer.map_err(Into::into)?,
                 Err(_) => return Err(Unanswered(bound).into()),
             };
-            // What was refused changed nothing.
+            // A rejected write did not modify the object.
             if let Some(written) = written.filter(|_| answer.status().is_success()) {
                 let Written {
                     resource,
@@ -139,22 +138,22 @@ where
     }
 }
 
-/// Lists and watches name how much they want.
+/// Recognizes lists and watches by their query parameters.
 fn is_list(uri: &http::Uri) -> bool {
     let mut parts = uri.query().unwrap_or_default().split('&');
     parts.any(|part| part.starts_with("limit=") || part.starts_with("watch="))
 }
 
-/// What a request is about.
+/// The target of an API request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Path<'p> {
     resource: &'p str,
-    /// Namespace and name, of a single object.
+    /// Namespace and name, if the target is a single object.
     of: Option<(&'p str, &'p str)>,
 }
 
 impl<'p> Path<'p> {
-    /// `pods`, `db` and `shop-0` in `/api/v1/namespaces/db/pods/shop-0/status`.
+    /// Extracts `pods`, `db` and `shop-0` from `/api/v1/namespaces/db/pods/shop-0/status`.
     fn of(path: &'p str) -> Self {
         let mut parts = path.trim_start_matches('/').split('/');
         let skip = if parts.next() == Some("api") { 1 } else { 2 };
@@ -173,7 +172,7 @@ impl<'p> Path<'p> {
     }
 }
 
-/// One object, for as long as its request takes.
+/// An owned copy of the target, kept until the response arrives.
 struct Written {
     resource: String,
     namespace: String,

@@ -1,8 +1,9 @@
-//! One leader among the replicas of a controller: a Lease, six seconds long. Time is
-//! our own monotonic clock only: a holder counts from before it asked, a
-//! standby from when it saw the Lease change, so clocks of nodes may differ. A
-//! leader that lost the Lease stops at once: every write and every order asks
-//! [`Term::check`] first. Never decides anything about a cluster.
+//! Leader election with a six-second Lease.
+//!
+//! Only the local monotonic clock is used, so clock skew between nodes is harmless. The leader
+//! measures from before it sent the renewal, and a standby from when it saw the Lease change. Every
+//! API write and agent command calls [`LeaderTerm::check`] first, so a leader that lost the Lease
+//! stops immediately.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,31 +16,30 @@ use kube::{Api, Client};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// Length of the Lease.
 const LEASE_SECONDS: i32 = 6;
-/// How often the holder renews and a standby looks.
+/// How often the leader renews the Lease and a standby polls it.
 const RENEW: Duration = Duration::from_millis(1500);
-/// A request that takes longer is given up: the next one may do better.
+/// Short enough to retry a slow request.
 const REQUEST: Duration = Duration::from_secs(2);
-/// The holder stops this much before others may take over.
+/// The leader stops this long before a standby may take over.
 const MARGIN: Duration = Duration::from_secs(1);
 
-/// Whether we lead, asked before every side effect.
+/// One period of leadership, checked before every side effect.
 #[derive(Debug, Clone)]
 pub struct Term {
     began: Instant,
-    /// Milliseconds after `began` until which the Lease is ours.
+    /// When the term expires, in milliseconds after `started_at`.
     until: Arc<AtomicU64>,
     ended: CancellationToken,
 }
 
-/// Somebody else may lead by now.
+/// This process is not the leader, or can no longer be sure that it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("this process no longer holds the lease")]
+#[error("this process does not hold the leader Lease")]
 pub struct NotLeading;
 
 impl Term {
-    /// A term that has not begun: nothing may be written.
+    /// An inactive term, which allows no writes.
     pub fn none() -> Self {
         Self {
             began: Instant::now(),
@@ -48,15 +48,15 @@ impl Term {
         }
     }
 
-    /// A term without end, for tests and for one-replica development.
+    /// A term that does not expire, for tests and single-replica development.
     pub fn unlimited() -> Self {
         let term = Self::none();
         term.until.store(u64::MAX, Ordering::SeqCst);
         term
     }
 
-    /// Refuses once the Lease may be another's. Looks at the clock too: a
-    /// process that was stopped for a while finds out here.
+    /// Fails if another replica may hold the Lease. Reads the clock, so a process that was
+    /// suspended also detects the expiry.
     pub fn check(&self) -> Result<(), NotLeading> {
         let held = millis(self.began.elapsed()) < self.until.load(Ordering::SeqCst);
         if held && !self.ended.is_cancelled() {
@@ -66,7 +66,7 @@ impl Term {
         }
     }
 
-    /// Ends when the term does.
+    /// Returns a token that is cancelled when the term ends.
     pub fn ended(&self) -> CancellationToken {
         self.ended.clone()
     }
@@ -88,23 +88,23 @@ fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Takes part in the election.
+/// Acquires, renews and releases the leader Lease.
 pub struct Elector {
     api: Api<Lease>,
     name: String,
     identity: String,
-    /// The Lease as a standby last saw it change, and when.
+    /// The Lease's last resource version, and when this standby first saw it.
     seen: Option<(String, Instant)>,
 }
 
-/// What a look at the Lease came to.
+/// The result of trying to acquire or renew the Lease.
 enum Look {
     Ours,
     Others(String),
 }
 
 impl Elector {
-    /// `identity` must be unique among the replicas and lives.
+    /// `identity` must be unique across replicas and their restarts.
     pub fn new(client: Client, namespace: &str, name: &str, identity: String) -> Self {
         Self {
             api: Api::namespaced(client, namespace),
@@ -114,7 +114,7 @@ impl Elector {
         }
     }
 
-    /// Waits until we lead; `None` when asked to stop first.
+    /// Waits until this process is the leader. Returns `None` if `stop` is cancelled first.
     pub async fn acquire(&mut self, stop: &CancellationToken) -> Option<Term> {
         loop {
             let asked = Instant::now();
@@ -125,12 +125,14 @@ impl Elector {
                         ..Term::none()
                     };
                     term.extend(asked);
-                    tracing::info!(identity = self.identity, "leading");
+                    tracing::info!(identity = self.identity, "acquired the leader Lease");
                     return Some(term);
                 }
-                Ok(Ok(Look::Others(holder))) => tracing::debug!(holder, "standing by"),
-                Ok(Err(error)) => tracing::warn!(%error, "cannot read or take the lease"),
-                Err(_) => tracing::warn!("the lease did not answer in time"),
+                Ok(Ok(Look::Others(holder))) => {
+                    tracing::debug!(holder, "waiting for the leader Lease");
+                }
+                Ok(Err(error)) => tracing::warn!(%error, "failed to acquire the leader Lease"),
+                Err(_) => tracing::warn!("timed out acquiring the leader Lease"),
             }
             tokio::select! {
                 biased;
@@ -140,7 +142,7 @@ impl Elector {
         }
     }
 
-    /// Renews until the Lease is lost or `stop`; then the term has ended.
+    /// Renews the Lease until it is lost or `stop` is cancelled, then ends the term.
     pub async fn hold(&mut self, term: &Term, stop: &CancellationToken) {
         loop {
             tokio::select! {
@@ -152,28 +154,28 @@ impl Elector {
             match tokio::time::timeout(REQUEST, self.look()).await {
                 Ok(Ok(Look::Ours)) => {
                     if term.check().is_err() {
-                        tracing::warn!("the lease was renewed too late; the term has ended");
+                        tracing::warn!("lost leadership: the Lease was renewed too late");
                         break;
                     }
                     term.extend(asked);
                 }
                 Ok(Ok(Look::Others(holder))) => {
-                    tracing::warn!(holder, "the lease is another's");
+                    tracing::warn!(holder, "lost leadership: another replica holds the Lease");
                     break;
                 }
-                Ok(Err(error)) => tracing::warn!(%error, "cannot renew the lease"),
-                Err(_) => tracing::warn!("the lease did not answer in time"),
+                Ok(Err(error)) => tracing::warn!(%error, "failed to renew the leader Lease"),
+                Err(_) => tracing::warn!("timed out renewing the leader Lease"),
             }
             if term.check().is_err() {
-                tracing::warn!("the lease ran out");
+                tracing::warn!("lost leadership: the Lease expired");
                 break;
             }
         }
         term.end();
     }
 
-    /// Gives the Lease back, so that the standby need not wait. Call only after
-    /// everything that acted in this term has ended.
+    /// Releases the Lease so that a standby need not wait for it to expire. Call this only after
+    /// all tasks of the term have stopped.
     pub async fn release(&mut self) {
         let given = async {
             let mut lease = self.api.get(&self.name).await?;
@@ -188,16 +190,16 @@ impl Elector {
                 .map(|_| ())
         };
         match tokio::time::timeout(REQUEST, given).await {
-            Ok(Ok(())) => tracing::info!("gave the lease back"),
+            Ok(Ok(())) => tracing::info!("released the leader Lease"),
             Ok(Err(error)) => {
                 let error: kube::Error = error;
-                tracing::warn!(%error, "could not give the lease back");
+                tracing::warn!(%error, "failed to release the leader Lease");
             }
-            Err(_) => tracing::warn!("could not give the lease back in time"),
+            Err(_) => tracing::warn!("timed out releasing the leader Lease"),
         }
     }
 
-    /// Takes or renews the Lease where that is allowed.
+    /// Acquires or renews the Lease unless another replica holds it and it has not expired.
     async fn look(&mut self) -> Result<Look, kube::Error> {
         let Some(mut lease) = self.api.get_opt(&self.name).await? else {
             let lease = Lease {
@@ -228,18 +230,18 @@ impl Elector {
         )
     }
 
-    /// A conflict means that somebody was quicker; the next look tells.
+    /// A conflict means that another replica wrote first. The next attempt reads its identity.
     fn won(answer: Result<Lease, kube::Error>) -> Result<Look, kube::Error> {
         match answer {
             Ok(_) => Ok(Look::Ours),
             Err(kube::Error::Api(status)) if status.code == 409 => {
-                Ok(Look::Others("somebody who was quicker".to_owned()))
+                Ok(Look::Others("unknown (concurrent update)".to_owned()))
             }
             Err(error) => Err(error),
         }
     }
 
-    /// The Lease has not changed for its whole length, by our clock.
+    /// Whether the Lease has been unchanged for its full duration, by the local clock.
     fn ran_out(&mut self, lease: &Lease, spec: &LeaseSpec) -> bool {
         let version = lease.metadata.resource_version.clone().unwrap_or_default();
         match &self.seen {
@@ -266,7 +268,7 @@ impl Elector {
     }
 }
 
-/// For humans who read the Lease; nothing is decided by it.
+/// Wall-clock timestamps in the Lease are informational. The election does not use them.
 fn now() -> MicroTime {
     MicroTime(k8s_openapi::jiff::Timestamp::now())
 }

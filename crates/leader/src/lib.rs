@@ -1,7 +1,6 @@
-//! Who of several replicas may act: one leader by a Lease ([`lease`]), and a gate in
-//! front of the API server that lets nobody else write ([`gate`]); and the process
-//! around both ([`process`]), and how it tells events ([`telling`]). The same for every
-//! controller. Never knows what is led.
+//! Runtime support shared by all controllers: leader election ([`lease`]), a client layer that
+//! allows only the leader to write ([`leader_only`]), process startup and shutdown ([`process`])
+//! and Event formatting ([`events`]).
 
 pub mod gate;
 pub mod lease;

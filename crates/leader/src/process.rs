@@ -1,5 +1,5 @@
-//! A process of which one replica leads: it ends when it is asked to, and its client is
-//! behind the gate. Never knows what it is for.
+//! Process setup for controllers: the async runtime, signal handling, HTTP servers and the
+//! Kubernetes client.
 
 use std::net::SocketAddr;
 use std::process::ExitCode;
@@ -13,40 +13,40 @@ use tokio_util::sync::CancellationToken;
 
 use crate::gate::{CurrentTerm, Gate, Witness};
 
-/// What is left running when the process ends is not waited for longer: a connection to
-/// a dead server would hold it for minutes.
+/// How long to wait for remaining tasks on exit. A connection to a dead server could otherwise
+/// delay shutdown for minutes.
 const SHUTDOWN: Duration = Duration::from_secs(2);
 
-/// Why a process ended.
+/// A fatal startup error.
 #[derive(Debug, thiserror::Error)]
 pub enum ProcessError {
-    /// No way to the API server is configured.
-    #[error("cannot find out how to reach the API server: {0}")]
+    /// Neither a kubeconfig nor an in-cluster configuration could be loaded.
+    #[error("failed to load the Kubernetes client configuration: {0}")]
     Configure(String),
-    /// The client could not be made.
-    #[error("cannot make a client: {0}")]
+    /// The Kubernetes client could not be created.
+    #[error("failed to create the Kubernetes client: {0}")]
     Client(#[source] kube::Error),
-    /// The port could not be taken.
-    #[error("cannot serve on {address}: {source}")]
+    /// The listen address could not be bound.
+    #[error("failed to listen on {address}: {source}")]
     Listen {
-        /// Where.
+        /// The listen address.
         address: SocketAddr,
-        /// How it failed.
+        /// The underlying error.
         source: std::io::Error,
     },
 }
 
-/// Runs `work` to its end. SIGTERM or SIGINT cancel what it is given.
+/// Runs `work` to completion. SIGTERM or SIGINT cancels the token passed to it.
 pub fn run<W>(work: impl FnOnce(CancellationToken) -> W) -> ExitCode
 where
     W: Future<Output = Result<(), ProcessError>>,
 {
-    // Two libraries bring TLS; both shall use this one. Set already by an embedder: fine.
+    // Two libraries use rustls and must share a provider. One may already be installed.
     let _set = rustls::crypto::ring::default_provider().install_default();
     let runtime = match tokio::runtime::Runtime::new() {
         Ok(runtime) => runtime,
         Err(error) => {
-            tracing::error!(%error, "cannot start");
+            tracing::error!(%error, "failed to start the async runtime");
             return ExitCode::FAILURE;
         }
     };
@@ -59,13 +59,13 @@ where
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            tracing::error!(%error, "ended");
+            tracing::error!(%error, "exiting after a fatal error");
             ExitCode::FAILURE
         }
     }
 }
 
-/// Takes a port; the task that serves these routes there.
+/// Binds `address` and returns the future that serves `router` on it.
 pub async fn serve(
     address: SocketAddr,
     router: Router,
@@ -75,7 +75,7 @@ pub async fn serve(
     let listener = listener.map_err(|source| ProcessError::Listen { address, source })?;
     Ok(async move {
         if let Err(error) = axum::serve(listener, router).await {
-            tracing::warn!(what, %error, "no longer served");
+            tracing::warn!(server = what, %error, "HTTP server stopped");
         }
     })
 }
@@ -86,24 +86,24 @@ async fn stop_on_signal(stop: CancellationToken) {
         signal(SignalKind::terminate()),
         signal(SignalKind::interrupt()),
     ) else {
-        tracing::warn!("cannot listen for signals");
+        tracing::warn!("failed to install signal handlers");
         return;
     };
     tokio::select! {
         _ = term.recv() => {}
         _ = interrupt.recv() => {}
     }
-    tracing::info!("asked to stop");
+    tracing::info!("received a shutdown signal");
     stop.cancel();
 }
 
-/// How to reach the API server: from inside of a Pod, or as kubectl does.
+/// Loads the kubeconfig or the in-cluster configuration.
 pub async fn config() -> Result<Config, ProcessError> {
     let inferred = Config::infer().await;
     inferred.map_err(|error| ProcessError::Configure(error.to_string()))
 }
 
-/// A client that writes in `term` only, and tells `witness` of each write.
+/// Creates a client that writes only during `term` and reports each write to `observer`.
 pub async fn client(term: &CurrentTerm, witness: Arc<dyn Witness>) -> Result<Client, ProcessError> {
     let gate = Gate {
         term: term.clone(),

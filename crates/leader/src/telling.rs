@@ -1,19 +1,19 @@
-//! What the controllers have in common when they tell events. Never says anything itself.
+//! Formatting of Kubernetes Event fields, shared by all controllers.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// A note may have 1 KiB (the API server refuses a longer one).
+/// The API server rejects notes longer than 1 KiB.
 const NOTE_BYTES_MAX: usize = 1000;
 
-/// The `action` of an event. A series is one reason, object and action: other words are
-/// another series.
+/// Builds an Event's `action`. Events with the same reason, object and action form a series, so
+/// hashing the note into it keeps different messages apart.
 pub fn action(reason: &str, note: &str) -> String {
     let mut hasher = DefaultHasher::new();
     note.hash(&mut hasher);
     format!("{reason}-{:08x}", hasher.finish() >> 32)
 }
 
-/// As much of it as an event may hold, with a mark where it is cut.
+/// Truncates a note to the Event size limit, marking the cut with an ellipsis.
 pub fn shorten(mut note: String) -> String {
     if note.len() > NOTE_BYTES_MAX {
         note.truncate(note.floor_char_boundary(NOTE_BYTES_MAX));

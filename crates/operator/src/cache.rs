@@ -1,6 +1,6 @@
-//! What the watches have seen, indexed by cluster, so that a pass over one
-//! cluster costs nothing for the others. A cache tells absence only once it is
-//! synced; nothing destructive rests on it alone (clustering.md, R1).
+//! Watch caches indexed by cluster, so that the cost of a pass does not grow with the number of
+//! clusters. Absence is meaningful only once a cache is synced. No destructive action relies on a
+//! cache alone (docs/clustering.md, R1).
 
 mod index;
 mod keep;
@@ -21,7 +21,7 @@ pub use keep::{Look, Sight, gone_is_gone, keep};
 /// Namespace and name of a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key {
-    /// Namespace; empty for what has none.
+    /// Namespace; empty for cluster-scoped objects such as Nodes.
     pub namespace: String,
     /// Name.
     pub name: String,
@@ -33,10 +33,10 @@ impl std::fmt::Display for Key {
     }
 }
 
-/// Which cluster an object belongs to.
+/// Maps an object to the cluster it belongs to.
 pub type Owner<K> = fn(&K) -> Option<Key>;
 
-/// An object by the label that names its cluster.
+/// Keys an object by its cluster label.
 pub fn by_label<K: ResourceExt>(object: &K) -> Option<Key> {
     let name = object.labels().get(manifests::labels::CLUSTER)?.clone();
     Some(Key {
@@ -45,7 +45,7 @@ pub fn by_label<K: ResourceExt>(object: &K) -> Option<Key> {
     })
 }
 
-/// An object by its own name.
+/// Keys an object by its own name.
 pub fn by_name<K: ResourceExt>(object: &K) -> Option<Key> {
     Some(Key {
         namespace: object.namespace().unwrap_or_default(),
@@ -55,12 +55,12 @@ pub fn by_name<K: ResourceExt>(object: &K) -> Option<Key> {
 
 struct Inner<K> {
     index: Index<K>,
-    /// A list under way; replaces the index when it is complete.
+    /// The relist in progress, which replaces `index` when it completes.
     arriving: Option<Index<K>>,
     synced: bool,
 }
 
-/// Objects of one kind.
+/// The cached objects of one kind.
 pub struct Cache<K> {
     inner: RwLock<Inner<K>>,
     owner: Owner<K>,
@@ -70,7 +70,7 @@ impl<K> Cache<K>
 where
     K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
 {
-    /// Empty and not synced.
+    /// Creates an empty, unsynced cache.
     pub fn new(owner: Owner<K>) -> Arc<Self> {
         let inner = Inner {
             index: Index::default(),
@@ -83,7 +83,7 @@ where
         })
     }
 
-    /// True once a whole list has been seen.
+    /// Whether the initial list has completed.
     pub fn is_synced(&self) -> bool {
         self.read().synced
     }
@@ -111,8 +111,8 @@ where
         self.inner.write().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What this event, taken as it is, would make vanish from its cluster, or
-    /// leave without a label by which it was found: as it was seen last.
+    /// Returns the cached versions of the objects that `event` would remove from their cluster or
+    /// leave without an identity label.
     fn lost_sight_of(&self, event: &watcher::Event<K>) -> Vec<Arc<K>> {
         let inner = self.read();
         let before = |object: &K| {
@@ -138,7 +138,7 @@ where
         }
     }
 
-    /// What a list under way does not name, and is not known to be gone.
+    /// Keeps an object that the current relist omits but that is not confirmed as deleted.
     fn hold(&self, object: Arc<K>) {
         let mut inner = self.write();
         if let (Some(key), Some(arriving)) = ((self.owner)(&object), &mut inner.arriving) {
@@ -146,7 +146,7 @@ where
         }
     }
 
-    /// Takes an event in; says which clusters it touched.
+    /// Applies a watch event and returns the affected clusters.
     pub fn take(&self, event: watcher::Event<K>) -> Vec<Key> {
         let mut inner = self.write();
         match event {
@@ -172,7 +172,7 @@ where
                 touched.dedup();
                 touched
             }
-            // An object is in one cluster only, the one that its labels name now, if any.
+            // An object belongs to at most one cluster, determined by its current labels.
             watcher::Event::Apply(object) => {
                 let former = inner.index.remove(&Place::of(&object));
                 let key = (self.owner)(&object);
@@ -182,7 +182,7 @@ where
                 let former = former.filter(|former| Some(former) != key.as_ref());
                 former.into_iter().chain(key).collect()
             }
-            // Wherever it is: its labels may have changed while it was not heard of.
+            // Remove by name: the labels may have changed since the last event.
             watcher::Event::Delete(object) => {
                 let former = inner.index.remove(&Place::of(&object));
                 former.into_iter().collect()
@@ -225,12 +225,12 @@ mod tests {
         assert_eq!(
             cache.keys(),
             [key("a"), key("b")],
-            "the old list stands until the new one is whole"
+            "the old list is served until the relist completes"
         );
         assert_eq!(
             cache.take(Event::InitDone),
             [key("a"), key("b")],
-            "what is gone is touched too"
+            "deleted objects also trigger a reconciliation"
         );
         assert_eq!(cache.keys(), [key("b")]);
         assert_eq!(cache.take(Event::Delete(node("b"))), [key("b")]);

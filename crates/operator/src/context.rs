@@ -1,5 +1,4 @@
-//! What every part of the operator is handed: clients, caches, voice, metrics.
-//! Holds nothing about any one cluster.
+//! State shared by all operator tasks, and state shared by the two tasks of one cluster.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -26,33 +25,33 @@ use crate::pass::Passes;
 use crate::resources::{Expiries, GameDays, Quotes, Valid};
 use crate::trials::Trials;
 
-/// Reconciliations of owned objects that may run at once; judging is never limited.
+/// Applies to the reconciliation of owned objects only. HA passes are not limited.
 const RECONCILING_MAX: usize = 16;
 
-/// The watches' caches.
+/// The watch caches.
 pub struct Caches {
-    /// The resources.
+    /// MySQLCluster resources.
     pub clusters: Arc<Cache<MySQLCluster>>,
-    /// Their Pods.
+    /// Instance Pods.
     pub pods: Arc<Cache<Pod>>,
-    /// Their claims.
+    /// Instance PVCs.
     pub claims: Arc<Cache<PersistentVolumeClaim>>,
-    /// Their Services.
+    /// Managed Services.
     pub services: Arc<Cache<Service>>,
-    /// Their ConfigMaps.
+    /// Managed ConfigMaps.
     pub config_maps: Arc<Cache<ConfigMap>>,
-    /// Their Secrets.
+    /// Managed Secrets.
     pub secrets: Arc<Cache<Secret>>,
-    /// Where their Services lead, as Kubernetes' own controller writes it down.
+    /// The EndpointSlices of managed Services.
     pub slices: Arc<Cache<EndpointSlice>>,
-    /// Their PodDisruptionBudgets.
+    /// Managed PodDisruptionBudgets.
     pub budgets: Arc<Cache<PodDisruptionBudget>>,
-    /// All nodes: taints only.
+    /// All Nodes. Only their taints are used.
     pub nodes: Arc<Cache<Node>>,
 }
 
 impl Caches {
-    /// All empty.
+    /// Creates empty caches.
     pub fn new() -> Self {
         Self {
             clusters: Cache::new(by_name),
@@ -67,8 +66,8 @@ impl Caches {
         }
     }
 
-    /// Everything but the nodes, whose absence only means "not out of service", and what
-    /// is only talked about.
+    /// Whether the required caches are synced. EndpointSlices and Nodes are optional: an unknown
+    /// Node is treated as not tainted out-of-service.
     pub fn are_synced(&self) -> bool {
         let Self {
             clusters,
@@ -90,7 +89,7 @@ impl Caches {
             && budgets.is_synced()
     }
 
-    /// A node by its name.
+    /// Looks up a Node by name.
     pub fn node(&self, name: &str) -> Option<Arc<Node>> {
         self.nodes.get(
             &Key {
@@ -108,54 +107,54 @@ impl Default for Caches {
     }
 }
 
-/// Handed to every task.
+/// Dependencies shared by all tasks.
 pub struct Context {
-    /// Behind the gate.
+    /// The Kubernetes client, which writes only while this process is the leader.
     pub client: Client,
-    /// What the watches have seen.
+    /// The watch caches.
     pub caches: Caches,
-    /// Catalogue of metrics.
+    /// The operator's metrics.
     pub metrics: Arc<Metrics>,
-    /// Whether we lead.
+    /// The current leadership term.
     pub term: CurrentTerm,
-    /// The way to the agents.
+    /// Opens connections to agents.
     pub dialer: Arc<dyn Dialer>,
-    /// Tells events.
+    /// Publishes Kubernetes Events.
     pub voice: Voice,
-    /// The last pass of each cluster, for whoever asks.
+    /// The last pass of each cluster, for `katazuke explain`.
     pub explanations: Explanations,
-    /// Whether the API server stores the record whole.
+    /// Whether the installed CRD has every field of the HA record.
     pub definition: Definition,
-    /// Limits reconciliations of owned objects.
+    /// Limits concurrent reconciliations of owned objects.
     pub reconciling: Semaphore,
-    /// Held while Services are looked for and made: two clusters may need the same.
+    /// Held while checking and creating Services, because two clusters may need the same name.
     pub naming: tokio::sync::Mutex<()>,
-    /// The image that the agent is copied from: our own.
+    /// The operator's own image, from which the agent is copied.
     pub agent_image: String,
-    /// Whether clusters may be broken on game days.
+    /// Whether game days are enabled.
     pub game_days: GameDays,
 }
 
-/// What [`Context::new`] is given.
+/// The arguments of [`Context::new`].
 pub struct Parts {
-    /// Behind the gate.
+    /// The Kubernetes client, which writes only while this process is the leader.
     pub client: Client,
-    /// Catalogue of metrics.
+    /// The operator's metrics.
     pub metrics: Arc<Metrics>,
-    /// Whether we lead.
+    /// The current leadership term.
     pub term: CurrentTerm,
-    /// The way to the agents.
+    /// Opens connections to agents.
     pub dialer: Arc<dyn Dialer>,
-    /// Tells events.
+    /// Publishes Kubernetes Events.
     pub voice: Voice,
     /// The image that the agent is copied from.
     pub agent_image: String,
-    /// Whether clusters may be broken on game days.
+    /// Whether game days are enabled.
     pub game_days: GameDays,
 }
 
 impl Context {
-    /// Puts it together.
+    /// Creates a context with empty caches.
     pub fn new(parts: Parts) -> Arc<Self> {
         let Parts {
             client,
@@ -184,30 +183,30 @@ impl Context {
     }
 }
 
-/// What the two tasks of one cluster share: one brings about the owned objects,
-/// the other judges and acts. The second never waits for the first.
+/// State shared by a cluster's resources task, which reconciles owned objects, and its HA task. The
+/// HA task does not wait for the resources task.
 pub struct Shared {
-    /// Wakes the judging task.
+    /// Wakes the HA task.
     pub wake: Wake,
-    /// Wakes the task of owned objects.
+    /// Wakes the resources task.
     pub resources: Notify,
-    /// Names the passes of both.
+    /// Assigns pass ids for both tasks.
     pub passes: Passes,
-    /// Settings that are not taken yet.
+    /// The validation of the latest `spec.config` change.
     pub trials: Trials,
     findings: Mutex<Findings>,
 }
 
-/// What the task of owned objects found.
+/// The result of reconciling a cluster's owned objects.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Findings {
-    /// The generation of the spec that was dealt with.
+    /// The `metadata.generation` that was reconciled.
     pub generation: Option<i64>,
     /// The last spec that was valid.
     pub valid: Option<Arc<Valid>>,
-    /// Its conditions.
+    /// The conditions about owned objects.
     pub conditions: Vec<Condition>,
-    /// What Kubernetes says of Pods and claims that wait.
+    /// Event messages that explain pending Pods and PVCs.
     pub quotes: Quotes,
     /// What would happen to the data if the resource were deleted now.
     pub on_deletion: Option<String>,
@@ -216,7 +215,7 @@ pub struct Findings {
 }
 
 impl Findings {
-    /// The conditions that say that something is not as it should be.
+    /// Returns the conditions that indicate a problem.
     pub fn troubles(&self) -> impl Iterator<Item = &Condition> {
         let is_trouble = |condition: &&Condition| {
             let well = !api::is_wanted_false(condition.kind);
@@ -227,7 +226,7 @@ impl Findings {
 }
 
 impl Shared {
-    /// With the gauge of connected agents.
+    /// Creates the state. `connected` is the gauge of connected agents.
     pub fn new(connected: Gauge) -> Self {
         Self {
             wake: Wake::new(connected),
@@ -238,7 +237,7 @@ impl Shared {
         }
     }
 
-    /// A copy of the findings.
+    /// Returns a copy of the latest resource report.
     pub fn findings(&self) -> Findings {
         self.findings
             .lock()
@@ -246,14 +245,14 @@ impl Shared {
             .clone()
     }
 
-    /// New findings; the judging task reports them.
+    /// Stores a report and wakes the HA task, which writes it to the status.
     pub fn find(&self, findings: Findings) {
         *self.findings.lock().unwrap_or_else(PoisonError::into_inner) = findings;
         self.wake.now();
     }
 }
 
-/// An object as events name it.
+/// Returns a reference to `object` for use in Events.
 pub fn reference<K: Resource<DynamicType = ()>>(object: &K) -> ObjectReference {
     object.object_ref(&())
 }

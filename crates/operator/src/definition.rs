@@ -1,8 +1,9 @@
-//! Whether the API server stores the record whole. One whose definition of MySQLCluster
-//! is older takes out of a record what it does not know, and a failover would rest on the
-//! rest. So no operator begins to lead before every field is known: where an upgrade left
-//! the definition out, the former operators go on. Never decides by silence: where nobody
-//! says what is known, the API server refuses the write itself (`clustering::act`).
+//! Checks that the installed MySQLCluster CRD has every field of the HA record.
+//!
+//! With an outdated CRD the API server prunes unknown fields, and a failover would use an
+//! incomplete record. The operator therefore joins leader election only after this check. If an
+//! upgrade omits the CRD, the old operator Pods keep running. If the schema is unavailable the
+//! check passes, and strict field validation rejects the write instead.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -14,29 +15,28 @@ use tokio_util::sync::CancellationToken;
 use crate::context::Context;
 use crate::metrics::ErrorStep;
 
-/// What the API server publishes of our definitions; everybody who is logged in may read it.
+/// The OpenAPI schema of the API group, readable by any authenticated user.
 const PUBLISHED: &str = "/openapi/v3/apis/mysql.katazuke.dev/v1alpha1";
 /// The `reason` label of the error counter while the installed CRD is outdated.
 pub(crate) const OUTDATED: &str = "DefinitionOlder";
-/// Between two looks at an older definition.
+/// How often an outdated CRD is checked again.
 const AGAIN: Duration = Duration::from_secs(5);
-/// An API server that is busy is asked so often before a process leads for the first time,
-/// once a second. Later terms do not wait for an answer: a failover may.
+/// Attempts, one per second, while the API server is unavailable before the first term. Later terms
+/// reuse the last result, because a failover may be waiting.
 const ASKED_TIMES_MAX: u32 = 20;
 
-/// Fields that the API server does not store.
+/// HA record fields that the installed CRD lacks.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "the API server does not know {f}: its definition of MySQLCluster is older than this operator, \
-     and no failover may rest on a record without that. \
-     Apply the definition of this version: kubectl apply --server-side -f deploy/00-crd.yaml",
+    "the installed MySQLCluster CRD is older than this operator and lacks {f}, so failover \
+     would be unsafe. Update the CRD: kubectl apply --server-side -f deploy/00-crd.yaml",
     f = .0.join(", ")
 )]
 pub struct Unknown(pub Vec<String>);
 
 impl Unknown {
-    /// What the API server names where it refuses a write with `fieldValidation=Strict`.
-    /// Before that it quotes the whole resource.
+    /// Parses a `fieldValidation=Strict` error, which quotes the whole resource and then lists the
+    /// unknown fields.
     pub fn refused(message: &str) -> Option<Self> {
         let (_, why) = message.rsplit_once("strict decoding error: ")?;
         let named = why.split("unknown field \"").skip(1);
@@ -48,30 +48,30 @@ impl Unknown {
     }
 }
 
-/// What is known of the definition; for whoever asks whether this process can lead.
+/// The latest result of the CRD check, shared with the readiness probe.
 #[derive(Default)]
 pub struct Definition(Mutex<Known>);
 
-/// What the API server said last.
+/// The state of the installed CRD.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum Known {
-    /// Nothing yet.
+    /// Not checked yet.
     #[default]
     NotYet,
-    /// Every field, or nobody says otherwise.
+    /// The CRD has every field, or its schema is unavailable.
     Whole,
-    /// This process cannot lead.
+    /// Fields are missing, so this process must not become the leader.
     Lacks(Unknown),
 }
 
 impl Definition {
-    /// What it said last.
+    /// Returns the latest result.
     pub fn known(&self) -> Known {
         let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         known.clone()
     }
 
-    /// Whether that is news.
+    /// Stores a result and returns whether it changed.
     fn note(&self, now: &Known) -> bool {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let is_news = *known != *now;
@@ -80,7 +80,7 @@ impl Definition {
     }
 }
 
-/// Waits until the API server knows every field of the record; false at `stop`.
+/// Waits until the CRD has every field of the HA record. Returns false if `stop` is cancelled.
 pub async fn is_known(context: &Context, stop: &CancellationToken) -> bool {
     let mut asked = 0;
     loop {
@@ -90,7 +90,7 @@ pub async fn is_known(context: &Context, stop: &CancellationToken) -> bool {
             Ok(None) => Known::Whole,
             Err(error) if is_busy(&error) && asked < ASKED_TIMES_MAX => context.definition.known(),
             Err(error) => {
-                tracing::warn!(%error, "cannot ask which fields of MySQLCluster are known");
+                tracing::warn!(%error, "failed to read the CRD schema, assuming it is current");
                 Known::Whole
             }
         };
@@ -101,7 +101,7 @@ pub async fn is_known(context: &Context, stop: &CancellationToken) -> bool {
             Known::Lacks(unknown) => {
                 context.metrics.failed(ErrorStep::Lead, OUTDATED);
                 if is_news {
-                    tracing::error!(why = %unknown, "does not lead");
+                    tracing::error!(error = %unknown, "CRD is outdated, not joining leader election");
                 }
                 AGAIN
             }
@@ -114,7 +114,7 @@ pub async fn is_known(context: &Context, stop: &CancellationToken) -> bool {
     }
 }
 
-/// Whether it may answer in a moment; else it publishes nothing, or not to us.
+/// Whether a retry may succeed. 403 and 404 mean that the schema is not available at all.
 fn is_busy(error: &kube::Error) -> bool {
     !matches!(error, kube::Error::Api(status) if matches!(status.code, 403 | 404))
 }
@@ -128,7 +128,7 @@ async fn ask(client: &Client) -> Result<Option<Unknown>, kube::Error> {
     Ok(unknown(&published))
 }
 
-/// What `published` lacks of our record; `None` also where it says nothing of it.
+/// Returns the HA record fields that `published` lacks. `None` if it has no HA record schema.
 fn unknown(published: &Value) -> Option<Unknown> {
     let ours = serde_json::to_value(api::crd()).unwrap_or_default();
     let ours = ours.pointer("/spec/versions/0/schema/openAPIV3Schema")?;
@@ -139,7 +139,7 @@ fn unknown(published: &Value) -> Option<Unknown> {
     (!lacks.is_empty()).then_some(Unknown(lacks))
 }
 
-/// Only MySQLCluster has one.
+/// Returns the schema of `status.ha`, which only MySQLCluster has.
 fn record(schema: &Value) -> Option<&Value> {
     schema.pointer("/properties/status/properties/ha")
 }
@@ -174,6 +174,6 @@ mod tests {
         ha.as_object_mut().unwrap().remove("notStrict");
         let named = ["status.ha.deposed.unasked", "status.ha.notStrict"].map(str::to_owned);
         assert_eq!(unknown(&published(&schema)), Some(Unknown(named.into())));
-        assert_eq!(unknown(&json!({})), None, "nobody says so");
+        assert_eq!(unknown(&json!({})), None, "no schema is published");
     }
 }

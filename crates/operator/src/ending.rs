@@ -1,16 +1,16 @@
-//! A namespace that is being deleted: Kubernetes makes nothing in it any more and
-//! refuses each try, so that what is missing is asked for after twice the time each
-//! time, and told once. Memory only; never holds back anything that needs no new object.
+//! In-memory backoff for creating objects in a terminating namespace, where Kubernetes rejects
+//! every attempt. The delay doubles each time and only the first rejection is reported. Actions
+//! that create nothing are not affected.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 const SHORTEST: Duration = Duration::from_secs(5);
-/// Some namespaces end for days, until somebody removes a finalizer.
+/// A stuck finalizer can keep a namespace terminating for days.
 const LONGEST: Duration = Duration::from_mins(10);
 
-/// What was refused for that.
+/// Tracks create requests that were rejected because the namespace is terminating.
 #[derive(Debug, Default)]
 pub(crate) struct Ending(Option<Refused>);
 
@@ -18,21 +18,21 @@ pub(crate) struct Ending(Option<Refused>);
 struct Refused {
     at: Instant,
     rest: Duration,
-    /// What was told of the first.
+    /// The message of the first rejection.
     note: String,
 }
 
-/// Whether anybody has to hear of it.
+/// Whether a rejection needs to be reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum News {
-    /// The first refusal.
+    /// The first rejection.
     Yes,
-    /// The same as before.
+    /// A rejection was already reported.
     No,
 }
 
 impl Ending {
-    /// An object was refused. Several that are asked for at once count as one try.
+    /// Records a rejection. Rejections within one backoff period count as one attempt.
     pub(crate) fn refused(&mut self, at: Instant, note: &str) -> News {
         match &mut self.0 {
             Some(former) => {
@@ -53,7 +53,7 @@ impl Ending {
         }
     }
 
-    /// How long nothing is to be made, and what was told of it; `None`: it may be tried.
+    /// Returns the remaining backoff and the rejection message, or `None` if a retry is due.
     pub(crate) fn rest(&self, now: Instant) -> Option<(Duration, &str)> {
         let Refused { at, rest, note } = self.0.as_ref()?;
         let left = rest.checked_sub(now.saturating_duration_since(*at))?;

@@ -1,8 +1,8 @@
-//! Leads the clients of a Service to a Pod that its selector names, beside Kubernetes' own
-//! controller where that is late: after an outage of the API server, or when it is away
-//! itself. An EndpointSlice of our own, which that controller leaves alone and kube-proxy
-//! adds to its. Never writes a slice that somebody else made, and nothing that the selector
-//! and the labels do not say already.
+//! Fallback routing for when the Kubernetes EndpointSlice controller is down or lagging, for
+//! example after an API server outage.
+//!
+//! The operator writes its own EndpointSlice, which that controller ignores and kube-proxy merges
+//! with the others. It lists only a Pod that already matches the Service's selector.
 
 use std::collections::BTreeMap;
 
@@ -16,43 +16,46 @@ use tokio::time::Instant;
 
 use crate::writes::{Object, Writes};
 
-/// The label with the name of the Service that a slice is of.
+/// Names the Service that an EndpointSlice belongs to.
 const SERVICE: &str = "kubernetes.io/service-name";
-/// The label that says who keeps a slice (EndpointSlices in the manual, "Management").
+/// Names the controller of an EndpointSlice (Kubernetes docs, EndpointSlices, "Management").
 const KEPT_BY: &str = "endpointslice.kubernetes.io/managed-by";
 
-/// Why clients are not led there.
+/// A failure to update the fallback EndpointSlice.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LeadError {
-    /// Something could not be read or written.
-    #[error("cannot change where Service {service} leads: {n}", n = crate::resources::words(source))]
+    /// An API request failed.
+    #[error("failed to update the endpoints of Service {service}: {n}", n = crate::api_error::words(source))]
     Api {
-        /// Which.
+        /// The Service name.
         service: String,
-        /// How it failed.
+        /// The underlying error.
         source: kube::Error,
     },
-    /// Kubernetes would not lead there either.
+    /// The Pod does not match the selector, so Kubernetes would not route to it either.
     #[error(
-        "the selector of Service {service} does not name the Pod: find who changed it, or the labels of the Pod"
+        "the selector of Service {service} does not match the Pod; check whether the selector \
+         or the Pod's labels were modified"
     )]
     NotSelected {
-        /// Which.
+        /// The Service name.
         service: String,
     },
-    /// Somebody leads elsewhere again and again.
+    /// The EndpointSlice reached its write rate limit.
     #[error(
-        "EndpointSlice {slice} was written so often within a minute that this waits; find who changes it: kubectl -n {namespace} get endpointslice {slice} --show-managed-fields -o yaml"
+        "updates of EndpointSlice {slice} are delayed because it was written too often in the \
+         last minute; check which controller modifies it: kubectl -n {namespace} get \
+         endpointslice {slice} --show-managed-fields -o yaml"
     )]
     TooOften {
-        /// Where.
+        /// The namespace.
         namespace: String,
-        /// Which.
+        /// The EndpointSlice name.
         slice: String,
     },
 }
 
-/// Whose clients are led.
+/// Manages the fallback EndpointSlice of one Service.
 pub(crate) struct Lead<'a> {
     pub(crate) client: &'a Client,
     pub(crate) writes: &'a Writes,
@@ -60,20 +63,21 @@ pub(crate) struct Lead<'a> {
     pub(crate) service: &'a str,
 }
 
-/// Whether a slice is of this Service.
+/// Whether `slice` belongs to `service`.
 pub(crate) fn is_of(slice: &EndpointSlice, service: &str) -> bool {
     let of = slice.labels().get(SERVICE);
     of.is_some_and(|of| of == service)
 }
 
-/// Whether we made it.
+/// Whether the operator created `slice`.
 pub(crate) fn is_ours(slice: &EndpointSlice) -> bool {
     let by = slice.labels().get(KEPT_BY);
     by.is_some_and(|by| by == labels::KATAZUKE)
 }
 
 impl Lead<'_> {
-    /// To this very Pod. False: it is another one by now, or has no address.
+    /// Routes the Service to the Pod with this UID. Returns false if nothing was written: the
+    /// Service or Pod is gone, the Pod has no IP address, or the slice is already up to date.
     pub(crate) async fn to(&self, pod: &str, uid: &str) -> Result<bool, LeadError> {
         let services: Api<Service> = Api::namespaced(self.client.clone(), self.namespace);
         let pods: Api<Pod> = Api::namespaced(self.client.clone(), self.namespace);
@@ -92,7 +96,7 @@ impl Lead<'_> {
         let Some(slice) = slice(&self.name(), &service, &pod) else {
             return Ok(false);
         };
-        // The watch may not show yet what is there.
+        // Read from the API server, because the cache may be stale.
         let found = self.slices().get_opt(&self.name()).await;
         let found = found.map_err(|error| self.failed(error))?;
         if found.is_some_and(|found| addresses(&found).eq(addresses(&slice))) {
@@ -110,7 +114,7 @@ impl Lead<'_> {
         Ok(true)
     }
 
-    /// To nobody any more; what Kubernetes wrote stays.
+    /// Deletes the fallback EndpointSlice and returns whether it existed.
     pub(crate) async fn to_nobody(&self) -> Result<bool, LeadError> {
         let slices = self.slices();
         let found = slices.get_opt(&self.name()).await;
@@ -148,7 +152,7 @@ fn addresses(slice: &EndpointSlice) -> impl Iterator<Item = &String> {
     endpoints.flat_map(|endpoint| &endpoint.addresses)
 }
 
-/// A Service without a selector leads where somebody writes.
+/// A Service without a selector has manually managed endpoints and matches no Pod.
 fn selects(service: &Service, labels: &BTreeMap<String, String>) -> bool {
     let selector = service
         .spec
@@ -162,8 +166,8 @@ fn selects(service: &Service, labels: &BTreeMap<String, String>) -> bool {
     })
 }
 
-/// With the labels of the Service, by which it is found, and its owner, with whom it goes.
-/// `None`: the Pod has no address.
+/// Copies the Service's labels, so that the watch finds the slice, and its owner, so that it is
+/// garbage collected. Returns `None` if the Pod has no IP address.
 fn slice(name: &str, service: &Service, pod: &Pod) -> Option<EndpointSlice> {
     let status = pod.status.as_ref()?;
     let address = status.pod_ip.clone()?;
@@ -174,7 +178,7 @@ fn slice(name: &str, service: &Service, pod: &Pod) -> Option<EndpointSlice> {
     let mut is_ready = is_ready.filter(|it| it.type_ == "Ready" && it.status == "True");
     let endpoint = Endpoint {
         addresses: vec![address.clone()],
-        // As Kubernetes says it of a Service with `publishNotReadyAddresses`.
+        // Matches what Kubernetes writes for a Service with `publishNotReadyAddresses`.
         conditions: Some(EndpointConditions {
             ready: Some(true),
             serving: Some(is_ready.next().is_some()),

@@ -1,8 +1,8 @@
-//! What the leader saw of each cluster in its last pass, and what it made of it: the
-//! picture in the notation of scenario files, the judgement and the plan below it.
-//! Whoever sends it to us has sent a test. Served on the loopback of the Pod alone:
-//! sentences of MySQL stand in it, and those may quote data, so that only those
-//! get it who may exec there. Never decides anything.
+//! `katazuke explain`: the observed state, judgement and plan of a cluster's last pass. The output
+//! is a scenario file, so a bug report can be replayed as a test.
+//!
+//! It can include MySQL error messages that quote user data. It is therefore served on the Pod's
+//! loopback interface, which requires exec permission.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -23,46 +23,47 @@ use leader::process::{self, ProcessError};
 use crate::cache::Key;
 use crate::context::Context;
 
-/// Where it is served, and asked for.
+/// The default address for both server and client.
 pub const ADDRESS: &str = logs::LOOPBACK;
 
 /// The last pass of each cluster.
 #[derive(Debug, Default)]
 pub struct Explanations(Mutex<BTreeMap<Key, Explanation>>);
 
-/// One pass.
+/// The input and decisions of one pass.
 #[derive(Debug)]
 pub struct Explanation {
-    /// When it was judged.
+    /// The time of the pass.
     pub at: Timestamp,
-    /// What was seen.
+    /// The observed state.
     pub observed: Observed,
-    /// What it was judged to be.
+    /// The diagnosed situation.
     pub judgement: Judgement,
-    /// What was planned for it.
+    /// The planned actions.
     pub plan: Plan,
-    /// What is not as it should be, by the task of owned objects.
+    /// The abnormal conditions reported by the resources task.
     pub found: Vec<Condition>,
 }
 
 impl Explanations {
-    /// The newest pass of a cluster.
+    /// Stores the latest pass of a cluster.
     pub fn note(&self, key: &Key, explanation: Explanation) {
         self.lock().insert(key.clone(), explanation);
     }
 
-    /// It is gone, or we do not lead any more.
+    /// Removes a cluster's entry after its deletion or the loss of leadership.
     pub fn forget(&self, key: &Key) {
         self.lock().remove(key);
     }
 
-    /// What a cluster was judged to be; `None`: nobody has looked at it yet.
+    /// Returns the cluster's situation, or `None` before its first pass.
     pub fn situation(&self, key: &Key) -> Option<Situation> {
         let all = self.lock();
         Some(all.get(key)?.judgement.situation)
     }
 
-    /// As a scenario file.
+    /// Renders the last pass as a scenario file. The kubectl plugin parses the first line, so its
+    /// wording must not change.
     pub fn text(&self, key: &Key) -> Option<String> {
         let all = self.lock();
         let Explanation {
@@ -97,8 +98,7 @@ fn line(condition: &Condition) -> String {
     format!("{kind}={status} {reason}: {message}\n")
 }
 
-/// Takes the port; the task that serves it. What is logged is asked and told there
-/// as well.
+/// Binds `address` and returns the future that serves the explain and log level endpoints.
 pub async fn serve(
     address: SocketAddr,
     context: Arc<Context>,
@@ -117,35 +117,35 @@ async fn explain(
 ) -> impl IntoResponse {
     let key = Key { namespace, name };
     if let Err(error) = context.term.check() {
-        let text = format!("this replica looks after no cluster: {error}\n");
+        let text = format!("this operator Pod is not the leader: {error}\n");
         return (StatusCode::CONFLICT, text);
     }
     match context.explanations.text(&key) {
         Some(text) => (StatusCode::OK, text),
         None => (
             StatusCode::NOT_FOUND,
-            format!("no MySQLCluster {key} was looked at since this replica leads\n"),
+            format!("MySQLCluster {key} does not exist or this leader has not reconciled it yet\n"),
         ),
     }
 }
 
-/// What is asked.
+/// Arguments of `katazuke explain`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Question {
     /// Namespace of the MySQLCluster.
     namespace: String,
-    /// Its name.
+    /// Name of the MySQLCluster.
     name: String,
-    /// Where the operator of this Pod answers.
+    /// Address of the operator's explain endpoint in this Pod.
     #[arg(long, default_value = ADDRESS)]
     address: SocketAddr,
 }
 
-/// Asks the operator of the same Pod, and prints what it says.
+/// Queries the operator in the same Pod and prints the response.
 pub fn ask(question: &Question) -> ExitCode {
     logs::print_answer(async {
         let answered = answer(question).await;
-        answered.map_err(|error| format!("no answer from {}: {error}", question.address))
+        answered.map_err(|error| format!("request to {} failed: {error}", question.address))
     })
 }
 
@@ -177,7 +177,6 @@ mod tests {
         }
     }
 
-    /// What is sent to us is a scenario as it is.
     #[test]
     fn what_is_told_can_be_read_and_judged_again() {
         let given = "record: v=7 e=2 primary=0/a k=1 ackers=1/b watermark=a:1-5\n\

@@ -1,6 +1,6 @@
-//! Plain HTTP for the kubelet and Prometheus: `/livez`, `/readyz`, `/metrics`.
-//! Ready means that the caches are synced and that this process may lead: a standby is
-//! ready too. Never serves anything about a cluster but numbers.
+//! Serves `/livez`, `/readyz` and `/metrics` over plain HTTP, so no cluster data beyond metrics
+//! belongs here. Ready means that the caches are synced and the CRD is current; a standby is also
+//! ready.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use leader::process::{self, ProcessError};
 use crate::context::Context;
 use crate::definition::Known;
 
-/// Takes the port; the task that serves it.
+/// Binds `address` and returns the future that serves it.
 pub async fn serve(
     address: SocketAddr,
     context: Arc<Context>,
@@ -32,7 +32,7 @@ async fn ready(State(context): State<Arc<Context>>) -> impl IntoResponse {
     let unready = |why: String| (StatusCode::SERVICE_UNAVAILABLE, why);
     match context.definition.known() {
         _ if !context.caches.are_synced() => unready("the caches are not synced yet".to_owned()),
-        Known::NotYet => unready("the API server was not asked for its definition yet".to_owned()),
+        Known::NotYet => unready("the MySQLCluster CRD has not been checked yet".to_owned()),
         Known::Lacks(unknown) => unready(unknown.to_string()),
         Known::Whole => (StatusCode::OK, "ok".to_owned()),
     }

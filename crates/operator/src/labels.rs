@@ -1,11 +1,11 @@
-//! Labels and annotations that the operator reads beside those of manifests.
-//! Never a value that a user chooses.
+//! Label, annotation and taint keys that the `manifests` crate does not define.
 
-/// Selects everything that Katazuke made.
+/// Selects all objects managed by Katazuke.
 pub const MANAGED: &str = "app.kubernetes.io/managed-by=katazuke";
-/// What annotations of ours begin with; consents have the word of their kind behind it.
+/// The prefix of Katazuke's annotations. Approvals append the name of their kind.
 pub const PREFIX: &str = "mysql.katazuke.dev/";
 /// Taint of a node that is declared out of service.
 pub const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
-/// Hash of what was last applied: tells a field that is no longer wanted.
+/// Annotation with a hash of the last applied object, used to detect fields that were removed from
+/// the desired state.
 pub const APPLIED: &str = "mysql.katazuke.dev/applied";

@@ -1,9 +1,11 @@
-//! The operator: a thin shell around core. It observes, hands the picture to
-//! core, performs what core planned, and reports. Deliberately absent: a MySQL
-//! connection (the agents have one), a decision (core has them all), a memory
-//! that matters (the record is in the status).
+//! The Kubernetes operator. It observes each cluster, passes a snapshot to `katazuke_core`,
+//! executes the resulting plan and reports the status.
+//!
+//! HA decisions belong in core and MySQL connections in the agents. All state that must survive a
+//! restart is in the HA record in the MySQLCluster status.
 
 pub mod agents;
+pub(crate) mod api_error;
 pub mod cache;
 pub mod clustering;
 pub mod context;

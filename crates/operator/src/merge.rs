@@ -1,8 +1,8 @@
-//! The JSON merge patch (RFC 7386) that turns one value into another. Pure.
+//! Computes JSON merge patches (RFC 7386).
 
 use serde_json::{Map, Value};
 
-/// `None` when they are equal.
+/// Returns the patch that turns `from` into `to`, or `None` if they are equal.
 pub fn merge_patch(from: &Value, to: &Value) -> Option<Value> {
     match (from, to) {
         (Value::Object(from), Value::Object(to)) => {

@@ -1,5 +1,4 @@
-//! The span of a pass: every line that it logs carries which pass it was, of which
-//! cluster, and on what record it rested. Never decides anything.
+//! Tracing spans that add the pass id, cluster and HA record version to every log line.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -12,7 +11,7 @@ use crate::cache::Key;
 /// Counts the passes of one cluster in one term.
 #[derive(Debug)]
 pub struct Passes {
-    /// Of this count: another process, and the next term, begin at 1 again.
+    /// A random prefix, because the counter restarts with each process and term.
     marker: String,
     begun: AtomicU64,
 }
@@ -29,8 +28,8 @@ impl Default for Passes {
 }
 
 impl Passes {
-    /// Of the next pass. Its level is ERROR, which says nothing about the pass: a
-    /// filter that shows an ERROR then also shows whose it is.
+    /// Creates the span of the next pass. It has level ERROR so that its fields are present even
+    /// when only errors are logged.
     pub fn span(&self, key: &Key, task: &'static str) -> Span {
         let number = self.begun.fetch_add(1, Ordering::Relaxed) + 1;
         tracing::error_span!(
@@ -46,7 +45,7 @@ impl Passes {
     }
 }
 
-/// What the pass found: its situation, and the record's epoch and version.
+/// Records the situation and the HA record's epoch and version in the current span.
 pub fn found(situation: &str, epoch: u64, version: u64) {
     let span = Span::current();
     span.record("situation", field::display(situation));
@@ -54,7 +53,7 @@ pub fn found(situation: &str, epoch: u64, version: u64) {
     span.record("version", version);
 }
 
-/// The same by the word of the status, for who judges nothing.
+/// Records the same fields from the cluster status, for tasks that do not run `judge`.
 pub fn found_by_status(cluster: &MySQLCluster) {
     let status = cluster.status.as_ref();
     let situation = status.and_then(|status| status.situation.as_ref());

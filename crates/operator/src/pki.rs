@@ -1,8 +1,6 @@
-//! The certificate authority of one cluster (D7): an authority, a leaf per
-//! instance, a client certificate of the operator that lives in memory only, and one
-//! of whoever breaks the cluster on game days, where that is allowed.
-//! Makes and judges text; never reads or writes Kubernetes, never replaces an
-//! authority that exists.
+//! Issues and inspects a cluster's PEM certificates: the CA, one certificate per instance, the
+//! operator's in-memory client certificate and the optional game day client certificate. Callers
+//! handle storage.
 
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
@@ -11,13 +9,12 @@ use rcgen::{
 use time::{Duration, OffsetDateTime};
 use wire::layout::{GAMEDAY_COMMON_NAME, INSTANCE_ORGANISATION, OPERATOR_COMMON_NAME};
 
-/// Life of an authority.
 const AUTHORITY_LIFE: Duration = Duration::days(3650);
-/// Life of an instance's leaf, and of the certificate for game days; renewed at two thirds.
+/// Validity of instance and game day certificates. They are renewed after two thirds of it.
 const LEAF_LIFE: Duration = Duration::days(90);
-/// Life of the operator's client certificate, which is made anew at two thirds.
+/// Validity of the operator's client certificate. It is renewed after two thirds of it.
 pub(crate) const CLIENT_LIFE: Duration = Duration::days(7);
-/// Clocks of nodes differ: everything is valid from a little earlier on.
+/// Certificates are backdated by this much to tolerate clock skew between nodes.
 const CLOCK_TOLERANCE: Duration = Duration::minutes(10);
 
 /// A certificate and its private key, as PEM.
@@ -25,62 +22,62 @@ const CLOCK_TOLERANCE: Duration = Duration::minutes(10);
 pub struct Pair {
     /// The certificate.
     pub certificate: String,
-    /// Its key.
+    /// The private key.
     pub key: String,
 }
 
-/// Keys never reach a log.
+/// Omits the fields so that keys cannot be logged.
 impl std::fmt::Debug for Pair {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Pair").finish_non_exhaustive()
     }
 }
 
-/// Names of an instance, as its certificate carries them.
+/// The parts of an instance's DNS names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct InstanceName<'a> {
     /// `<cluster>-<ordinal>`.
     pub instance: &'a str,
-    /// The cluster, which is also the headless Service.
+    /// The name of the cluster and of its headless Service.
     pub cluster: &'a str,
     /// Namespace.
     pub namespace: &'a str,
 }
 
 impl InstanceName<'_> {
-    /// The name under which the operator dials it.
+    /// The TLS server name that the operator verifies.
     pub fn server_name(&self) -> String {
         format!("{}.{}.{}.svc", self.instance, self.cluster, self.namespace)
     }
 
-    /// Every name that its certificate must carry.
+    /// All subject alternative names that the certificate needs.
     pub fn all(&self, ordinal: u32) -> Vec<String> {
         manifests::names::certificate(self.namespace, self.cluster, ordinal)
     }
 }
 
-/// What could not be made or read.
+/// A failure to issue or parse a certificate.
 #[derive(Debug, thiserror::Error)]
 pub enum PkiError {
-    /// rcgen refused.
-    #[error("cannot make {what}: {source}")]
+    /// Key generation or signing failed.
+    #[error("failed to generate {what}: {source}")]
     Make {
-        /// What was being made.
+        /// Describes the certificate.
         what: &'static str,
-        /// Its words.
+        /// The underlying error.
         source: rcgen::Error,
     },
     /// The stored text is not a certificate or key.
-    #[error("cannot read {what}: {why}")]
+    #[error("failed to parse {what}: {why}")]
     Read {
-        /// What was being read.
+        /// Describes the certificate.
         what: &'static str,
-        /// How it failed.
+        /// The parser's error message.
         why: String,
     },
 }
 
-/// Makes an authority.
+/// Generates a self-signed CA.
 pub fn authority(cluster: &str, now: OffsetDateTime) -> Result<Pair, PkiError> {
     let made = |source| PkiError::Make {
         what: "the certificate authority",
@@ -101,7 +98,7 @@ pub fn authority(cluster: &str, now: OffsetDateTime) -> Result<Pair, PkiError> {
     })
 }
 
-/// Makes the leaf of an instance: server and client, for its agent and its mysqld.
+/// Issues an instance's server and client certificate, used by both the agent and mysqld.
 pub fn instance_leaf(
     authority: &Pair,
     ordinal: u32,
@@ -127,7 +124,7 @@ pub fn instance_leaf(
     sign(authority, params, made)
 }
 
-/// Makes the operator's client certificate.
+/// Issues the operator's client certificate.
 pub fn operator_client(authority: &Pair, now: OffsetDateTime) -> Result<Pair, PkiError> {
     let made = |source| PkiError::Make {
         what: "the operator's certificate",
@@ -136,16 +133,16 @@ pub fn operator_client(authority: &Pair, now: OffsetDateTime) -> Result<Pair, Pk
     client(authority, OPERATOR_COMMON_NAME, (now, CLIENT_LIFE), made)
 }
 
-/// Makes the client certificate of whoever breaks things on game days.
+/// Issues the game day controller's client certificate.
 pub fn game_day_client(authority: &Pair, now: OffsetDateTime) -> Result<Pair, PkiError> {
     let made = |source| PkiError::Make {
-        what: "the certificate for game days",
+        what: "the game day client certificate",
         source,
     };
     client(authority, GAMEDAY_COMMON_NAME, (now, LEAF_LIFE), made)
 }
 
-/// Without an organisation: only instances have one.
+/// Omits the organization, which marks a certificate as an instance's.
 fn client(
     authority: &Pair,
     common_name: &str,
@@ -183,28 +180,28 @@ fn sign(
     })
 }
 
-/// Whether an authority is whole.
+/// Whether the CA's certificate and key can both be parsed.
 pub fn can_sign(authority: &Pair) -> bool {
     let key = KeyPair::from_pem(&authority.key);
     key.is_ok_and(|key| Issuer::from_ca_cert_pem(&authority.certificate, key).is_ok())
 }
 
-/// Why a stored leaf has to be made anew.
+/// Why a stored certificate must be reissued.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Renewal {
-    /// There is none, or a part of it is missing.
+    /// The certificate, key or CA certificate is missing.
     Missing,
-    /// It was signed by another authority.
+    /// It was stored with a different CA.
     OtherAuthority,
-    /// It cannot be read.
+    /// The certificate or key cannot be parsed.
     Unreadable,
-    /// It lacks a name.
+    /// A required DNS name is missing.
     OtherNames,
-    /// Two thirds of its life are over.
+    /// Two thirds of the validity period have passed.
     Due,
 }
 
-/// Whether a stored leaf has to be made anew. Deterministic: `now` is an input.
+/// Returns why a stored certificate must be reissued at `now`, if it must.
 pub fn renewal(
     stored: Option<(&Pair, &str)>,
     authority: &str,
@@ -229,18 +226,18 @@ pub fn renewal(
     due(read.not_before, read.not_after, now).then_some(Renewal::Due)
 }
 
-/// When a certificate begins to prove nothing.
+/// Returns the certificate's expiry time.
 pub fn expiry(certificate: &str) -> Result<OffsetDateTime, PkiError> {
     Ok(read(certificate)?.not_after)
 }
 
-/// Since when a certificate proves nothing to anybody, if it has come to that.
+/// Returns the expiry time if the certificate has expired.
 pub fn expired(certificate: &str, now: OffsetDateTime) -> Result<Option<OffsetDateTime>, PkiError> {
     let until = expiry(certificate)?;
     Ok((now >= until).then_some(until))
 }
 
-/// Two thirds of its life are over.
+/// Whether two thirds of the validity period have passed.
 fn due(not_before: OffsetDateTime, not_after: OffsetDateTime, now: OffsetDateTime) -> bool {
     now >= not_before + (not_after - not_before) * 2 / 3
 }
@@ -315,7 +312,7 @@ mod tests {
         );
     }
 
-    /// An agent tells operator, instances and game days apart by these names alone.
+    /// Agents distinguish the operator, instances and game days only by certificate subject.
     #[test]
     fn a_client_has_its_common_name_and_no_organisation_and_is_no_server() {
         let ca = authority("shop", at(0)).unwrap();
@@ -346,7 +343,7 @@ mod tests {
         let end = at(0) + AUTHORITY_LIFE;
         assert_eq!(expired(&ca, end - Duration::seconds(1)).unwrap(), None);
         assert_eq!(expired(&ca, end).unwrap(), Some(end));
-        assert!(expired("torn", end).is_err());
+        assert!(expired("corrupt", end).is_err());
     }
 
     #[test]
@@ -372,7 +369,7 @@ mod tests {
             Some(Renewal::OtherNames)
         );
         let torn = Pair {
-            certificate: "torn".into(),
+            certificate: "corrupt".into(),
             key: leaf.key.clone(),
         };
         assert_eq!(

@@ -1,8 +1,8 @@
-//! The labels by which we, and the selectors of Services, find an object. The
-//! watches select by label, so an object that lost one looks deleted, and what
-//! only cannot be seen must not be taken for gone: it is read live, and the
-//! labels are put back before anybody judges; what could not be read is unknown. Never touches another object than
-//! the one that was seen, and no label beside these.
+//! Restores the identity labels that watches and Service selectors depend on.
+//!
+//! An object that loses one appears deleted to a watch. It is read from the API server and
+//! relabeled before the HA task can treat it as missing. Patches are conditional on the object's
+//! UID and change no other labels.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -25,28 +25,28 @@ use tracing::Instrument;
 use crate::cache::{Cache, Key, Sight, by_label};
 use crate::events::{Happening, Reason, Voice};
 use crate::pass::{self, Passes};
-use crate::resources::last_other;
+use crate::resources::conflict::{last_other, last_written_by};
 use crate::writes::{Object, Writes};
 
-/// A watch is held up for so long at most by one look; several are made at once.
+/// The longest that one lookup may block a watch. Lookups run concurrently.
 const PATIENCE: Duration = Duration::from_secs(1);
 
 type Labels = BTreeMap<String, String>;
 
-/// Puts labels back as the watches see them change; cheap to clone.
+/// Restores identity labels when a watch sees them change. Cheap to clone.
 #[derive(Clone)]
 pub struct Relabel {
-    /// Behind the gate.
+    /// The Kubernetes client.
     pub client: Client,
     /// Only the leader writes.
     pub term: CurrentTerm,
-    /// Tells what was put back.
+    /// Publishes an Event for each repair.
     pub voice: Voice,
-    /// Whether there is room for one more write of an object.
+    /// The per-object write rate limiter.
     pub writes: Writes,
-    /// The resources, as they were seen last.
+    /// The MySQLCluster cache.
     pub clusters: Arc<Cache<MySQLCluster>>,
-    /// Names the looks: no other pass is under way when a watch asks for one.
+    /// Assigns pass ids to lookups, which run outside any other pass.
     pub passes: Arc<Passes>,
 }
 
@@ -57,9 +57,9 @@ enum MayWrite {
 }
 
 impl Relabel {
-    /// What became of what a watch calls gone, or somebody else's; where it can be,
-    /// it is ours again. `before` is the object as it was seen last. Whoever does not lead
-    /// only looks: the leader's write will be heard of.
+    /// Looks up an object that a watch reports as deleted or relabeled, and restores the labels of
+    /// its cached version `before`. A standby only reads; its watch will deliver the leader's
+    /// repair.
     pub async fn look<K>(&self, before: Arc<K>) -> Sight
     where
         K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
@@ -76,7 +76,7 @@ impl Relabel {
         if let Some(cluster) = &cluster {
             span.in_scope(|| pass::found_by_status(cluster));
         }
-        // Of a paused cluster only the Secrets are ours to put right.
+        // While a cluster is paused, only its Secrets are reconciled.
         let may_write = match cluster {
             Some(cluster) if cluster.spec.paused && K::kind(&()) != "Secret" => MayWrite::No,
             Some(_) | None => MayWrite::Yes,
@@ -98,7 +98,7 @@ impl Relabel {
             Ok(Some(live)) => live,
             Ok(None) => return Sight::Gone,
             Err(error) => {
-                tracing::warn!(name, %error, "cannot see whether it is gone");
+                tracing::warn!(name, %error, "failed to check whether the object was deleted");
                 return Sight::Unknown;
             }
         };
@@ -121,14 +121,14 @@ impl Relabel {
                 Sight::There
             }
             Err(error) => {
-                tracing::warn!(name, %error, "cannot put its labels back");
+                tracing::warn!(name, %error, "failed to restore identity labels");
                 Sight::Unknown
             }
         }
     }
 }
 
-/// The labels of ours that are missing or changed, as they have to be.
+/// Returns the desired values of the identity labels that are missing or modified.
 pub(crate) fn lost(wanted: &Labels, live: &Labels) -> Labels {
     let ours = wanted
         .iter()
@@ -138,8 +138,8 @@ pub(crate) fn lost(wanted: &Labels, live: &Labels) -> Labels {
         .collect()
 }
 
-/// Puts back those of `wanted` that were lost; what to tell about it. Merged and
-/// not applied: an apply would give up all else that its manager holds.
+/// Restores drifted identity labels and returns the Event to publish. Uses a merge patch, because
+/// server-side apply would drop all other fields that the manager owns.
 pub(crate) async fn put_back<K>(
     api: &Api<K>,
     live: &K,
@@ -162,19 +162,17 @@ where
     };
     let name = live.name_any();
     api.patch(&name, &params, &Patch::Merge(patch)).await?;
-    let by = match last_other(live.managed_fields()) {
-        Some(manager) => format!("; beside Katazuke, {manager} wrote it last"),
-        None => String::new(),
-    };
+    let by = last_written_by(last_other(live.managed_fields()));
     let keys: Vec<&str> = lost.keys().map(String::as_str).collect();
     let keys = keys.join(", ");
     let note = format!(
-        "{kind} {name}: somebody changed the labels {keys}, by which it is found; they are put back{by}"
+        "Restored the labels {keys} on {kind} {name}, which the operator needs to find the \
+         object.{by}"
     );
     Ok(Some(Happening::new(Reason::FieldPutBack, note)))
 }
 
-/// The cluster of an object, by its labels: retained claims have no owner.
+/// Identifies the object's cluster by label, because retained PVCs have no owner reference.
 fn cluster_of<K: ResourceExt>(object: &K, namespace: String) -> ObjectReference {
     let label = |key: &str| object.labels().get(key).cloned();
     ObjectReference {

@@ -1,6 +1,6 @@
-//! The labels of a role: of a Pod, where Services lead by them, and of its claim, where
-//! the last role stays. Safety fields: taken if another manager holds them. Only ever
-//! written to the very object that was seen.
+//! Writes role labels to Pods, where Services select on them, and to PVCs, where they record the
+//! last role. They are safety-critical, so they are taken over from other field managers. Writes
+//! are conditional on the object's UID.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -11,16 +11,16 @@ use manifests::{FieldManager, labels};
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
-use crate::resources::{last_other, managers_in_the_way};
+use crate::resources::conflict::{last_other, managers_in_the_way};
 
-/// The label, as the API server names the field.
+/// The field path of the role label.
 pub(crate) const FIELD: &str = ".metadata.labels.mysql.katazuke.dev/role";
 
-/// Labels that were set or removed.
+/// The result of updating role labels.
 pub(crate) struct Labelled {
-    /// From whom it was taken.
+    /// The field managers that previously owned the labels.
     pub taken_from: Vec<String>,
-    /// The object's version with them.
+    /// The object's resource version after the update.
     pub version: Option<String>,
 }
 
@@ -42,7 +42,7 @@ where
     let mut others = Vec::new();
     let mut applied = match api.patch(name, &params, &Patch::Apply(&patch)).await {
         Err(kube::Error::Api(status)) if status.code == 409 => {
-            // Another object's uid is a conflict too, with nobody to take anything from.
+            // A UID mismatch is also a conflict, but lists no field manager.
             others = managers_in_the_way(&status);
             if others.is_empty() {
                 return Err(kube::Error::Api(status));
@@ -55,7 +55,7 @@ where
     let has = |key: &str| applied.labels().get(key).map(String::as_str);
     let all = [labels::ROLE, labels::READS].map(|key| (key, wanted.get(key).copied()));
     if all.iter().any(|(key, value)| has(key) != *value) {
-        // Somebody else owns a label that must not be there.
+        // Another manager owns a label that must be removed.
         let exactly = BTreeMap::from(all);
         let patch = json!({"metadata": {"uid": uid, "labels": exactly}});
         let params = PatchParams {
@@ -66,7 +66,7 @@ where
         others.push(by.to_owned());
         applied = api.patch(name, &params, &Patch::Merge(&patch)).await?;
     }
-    // What another version of us held is moved without a word.
+    // Do not report takeovers from other operator versions.
     others.retain(|manager| !FieldManager::is_ours(manager));
     Ok(Labelled {
         taken_from: others,

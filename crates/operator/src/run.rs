@@ -1,6 +1,8 @@
-//! Wiring: client, watches, election, supervisor, metrics. Both replicas keep
-//! their caches warm; only the leader has links to agents and writes. What a former
-//! leader left behind is harmless by R1 and R2.
+//! Operator startup: the client, watches, leader election, supervisor and HTTP servers.
+//!
+//! All replicas keep their caches warm, but only the leader writes and connects to agents. Delayed
+//! requests from a former leader are harmless because HA record updates and agent commands are
+//! versioned (R1, R2).
 
 use std::net::SocketAddr;
 use std::process::ExitCode;
@@ -32,51 +34,50 @@ use crate::resources::GameDays;
 use crate::supervisor::{self, Touches};
 use crate::{definition, explain, health, labels};
 
-/// How often the caches are looked at before the first term.
+/// How often to check at startup whether the caches are synced.
 const SYNC: Duration = Duration::from_millis(50);
 
-/// How to run.
+/// Arguments of `katazuke operator`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Options {
-    /// The operator's own namespace, in which its Lease lives.
+    /// Namespace of the operator and its leader election Lease.
     #[arg(long, env = "POD_NAMESPACE")]
     pub namespace: String,
-    /// A name that no other running replica has: the Pod's.
+    /// Unique identity for leader election, normally the Pod name.
     #[arg(long, env = "POD_NAME")]
     pub identity: String,
-    /// The operator's own image: the agent is copied from it into the Pods.
+    /// Operator image, from which the agent is copied into database Pods.
     #[arg(long = "image", env = "KATAZUKE_IMAGE")]
     pub agent_image: String,
-    /// Serve the clusters of one namespace only; without it, of all.
+    /// Manage only the clusters in this namespace. Defaults to all namespaces.
     #[arg(long, env = "KATAZUKE_WATCH_NAMESPACE")]
     pub watch_namespace: Option<String>,
-    /// Let game days break the clusters whose spec.gameDays allows it.
+    /// Allow game days to inject faults into clusters that opt in with spec.gameDays.
     #[arg(long, env = manifests::GAME_DAYS_VARIABLE, value_parser = BoolishValueParser::new())]
     pub game_days: bool,
-    /// Let the game days of these clusters break the operator itself, and with it its work
-    /// for every cluster: namespace/name, separated by commas.
+    /// Comma-separated clusters (namespace/name) whose game days may inject faults into the
+    /// operator itself. These faults affect all clusters.
     #[arg(long, env = operator_fault::VARIABLE, default_value = "")]
     pub operator_faults: faults::Allowed,
-    /// Address of `/metrics`, `/livez` and `/readyz`.
+    /// Listen address for `/metrics`, `/livez` and `/readyz`.
     #[arg(long, env = "KATAZUKE_LISTEN", default_value = "0.0.0.0:8080")]
     pub listen: SocketAddr,
-    /// Address at which `katazuke explain` asks what is seen of a cluster, and
-    /// `katazuke log-level` what is logged; one that nobody reaches from outside of
-    /// the Pod.
+    /// Listen address for `katazuke explain` and `katazuke log-level`. Must not be reachable from
+    /// outside the Pod.
     #[arg(long, env = "KATAZUKE_EXPLAIN_LISTEN", default_value = explain::ADDRESS)]
     pub explain_listen: SocketAddr,
-    /// How it logs.
+    /// Logging options.
     #[command(flatten)]
     pub log: logs::Options,
 }
 
-/// The whole process: runs until SIGTERM or SIGINT.
+/// The operator's entry point. Runs until SIGTERM or SIGINT.
 pub fn main(options: Options) -> ExitCode {
     let level = logs::start(&options.log);
     process::run(|stop| run(options, level, stop))
 }
 
-/// Runs until `stop`.
+/// Runs the operator until `stop` is cancelled.
 pub async fn run(
     options: Options,
     level: logs::Level,
@@ -94,7 +95,7 @@ pub async fn run(
     run_over(way, options, stop, metrics, term).await
 }
 
-/// To the API server, behind the gate of `term`; a game day may break what lies before it.
+/// Creates a client that writes only during `term`, with fault injection if it is enabled.
 async fn client(
     term: &CurrentTerm,
     metrics: Arc<Metrics>,
@@ -112,19 +113,19 @@ async fn client(
     Ok(builder.with_layer(breaker).with_layer(&gate).build())
 }
 
-/// The ways out of this process, and the way into its log.
+/// The operator's external dependencies, which tests replace.
 pub struct Way {
-    /// To the API server, behind the gate of the term.
+    /// The Kubernetes client, which writes only while this process is the leader.
     pub client: Client,
-    /// Who breaks that way on a game day; nobody, as a rule.
+    /// The client's fault injector. `None` unless operator faults are enabled.
     pub breaker: Option<Breaker>,
-    /// To the agents.
+    /// Opens connections to agents.
     pub dialer: Arc<dyn Dialer>,
-    /// What is logged.
+    /// Changes the log filter at run time.
     pub level: logs::Level,
 }
 
-/// Runs over a client that is behind the gate of `term` already.
+/// Runs with the given dependencies. The client must already restrict writes to `term`.
 pub async fn run_over(
     way: Way,
     options: Options,
@@ -171,7 +172,7 @@ pub async fn run_over(
         options.identity,
     );
     while !synced(&context, &stop).await {
-        tracing::warn!("the caches are not synced yet");
+        tracing::warn!("still waiting for the watch caches to sync");
     }
     while definition::is_known(&context, &stop).await
         && let Some(term) = elector.acquire(&stop).await
@@ -182,11 +183,11 @@ pub async fn run_over(
             break;
         }
     }
-    tracing::info!("stopped");
+    tracing::info!("operator stopped");
     Ok(())
 }
 
-/// One term, from its begin to its end.
+/// Reconciles all clusters until the leadership term ends.
 async fn lead(
     context: &Arc<Context>,
     touches: &Touches,
@@ -203,7 +204,7 @@ async fn lead(
     context.metrics.leading.set(0);
 }
 
-/// True once all caches are synced, or when asked to stop.
+/// Returns true once the caches are synced or `stop` is cancelled, and false after 30 seconds.
 async fn synced(context: &Context, stop: &CancellationToken) -> bool {
     for _ in 0..600 {
         if context.caches.are_synced() || stop.is_cancelled() {
@@ -243,7 +244,8 @@ fn watch(
         gone_is_gone(),
     );
     watches.add_managed(&caches.pods, |pod: &mut Pod| {
-        // The variable goes with the spec; what it says counts, whatever is annotated.
+        // The hash in the environment variable is authoritative, but is stripped below. Copy it
+        // over the annotation.
         if let Some(mark) = manifests::spec_hash(pod).map(str::to_owned) {
             let annotations = pod.annotations_mut();
             annotations.insert(manifests::SPEC_HASH.to_owned(), mark);
@@ -255,7 +257,7 @@ fn watch(
     watches.add_managed(&caches.config_maps, |_| {});
     watches.add_managed(&caches.secrets, |_| {});
     watches.add_managed(&caches.budgets, |_| {});
-    // They have the labels of their Service, and nobody puts those right but their maker.
+    // EndpointSlices inherit their Service's labels, and their controller restores them.
     watches.add(
         &caches.slices,
         watcher::Config::default().labels(labels::MANAGED),
@@ -276,7 +278,7 @@ fn watch(
     tasks.spawn(nodes);
 }
 
-/// Of a Pod's spec only the node, the claims and the images are read.
+/// Keeps only the fields that the operator reads: the node name, PVCs and images.
 fn slim(spec: PodSpec) -> PodSpec {
     let containers = spec.containers.into_iter();
     let containers = containers.map(|container| Container {
@@ -304,7 +306,7 @@ struct Watches<'a> {
 }
 
 impl Watches<'_> {
-    /// What carries our label; without it, it only looks gone.
+    /// Watches by label. Deletions are verified, because an object may only have lost the label.
     fn add_managed<K>(&mut self, cache: &Arc<Cache<K>>, strip: fn(&mut K))
     where
         K: Watched,
@@ -339,7 +341,7 @@ impl Watches<'_> {
     }
 }
 
-/// What can be watched here.
+/// A namespaced resource type that can be watched and cached.
 trait Watched:
     Resource<DynamicType = (), Scope = k8s_openapi::NamespaceResourceScope>
     + Clone

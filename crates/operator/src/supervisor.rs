@@ -1,7 +1,6 @@
-//! Two tasks per cluster for as long as the resource exists and we lead, and one
-//! for a while longer, which takes leave of what stays. A
-//! panic in one is caught, said, and started again with a growing pause; it
-//! never reaches another. Knows nothing about what the tasks do.
+//! Runs an HA task and a resources task for each cluster while this process is the leader. After a
+//! cluster is deleted, its HA task continues until post-deletion cleanup is done. A task that
+//! panics is logged and restarted with backoff, without affecting other tasks.
 
 use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;
@@ -18,17 +17,15 @@ use crate::cache::Key;
 use crate::clustering::left_unmarked;
 use crate::context::{Context, Shared};
 
-/// First and longest pause after a panic.
 const PANIC_FIRST: Duration = Duration::from_secs(1);
 const PANIC_LONGEST: Duration = Duration::from_mins(1);
 
-/// By this the watches tell the supervisor which cluster an object that changed belongs
-/// to. Goes nowhere while we do not lead.
+/// Notifies the supervisor of clusters whose objects changed. Does nothing on a standby.
 #[derive(Clone, Default)]
 pub struct Touches(Arc<Mutex<Option<mpsc::UnboundedSender<Key>>>>);
 
 impl Touches {
-    /// Something of this cluster changed.
+    /// Requests a reconciliation of the cluster.
     pub fn touch(&self, key: Key) {
         let sender = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(sender) = &*sender {
@@ -48,7 +45,7 @@ impl Touches {
     }
 }
 
-/// The tasks of one cluster; dropping them ends them.
+/// The tasks of one cluster, aborted on drop.
 struct Tasks {
     uid: String,
     shared: Arc<Shared>,
@@ -56,7 +53,7 @@ struct Tasks {
     _resources: AbortOnDropHandle<()>,
 }
 
-/// Runs all clusters until the term ends. When this returns, no task acts any more.
+/// Reconciles all clusters until the term ends, then aborts their tasks.
 pub async fn run(context: Arc<Context>, touches: Touches, ended: CancellationToken) {
     let mut touched = touches.listen();
     let mut clusters = Clusters {
@@ -90,12 +87,12 @@ pub async fn run(context: Arc<Context>, touches: Touches, ended: CancellationTok
 struct Clusters {
     context: Arc<Context>,
     tasks: BTreeMap<Key, Tasks>,
-    /// Of clusters that are gone; they end by themselves.
+    /// The cleanup tasks of deleted clusters, which exit when done.
     farewells: Vec<AbortOnDropHandle<()>>,
 }
 
 impl Clusters {
-    /// Starts, wakes, or takes leave of the tasks of a cluster.
+    /// Starts or wakes a cluster's tasks, or begins cleanup if it was deleted.
     fn see(&mut self, key: Key) {
         self.farewells.retain(|task| !task.is_finished());
         let cached = self.context.caches.clusters.get(&key, &key.name);
@@ -150,7 +147,6 @@ fn clustering(
     AbortOnDropHandle::new(tokio::spawn(task))
 }
 
-/// Runs a task again after a panic.
 async fn keep<F: Future<Output = ()>>(
     name: String,
     metrics: Arc<crate::metrics::Metrics>,
@@ -162,7 +158,7 @@ async fn keep<F: Future<Output = ()>>(
         tracing::error!(
             task = name,
             panic = words(&*panic),
-            "a task panicked and is started again"
+            "task panicked, restarting it"
         );
         tokio::time::sleep(pause).await;
         pause = (pause * 2).min(PANIC_LONGEST);
@@ -172,7 +168,7 @@ async fn keep<F: Future<Output = ()>>(
 fn words(panic: &(dyn std::any::Any + Send)) -> String {
     let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
     text.or_else(|| panic.downcast_ref::<String>().cloned())
-        .unwrap_or_else(|| "no words".to_owned())
+        .unwrap_or_else(|| "non-string panic payload".to_owned())
 }
 
 #[cfg(test)]

@@ -1,17 +1,18 @@
-//! Settings that are tried before anything is restarted for them: a typo would stop one
-//! instance, and where there are two, all writes. The task of owned objects asks, the one
-//! with the links has an agent answer. Never judges a setting: mysqld does. What nobody can
-//! try is taken as it is.
+//! Has mysqld validate a new `my.cnf` before the rolling restart. A typo would otherwise stop one
+//! instance, which blocks all writes in a two-instance cluster.
+//!
+//! The resources task requests the validation and the HA task sends it to an agent. Settings that
+//! no instance can validate are accepted.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// After this they are taken as they are: longer than three silent instances are waited for.
+/// Settings are accepted unvalidated after this. It allows for three unreachable instances.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// The trial of one cluster; a newer one takes the place of an older.
+/// A cluster's current config validation. A newer request replaces an older one.
 #[derive(Default)]
 pub struct Trials(Mutex<Option<Trial>>);
 
@@ -22,19 +23,19 @@ struct Trial {
     verdict: Option<Verdict>,
 }
 
-/// What is known of settings.
+/// The result of validating a `my.cnf`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict {
-    /// They may be taken.
+    /// mysqld accepted the settings.
     Good,
-    /// mysqld would not start with them, in its words.
+    /// mysqld rejected the settings with this message.
     Refused(String),
-    /// Nobody could say in time.
+    /// No instance responded in time.
     Unheard,
 }
 
 impl Trials {
-    /// `None` while they are tried; whoever asks first has them tried.
+    /// Returns the result, or `None` while it is pending. The first call requests the validation.
     pub fn verdict(&self, my_cnf: &str, now: Instant) -> Option<Verdict> {
         let mut slot = self.lock();
         match &*slot {
@@ -54,7 +55,7 @@ impl Trials {
         }
     }
 
-    /// What an agent is to be asked now; once.
+    /// Returns the `my.cnf` to send to an agent, once per request.
     pub fn to_ask(&self) -> Option<String> {
         let mut slot = self.lock();
         let trial = slot.as_mut().filter(|trial| !trial.is_asked)?;
@@ -62,14 +63,14 @@ impl Trials {
         Some(trial.my_cnf.clone())
     }
 
-    /// Nobody answered: as after a change of the leader, which has no links yet.
+    /// Requeues the request after no agent responded, as when a new leader has no connections yet.
     pub fn ask_again(&self) {
         if let Some(trial) = self.lock().as_mut() {
             trial.is_asked = false;
         }
     }
 
-    /// What came of it.
+    /// Stores the result unless a newer request has replaced this one.
     pub fn note(&self, my_cnf: &str, verdict: Verdict) {
         let mut slot = self.lock();
         if let Some(trial) = slot.as_mut().filter(|trial| trial.my_cnf == my_cnf) {
@@ -100,7 +101,11 @@ mod tests {
 
         assert_eq!(trials.verdict("b", now), None);
         trials.note("a", Verdict::Good);
-        assert_eq!(trials.verdict("b", now), None, "that was of others");
+        assert_eq!(
+            trials.verdict("b", now),
+            None,
+            "the result was for other settings"
+        );
         let late = trials.verdict("b", now + PATIENCE * 2);
         assert_eq!(late, Some(Verdict::Unheard));
     }

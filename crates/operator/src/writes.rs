@@ -1,8 +1,7 @@
-//! How often each object was written within the last minute: counted at the one
-//! way to the API server, so that no writer is forgotten, and shown as a metric.
-//! From a bound on it is a fight with somebody, and whoever writes asks here for
-//! room first. Never decides what is written; the counts are memory only, and a
-//! new leader counts anew.
+//! Per-object write rate limits, which slow down update loops with other controllers.
+//!
+//! The client layer counts every write, and the counts are exported as a metric. Writers check the
+//! limit before writing. Counts are kept in memory and start from zero on a new leader.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -19,24 +18,24 @@ use tokio::time::Instant;
 
 use crate::metrics::{Metrics, WriteLabels};
 
-/// What is looked at.
+/// The sliding window for all limits.
 const WINDOW: Duration = Duration::from_mins(1);
-/// An owned object is written when the spec changes, or when somebody changed
-/// it; more often than this within the window, somebody changes it again and again.
+/// An owned object is written only after a spec change or drift. More writes than this indicate an
+/// update loop.
 const OBJECT_MAX: usize = 6;
-/// What is missing is made at once, however often it was written before: a Pod may
-/// wait for it. Only whoever deletes it again and again is not fought for ever.
+/// A missing object has a higher limit because a Pod may be waiting for it. Only repeated deletions
+/// reach it.
 const MISSING_MAX: usize = 30;
-/// The role label of a Pod and of its claim is written at every change of primary, and so
-/// may be where a Service leads. It is put right at once: clients are not led astray for long.
+/// Role labels on Pods and PVCs, and EndpointSlices, change with every new primary. Delaying them
+/// would misroute clients.
 const ROLE_MAX: usize = 30;
-/// The status is written at every step of a failover. It is never held back.
+/// The status is written at every step of a failover. This limit is reported but not enforced.
 const STATUS_MAX: usize = 240;
 
-/// One object, as its path names it.
+/// Identifies an object by the parts of its API path.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Object {
-    /// Namespace; first, so that those of one stand together.
+    /// The first field, so that objects sort by namespace.
     pub namespace: String,
     /// Plural, lower case: `services`.
     pub resource: String,
@@ -45,7 +44,7 @@ pub struct Object {
 }
 
 impl Object {
-    /// An object as the API server names it.
+    /// Returns the path of `object`.
     pub fn of<K: Resource<DynamicType = ()>>(object: &K) -> Self {
         Self {
             namespace: object.namespace().unwrap_or_default(),
@@ -54,7 +53,7 @@ impl Object {
         }
     }
 
-    /// So many writes within a minute are too many.
+    /// Returns the maximum number of writes per window.
     fn writes_max(&self) -> usize {
         match self.resource.as_str() {
             "pods" | "persistentvolumeclaims" | "endpointslices" => ROLE_MAX,
@@ -64,12 +63,12 @@ impl Object {
     }
 }
 
-/// The counts; cheap to clone.
+/// The recent write times of each object. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub struct Writes(Arc<Mutex<BTreeMap<Object, VecDeque<Instant>>>>);
 
 impl Writes {
-    /// One more write.
+    /// Records a write.
     pub fn note(&self, object: Object, now: Instant) {
         let mut all = self.lock();
         let written = all.entry(object).or_default();
@@ -77,12 +76,12 @@ impl Writes {
         written.push_back(now);
     }
 
-    /// How long it takes until this object may be written once more; `None`: now.
+    /// Returns the delay until `object` may be written, or `None` if it may be written now.
     pub fn no_room_for(&self, object: &Object, now: Instant) -> Option<Duration> {
         self.no_room(object, object.writes_max(), now)
     }
 
-    /// The same of an object that is not there.
+    /// Like [`Self::write_delay`], with the higher limit for a missing object.
     pub fn no_room_for_missing(&self, object: &Object, now: Instant) -> Option<Duration> {
         self.no_room(object, object.writes_max().max(MISSING_MAX), now)
     }
@@ -96,7 +95,7 @@ impl Writes {
         Some(ends.saturating_duration_since(now))
     }
 
-    /// What is written too often, in one namespace.
+    /// Returns the objects in `namespace` that have reached their limit.
     pub fn too_often(&self, namespace: &str, now: Instant) -> Vec<Object> {
         let first = Object {
             namespace: namespace.to_owned(),
@@ -113,7 +112,7 @@ impl Writes {
         .collect()
     }
 
-    /// Those that were written within the window; all others are forgotten.
+    /// Returns the write counts within the window and evicts objects that have none.
     fn recent(&self, now: Instant) -> Vec<(Object, usize)> {
         let mut all = self.lock();
         all.retain(|_, written| {
@@ -131,7 +130,7 @@ impl Writes {
     }
 }
 
-/// They are in order.
+/// Requires the timestamps to be in ascending order.
 fn forget_old(written: &mut VecDeque<Instant>, now: Instant) {
     let is_old = |at: &Instant| now.saturating_duration_since(*at) >= WINDOW;
     while written.front().is_some_and(is_old) {
@@ -139,8 +138,7 @@ fn forget_old(written: &mut VecDeque<Instant>, now: Instant) {
     }
 }
 
-/// Neither the Lease, which is written every few seconds, nor events, of which a series
-/// is one object.
+/// Leases are renewed every few seconds, and an Event series updates one object repeatedly.
 const UNCOUNTED: [&str; 2] = ["leases", "events"];
 
 impl Witness for Metrics {
@@ -167,7 +165,8 @@ impl Witness for Metrics {
 
 impl Collector for Writes {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), std::fmt::Error> {
-        let help = "Writes of one object within the last minute; objects that were not written are left out";
+        let help =
+            "Number of writes to the object in the last minute. Objects without writes are omitted";
         let mut family =
             encoder.encode_descriptor("object_writes_per_minute", help, None, MetricType::Gauge)?;
         for (object, count) in self.recent(Instant::now()) {
@@ -213,7 +212,7 @@ mod tests {
         assert_eq!(writes.too_often("db", after(60)), []);
     }
 
-    /// A claim carries the role of its Pod: five failovers within a minute are no fight.
+    /// A PVC has its Pod's role label. Five failovers in a minute are not an update loop.
     #[test]
     fn what_carries_a_role_may_be_written_more_often() {
         for resource in ["pods", "persistentvolumeclaims"] {

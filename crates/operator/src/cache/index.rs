@@ -1,4 +1,4 @@
-//! Objects by cluster and name, each in one cluster only.
+//! An index of objects by cluster and name. Each object belongs to one cluster.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use kube::ResourceExt;
 
 use super::Key;
 
-/// Where an object is, whatever its labels say.
+/// An object's namespace and name, which identify it regardless of its labels.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
     namespace: String,
@@ -15,7 +15,7 @@ pub struct Place {
 }
 
 impl Place {
-    /// Of an object.
+    /// Returns the key of `object`.
     pub fn of<K: ResourceExt>(object: &K) -> Self {
         Self {
             namespace: object.namespace().unwrap_or_default(),
@@ -60,7 +60,7 @@ impl<K: ResourceExt> Index<K> {
         self.of.entry(cluster).or_default().insert(name, object);
     }
 
-    /// The cluster in which it was.
+    /// Removes an object and returns the cluster it belonged to.
     pub(super) fn remove(&mut self, place: &Place) -> Option<Key> {
         let cluster = self.clusters.remove(place)?;
         if let Some(all) = self.of.get_mut(&cluster) {
@@ -72,7 +72,7 @@ impl<K: ResourceExt> Index<K> {
         Some(cluster)
     }
 
-    /// Objects that another index does not hold, or in another cluster.
+    /// Returns the objects that `other` lacks or assigns to a different cluster.
     pub(super) fn lacking_in(&self, other: &Self) -> Vec<Arc<K>> {
         let lacking = self.clusters.iter().filter(|(place, cluster)| {
             let there = other.at(place).map(|object| object.uid());

@@ -1,6 +1,6 @@
-//! Keeps a cache up to date. What a watch calls gone may only have lost the label
-//! by which it is watched, and what could not be looked at is not taken for gone:
-//! it stays as it was seen last, and is looked at again.
+//! Updates a cache from a watch. A watch with a label selector also reports a deletion when an
+//! object only loses the label, so deletions are confirmed with a live lookup. If that fails, the
+//! object stays cached and the lookup is retried.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -17,29 +17,28 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use super::{Cache, Key, Place};
 
-/// What came of a look at an object that a watch calls gone.
+/// The result of looking up an object that a watch reported as deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Sight {
-    /// It is there, with all its labels: the watch will tell.
+    /// The object exists with all its labels. The watch will deliver it again.
     There,
-    /// It is gone.
+    /// The object was deleted.
     Gone,
-    /// It could not be seen, or its labels could not be put back yet.
+    /// The lookup failed, or the labels could not be restored yet.
     Unknown,
 }
 
-/// Looks at an object, given as it was seen last.
+/// Looks up an object on the API server, given its cached version.
 pub type Look<K> = Box<dyn Fn(Arc<K>) -> BoxFuture<'static, Sight> + Send + Sync>;
 
-/// Of what is watched without a selector, nothing that is called gone is there.
+/// Without a label selector, a delete event always means that the object was deleted.
 pub fn gone_is_gone<K: 'static>() -> Look<K> {
     Box::new(|_| Box::pin(std::future::ready(Sight::Gone)))
 }
 
-/// What could not be seen is looked at again after so long.
 const AGAIN: Duration = Duration::from_secs(1);
 
-/// Keeps a cache up to date for ever. `strip` drops what nobody here reads.
+/// Keeps `cache` up to date indefinitely. `strip` removes unused fields before caching.
 pub async fn keep<K>(
     api: Api<K>,
     config: watcher::Config,
@@ -75,7 +74,7 @@ pub async fn keep<K>(
                 });
                 keeper.take(event).await.into_iter().for_each(&touched);
             }
-            Some(Err(error)) => tracing::warn!(kind, %error, "the watch broke and is begun again"),
+            Some(Err(error)) => tracing::warn!(kind, %error, "watch failed, restarting it"),
             None => return,
         }
     }
@@ -84,7 +83,7 @@ pub async fn keep<K>(
 struct Keeper<K> {
     cache: Arc<Cache<K>>,
     look: Look<K>,
-    /// Events that would make vanish what could not be seen.
+    /// Events deferred until a live lookup confirms the deletion.
     unseen: BTreeMap<Place, (Arc<K>, watcher::Event<K>)>,
 }
 
@@ -92,7 +91,7 @@ impl<K> Keeper<K>
 where
     K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
 {
-    /// Takes an event in, as far as what it says is true; says which clusters it touched.
+    /// Applies a watch event, except for unconfirmed deletions. Returns the affected clusters.
     async fn take(&mut self, event: watcher::Event<K>) -> Vec<Key> {
         let lost = self.cache.lost_sight_of(&event);
         match event {
@@ -150,10 +149,9 @@ where
     }
 }
 
-/// At so many at once.
 const LOOKS: usize = 16;
 
-/// Several at once: as long as it lasts no event is taken in.
+/// Runs lookups concurrently, because they block the processing of watch events.
 async fn look_at<K: Send + Sync + 'static>(
     look: &Look<K>,
     objects: Vec<Arc<K>>,
@@ -165,9 +163,8 @@ async fn look_at<K: Send + Sync + 'static>(
     futures::stream::iter(looks).buffered(LOOKS).collect().await
 }
 
-/// Between two attempts at a watch that breaks: longer each time, until one
-/// succeeds. As long as it lasts nothing is seen, and the status says what was.
-/// Without chance in it, so that a test can be run again.
+/// Exponential backoff for failed watches. The cap is low because the cache and status are stale in
+/// the meantime. There is no jitter, so that tests are reproducible.
 #[derive(Default)]
 struct Pauses(u32);
 
@@ -207,7 +204,7 @@ mod tests {
         node
     }
 
-    /// A keeper whose looks end as they are told to, in this order.
+    /// Creates a reflector whose lookups return the given results in order.
     fn keeper(sights: &[Sight]) -> Keeper<Node> {
         let sights = Arc::new(Mutex::new(sights.iter().rev().copied().collect::<Vec<_>>()));
         Keeper {

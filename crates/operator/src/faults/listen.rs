@@ -1,5 +1,5 @@
-//! What game days ask of this operator, and what it tells them, in one ConfigMap. Only who
-//! leads is asked. Never takes anything for a cluster that is not allowed to.
+//! Polls the ConfigMap in which game days request operator faults, and reports the fault status
+//! there. Only the leader does this, and only for clusters on the allowlist.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,11 +16,10 @@ use super::Breaker;
 use crate::context::Context;
 
 const LOOK: Duration = Duration::from_secs(1);
-/// Who writes, in `managedFields`.
 const MANAGER: &str = "katazuke/game-days";
 
-/// For as long as the process lives. Who may not be broken removes what one left behind
-/// that was, and is done.
+/// Polls until the process exits. If fault injection is disabled, deletes any ConfigMap left by an
+/// earlier operator and returns.
 pub(crate) async fn listen(context: Arc<Context>, namespace: String, breaker: Option<Breaker>) {
     let maps: Api<ConfigMap> = Api::namespaced(context.client.clone(), &namespace);
     loop {
@@ -38,7 +37,7 @@ pub(crate) async fn listen(context: Arc<Context>, namespace: String, breaker: Op
             },
         };
         if let Err(error) = heard {
-            tracing::warn!(%error, "what game days ask of this operator is not heard");
+            tracing::warn!(%error, "failed to sync the game day fault ConfigMap");
         }
     }
 }
@@ -85,8 +84,8 @@ fn is_allowed(context: &Context, breaker: &Breaker, asked: &Injection<OperatorFa
     })
 }
 
-/// The first cluster that cannot do without its operator now, but for the one whose game day
-/// asks: that one is broken as well.
+/// Describes the first cluster that currently needs the operator. The cluster that requested the
+/// fault is exempt, because its game day disrupts it on purpose.
 fn needed(context: &Context, whose: Option<&str>) -> Option<String> {
     let clusters = context.caches.clusters.keys().into_iter().filter(|key| {
         let cluster = context.caches.clusters.get(key, &key.name);
@@ -95,14 +94,18 @@ fn needed(context: &Context, whose: Option<&str>) -> Option<String> {
     });
     let mut needs = clusters.filter_map(|key| match context.explanations.situation(&key) {
         Some(situation) if is_at_rest(situation) => None,
-        Some(situation) => Some(format!("{key} is {situation}, and needs the operator")),
-        None => Some(format!("the operator has not looked at {key} yet")),
+        Some(situation) => Some(format!(
+            "MySQLCluster {key} is {situation} and needs the operator"
+        )),
+        None => Some(format!(
+            "the operator has not reconciled MySQLCluster {key} yet"
+        )),
     });
     needs.next()
 }
 
-/// Whether two minutes without an operator cost it nothing but time: no primary changes, no
-/// write waits, and nobody who decides something is kept waiting.
+/// Whether two minutes without an operator are harmless: no primary change is in progress, no
+/// writes are blocked and no user decision is pending.
 const fn is_at_rest(situation: Situation) -> bool {
     match situation {
         Situation::Deleting

@@ -1,7 +1,6 @@
-//! What a game day breaks of this operator: its way to the API server, and with it what it
-//! does for any cluster. A fault is over when its time has run out, without anybody's
-//! doing, and none outlives the process. Never two at once, and never anything of a
-//! database.
+//! Game day faults for the operator itself. They disrupt its API server requests and so affect
+//! every cluster, but do not touch databases. At most one fault is active. It expires automatically
+//! and does not survive a restart.
 
 mod listen;
 pub mod way;
@@ -19,7 +18,7 @@ use crate::cache::Key;
 
 pub(crate) use listen::listen;
 
-/// The clusters whose game days may break the operator; none is the rule.
+/// The clusters whose game days may inject operator faults. Empty by default.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Allowed(Vec<Key>);
 
@@ -30,7 +29,7 @@ impl FromStr for Allowed {
         let named = text.split(',').filter(|one| !one.is_empty());
         let key = |one: &str| {
             let (namespace, name) = one.split_once('/').ok_or_else(|| {
-                format!("{one:?} names no cluster: write its namespace and its name, as db/shop")
+                format!("invalid cluster \"{one}\": expected namespace/name, such as db/shop")
             })?;
             Ok(Key {
                 namespace: namespace.to_owned(),
@@ -41,13 +40,13 @@ impl FromStr for Allowed {
     }
 }
 
-/// Whoever breaks this operator. There is none where no cluster is allowed to.
+/// Injects faults into this operator. Exists only if the allowlist is not empty.
 #[derive(Clone)]
 pub struct Breaker {
     allowed: Allowed,
-    /// Of this process: what was asked of another is not for it.
+    /// Identifies this process, so that requests addressed to another one are ignored.
     life: String,
-    /// Ends the process as SIGKILL would: nothing is given back.
+    /// Terminates the process like SIGKILL, without releasing the Lease.
     die: Arc<dyn Fn() + Send + Sync>,
     broken: Arc<Mutex<Broken>>,
 }
@@ -55,9 +54,9 @@ pub struct Breaker {
 #[derive(Default)]
 struct Broken {
     active: Option<Active>,
-    /// Why nothing new is.
+    /// Why new faults are currently rejected.
     unwilling: Option<String>,
-    /// Ids; a game day has a handful.
+    /// The ids of finished faults. A game day has only a few.
     over: Vec<String>,
 }
 
@@ -68,7 +67,7 @@ struct Active {
 }
 
 impl Breaker {
-    /// For these clusters, if there are any.
+    /// Returns an injector, or `None` if the allowlist is empty.
     pub fn armed(allowed: &Allowed, die: impl Fn() + Send + Sync + 'static) -> Option<Self> {
         (!allowed.0.is_empty()).then(|| Self {
             allowed: allowed.clone(),
@@ -78,7 +77,7 @@ impl Breaker {
         })
     }
 
-    /// What is suffered at this moment.
+    /// Returns the active fault unless it has expired.
     fn present(&self) -> Option<OperatorFault> {
         let broken = self.lock();
         let active = broken.active.as_ref();
@@ -86,8 +85,8 @@ impl Breaker {
         lasts.map(|active| active.fault)
     }
 
-    /// Begins what is asked for, and ends what is not asked for any more. While another
-    /// cluster needs this operator nothing begins, and what would keep it from its work ends.
+    /// Starts the requested fault and stops one that is no longer requested. While another cluster
+    /// needs the operator, no fault starts and one that blocks reconciliation stops.
     fn heed(&self, asked: Option<Injection<OperatorFault>>, unwilling: Option<String>) {
         let mut broken = self.lock();
         let is_asked = |id: &str| asked.as_ref().is_some_and(|asked| asked.id == id);
@@ -98,7 +97,7 @@ impl Breaker {
             is_over || (is_needed && is_in_the_way(active.fault))
         });
         if let Some(Active { id, .. }) = ended {
-            tracing::warn!(id, "what a game day broke of this operator is undone");
+            tracing::warn!(id, "game day operator fault ended");
             broken.over.push(id);
         }
         let is_new =
@@ -107,7 +106,7 @@ impl Breaker {
             && !is_needed
             && let Some(Injection { id, fault, .. }) = asked.filter(is_new)
         {
-            tracing::warn!(id, ?fault, "a game day breaks this operator");
+            tracing::warn!(id, fault = %serde_json::json!(fault), "injecting game day operator fault");
             let lasts = fault.seconds().min(OPERATOR_FAULT_SECONDS_MAX);
             let until = Instant::now() + Duration::from_secs(lasts.into());
             broken.active = Some(Active { id, fault, until });
@@ -131,8 +130,8 @@ impl Breaker {
     }
 }
 
-/// Whether it lasts while this process leads. After the others another one leads within
-/// seconds, and a run waits to see it.
+/// Whether the fault persists while this process is the leader. The other faults cause a leader
+/// change within seconds, which the game day waits for.
 const fn is_in_the_way(fault: OperatorFault) -> bool {
     match fault {
         OperatorFault::FailApi { .. }
@@ -150,7 +149,7 @@ mod tests {
 
     fn breaker() -> Breaker {
         let allowed = "db/shop,db/mall".parse().unwrap();
-        Breaker::armed(&allowed, || panic!("it dies")).unwrap()
+        Breaker::armed(&allowed, || panic!("unexpected crash")).unwrap()
     }
 
     fn asked(of: &Breaker, id: &str) -> Injection<OperatorFault> {
@@ -167,10 +166,7 @@ mod tests {
         let none: Allowed = "".parse().unwrap();
         assert!(Breaker::armed(&none, || {}).is_none());
         let refused = "shop".parse::<Allowed>().unwrap_err();
-        assert!(
-            refused.starts_with("\"shop\" names no cluster"),
-            "{refused}"
-        );
+        assert!(refused.starts_with("invalid cluster \"shop\""), "{refused}");
     }
 
     #[tokio::test(start_paused = true)]
@@ -179,7 +175,7 @@ mod tests {
         breaker.heed(Some(asked(&breaker, "one")), None);
         assert!(breaker.present().is_some());
         tokio::time::advance(Duration::from_mins(1)).await;
-        assert_eq!(breaker.present(), None, "nobody has looked since");
+        assert_eq!(breaker.present(), None, "expires without polling");
         breaker.heed(Some(asked(&breaker, "one")), None);
         assert_eq!(breaker.present(), None);
         assert_eq!(breaker.tell().over, ["one"]);
@@ -204,7 +200,7 @@ mod tests {
         assert_eq!(breaker.present(), None);
         assert_eq!(breaker.tell().unwilling, needed());
         breaker.heed(Some(asked(&breaker, "one")), None);
-        assert!(breaker.present().is_some(), "it is still asked for");
+        assert!(breaker.present().is_some(), "the fault is still requested");
         breaker.heed(Some(asked(&breaker, "one")), needed());
         assert_eq!(breaker.present(), None);
         let crash = Injection {
@@ -213,7 +209,10 @@ mod tests {
         };
         breaker.heed(Some(crash.clone()), None);
         breaker.heed(Some(crash), needed());
-        assert!(breaker.present().is_some(), "a run waits for the next life");
+        assert!(
+            breaker.present().is_some(),
+            "the game day awaits the restart"
+        );
     }
 
     #[tokio::test(start_paused = true)]

@@ -1,6 +1,6 @@
-//! The way to the API server, as a game day has it. Only where an operator may be broken is
-//! there this layer at all. The lease and what is said of the fault pass: a fault that cost
-//! the lease would hit an operator that does nothing, and nobody could end it.
+//! Client middleware that injects faults into API requests, installed only if operator faults are
+//! enabled. The fault ConfigMap is exempt, so that a fault can be stopped. The Lease is exempt
+//! except from `LoseLease`; otherwise the fault would end up affecting an idle standby.
 
 use std::future::{pending, ready};
 use std::task::{Context, Poll};
@@ -15,19 +15,19 @@ use wire::{OperatorFault, operator_fault};
 
 use super::Breaker;
 
-/// Less than an answer is waited for.
+/// Shorter than the request timeout.
 const LATE: Duration = Duration::from_secs(3);
 
-/// What becomes of one call.
+/// The effect of a fault on one request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Trouble {
-    /// It is not made, and refused as the API server does, with a code and a reason.
+    /// The request is not sent and fails with this status code and reason.
     Refused(u16, &'static str),
-    /// It is answered late.
+    /// The response is delayed.
     Late,
-    /// It is not made, and nothing else any more.
+    /// The process crashes before sending the request.
     DiesBefore,
-    /// It is done, and nobody hears so.
+    /// The process crashes after the request completes, before the caller sees the response.
     DiesAfter,
 }
 
@@ -60,7 +60,7 @@ impl<S> Layer<S> for Breaker {
     }
 }
 
-/// A client's service that may be broken.
+/// The service produced by the [`FaultInjector`] layer.
 #[derive(Clone)]
 pub struct Breakable<S> {
     inner: S,
@@ -88,7 +88,8 @@ where
         let die = self.breaker.die.clone();
         match trouble {
             Some(Trouble::Refused(code, reason)) => {
-                let status = Status::failure("a game day refuses it", reason).with_code(code);
+                let status =
+                    Status::failure("failure injected by a game day", reason).with_code(code);
                 let refused = kube::Error::Api(Box::new(status));
                 return Box::pin(ready(Err(refused.into())));
             }

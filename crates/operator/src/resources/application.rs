@@ -1,6 +1,5 @@
-//! The application's Secret as a user may have changed it: its values become an
-//! account and a database, so they are checked before an agent meets them. Pure.
-//! Never says a password.
+//! Validates and repairs the application Secret. Users may edit it and agents create a MySQL
+//! account and database from it. Error messages must not include the password.
 
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
@@ -15,15 +14,14 @@ use super::secrets::text;
 /// Limits" and "Account User Names").
 const USER_MAX: usize = 32;
 const DATABASE_MAX: usize = 64;
-/// Far above what anybody types; an account statement has to hold it.
+/// A generous limit that keeps account management statements bounded.
 const PASSWORD_MAX: usize = 256;
-/// Databases of the server itself.
 const SYSTEM: [&str; 4] = ["mysql", "sys", "information_schema", "performance_schema"];
-/// Accounts of the server and of Katazuke (section 14).
+/// Accounts reserved by MySQL and Katazuke (docs/clustering.md, section 14).
 const ACCOUNTS: [&str; 3] = ["root", "katazuke_agent", "katazuke_admin"];
 const PREFIXES: [&str; 2] = ["mysql.", "kz_"];
 
-/// What account and database are made from; `None` where a part is missing.
+/// Returns the user, password and database, or `None` if one is missing.
 pub(super) fn credentials(secret: &Secret) -> Option<AppCredentials> {
     Some(AppCredentials {
         user: text(secret, "user")?,
@@ -32,9 +30,9 @@ pub(super) fn credentials(secret: &Secret) -> Option<AppCredentials> {
     })
 }
 
-/// What is missing and known: by what was there `before`, by the other keys, or by
-/// the cluster. A password is never read from the URI, which may be older; one that is
-/// is missing as well.
+/// Returns the missing keys that can be recovered from `before`, the other keys or the cluster, and
+/// a replacement for an outdated URI. The password is not recovered from the URI, which may be
+/// stale.
 pub(super) fn missing(
     cluster: &ValidatedCluster,
     stored: &Secret,
@@ -61,8 +59,7 @@ pub(super) fn missing(
         .all(|part| !part.is_empty());
     let whole = manifests::app_secret(cluster, &known, "").data;
     let mut missing = whole.unwrap_or_default();
-    // An empty one says nothing, the certificates are set elsewhere, and a URI that
-    // lacks a part leads nowhere.
+    // Skip empty values, including `ca.crt`, which is set elsewhere, and an incomplete URI.
     missing.retain(|key, value| match text(stored, key) {
         Some(uri) if key == "uri" => is_whole && is_older(&uri, &String::from_utf8_lossy(&value.0)),
         Some(_) => false,
@@ -71,20 +68,20 @@ pub(super) fn missing(
     missing
 }
 
-/// What is under a key. An editor's newline at the end is not meant.
+/// Returns a value without the trailing newlines that editors add.
 fn part(secret: &Secret, key: &str) -> Option<String> {
     text(secret, key).map(|text| text.trim_end_matches('\n').to_owned())
 }
 
-/// Account, place and database of `mysql://user:password@host:port/database`.
+/// Splits `mysql://user:password@host:port/database` into account, address and database.
 fn parts(uri: &str) -> Option<(&str, &str, &str)> {
     let (account, rest) = uri.strip_prefix("mysql://")?.split_once('@')?;
     let (place, database) = rest.split_once('/')?;
     Some((account, place, database))
 }
 
-/// Whether a URI is one of ours, and of another account than the one that is made now.
-/// One that leads somewhere else, or says more, is somebody's own.
+/// Whether the operator generated the stored URI for different credentials. A URI with another
+/// address or with parameters is user-defined and is kept.
 fn is_older(there: &str, made: &str) -> bool {
     let leads_to = |place| {
         parts(there).is_some_and(|(_, to, database)| to == place && !database.contains('?'))
@@ -100,7 +97,7 @@ fn names_in(uri: &str) -> Option<(String, String)> {
     (!user.is_empty() && !database.is_empty()).then_some((user, database))
 }
 
-/// `%40` is `@`.
+/// Decodes percent escapes, such as `%40` to `@`.
 fn unescaped(text: &str) -> Option<String> {
     let mut parts = text.split('%');
     let mut bytes = parts.next()?.as_bytes().to_vec();
@@ -112,7 +109,7 @@ fn unescaped(text: &str) -> Option<String> {
     String::from_utf8(bytes).ok()
 }
 
-/// Whether the account and the database can be made from it.
+/// Checks that a MySQL account and database can be created from the Secret.
 pub(super) fn check(secret: &Secret) -> Result<(), ReconcileError> {
     let mut keys = vec!["user", "password", "database"];
     keys.retain(|key| text(secret, key).is_none());
@@ -134,7 +131,7 @@ pub(super) fn check(secret: &Secret) -> Result<(), ReconcileError> {
             return Err(wrong(key, "is empty".to_owned()));
         }
         if value.chars().any(char::is_control) {
-            return Err(wrong(key, "holds a control character".to_owned()));
+            return Err(wrong(key, "contains a control character".to_owned()));
         }
         if value.chars().count() > max {
             return Err(wrong(key, format!("has more than {max} characters")));
@@ -143,23 +140,20 @@ pub(super) fn check(secret: &Secret) -> Result<(), ReconcileError> {
     };
     let user = value("user", USER_MAX)?;
     if ACCOUNTS.contains(&user.as_str()) || PREFIXES.iter().any(|own| user.starts_with(own)) {
-        return Err(wrong(
-            "user",
-            format!("is {user}, an account of the server itself"),
-        ));
+        return Err(wrong("user", format!("is {user}, a reserved account name")));
     }
     value("password", PASSWORD_MAX)?;
     let database = value("database", DATABASE_MAX)?;
     if SYSTEM.contains(&database.to_lowercase().as_str()) {
         return Err(wrong(
             "database",
-            format!("is {database}, a database of the server itself"),
+            format!("is {database}, a MySQL system database"),
         ));
     }
     if database.ends_with(' ') || database.contains(['/', '\\', '.']) {
         return Err(wrong(
             "database",
-            "holds /, \\ or ., or ends in a space".to_owned(),
+            "contains /, \\ or ., or ends in a space".to_owned(),
         ));
     }
     Ok(())
@@ -226,20 +220,20 @@ mod tests {
     fn what_cannot_be_made_is_named_by_its_key() {
         let long = "x".repeat(65);
         for (secret, said) in [
-            (secret("", "p", "d"), "shop-app has no user, and"),
+            (secret("", "p", "d"), "shop-app is missing keys (user)"),
             (secret("\n", "p", "d"), "user is empty"),
             (secret(&long, "p", "d"), "user has more than 32 characters"),
             (
                 secret("root", "p", "d"),
-                "user is root, an account of the server itself",
+                "user is root, a reserved account name",
             ),
             (
                 secret("kz_shop-1", "p", "d"),
-                "user is kz_shop-1, an account of the server itself",
+                "user is kz_shop-1, a reserved account name",
             ),
             (
                 secret("u", "a\u{0}b", "d"),
-                "password holds a control character",
+                "password contains a control character",
             ),
             (
                 secret("u", "p", &long),
@@ -247,13 +241,16 @@ mod tests {
             ),
             (
                 secret("u", "p", "MySQL"),
-                "database is MySQL, a database of the server itself",
+                "database is MySQL, a MySQL system database",
             ),
             (
                 secret("u", "p", "a/b"),
-                "database holds /, \\ or ., or ends in a space",
+                "database contains /, \\ or ., or ends in a space",
             ),
-            (Secret::default(), "has no user, password, database, and"),
+            (
+                Secret::default(),
+                "is missing keys (user, password, database)",
+            ),
         ] {
             let error = check(&secret).unwrap_err().to_string();
             assert!(error.contains(said), "{error}");
@@ -263,7 +260,8 @@ mod tests {
             .to_string();
         assert_eq!(
             error,
-            "Secret shop-app: password holds a control character; correct it there, the database's account is made from it"
+            "Secret shop-app is invalid: password contains a control character. The \
+             application's MySQL account is created from this Secret; correct the value"
         );
     }
 }

@@ -1,8 +1,8 @@
-//! Server-side apply of one object: only where what we own differs, never by
-//! force first. A field that another manager holds is yielded or taken by the
-//! written table (`manifests::field_manager`), one that admission rewrites is
-//! yielded, and an object that is written again and again is written less often.
-//! Remembers what was yielded, so that a fight is reported and not fought.
+//! Server-side apply of one object, skipped if the operator's fields already match.
+//!
+//! The first attempt is not forced. On a conflict, the table in `manifests::field_manager` decides
+//! whether each field is taken over or yielded. Fields that admission mutates are yielded. Yielded
+//! fields are remembered and writes are rate limited to avoid update loops.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -25,9 +25,9 @@ use super::error::ReconcileError;
 use crate::labels;
 use crate::writes::{Object, Writes};
 
-/// After this time a yielded field is asked for once more.
+/// How long to wait before trying to apply a yielded field again.
 const ASK_AGAIN: Duration = Duration::from_mins(10);
-/// A watch that is not behind by more than this shows what we wrote.
+/// How long to wait for the watch to deliver a write before repeating it.
 const WATCH_DELAY: Duration = Duration::from_secs(5);
 
 struct Yielded {
@@ -42,16 +42,16 @@ struct Written {
     at: Instant,
 }
 
-/// What somebody changed, and who wrote last beside us.
+/// The fields that differed from the desired state.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct PutBack {
-    /// The fields.
+    /// The field paths.
     pub fields: Vec<String>,
-    /// The other manager, where the API server tells one.
+    /// The last external field manager, if `managedFields` lists one.
     pub by: Option<String>,
 }
 
-/// What was applied before, by kind and name.
+/// The results of earlier apply requests, by kind and name.
 pub(super) struct Memory {
     writes: Writes,
     yielded: BTreeMap<String, Yielded>,
@@ -60,7 +60,7 @@ pub(super) struct Memory {
 }
 
 impl Memory {
-    /// Of nothing yet.
+    /// Creates an empty history.
     pub(super) fn new(writes: Writes) -> Self {
         Self {
             writes,
@@ -70,7 +70,7 @@ impl Memory {
         }
     }
 
-    /// How long this object must not be written; `None`: it may be.
+    /// Returns the delay until `object` may be written, or `None` if it may be written now.
     pub(super) fn no_room_for<K>(&self, object: &K) -> Option<Duration>
     where
         K: Resource<DynamicType = ()>,
@@ -78,7 +78,7 @@ impl Memory {
         self.writes.no_room_for(&Object::of(object), Instant::now())
     }
 
-    /// The same of one that may be missing.
+    /// Like `write_delay`, but uses the higher limit if the object is missing.
     fn no_room<K>(&self, wanted: &K, live: Option<&K>) -> Option<Duration>
     where
         K: Resource<DynamicType = ()>,
@@ -90,17 +90,17 @@ impl Memory {
         }
     }
 
-    /// Conflicts that stand.
+    /// Returns the unresolved field conflicts.
     pub(super) fn conflicts(&self) -> impl Iterator<Item = &Conflict> {
         self.yielded.values().map(|yielded| &yielded.conflict)
     }
 
-    /// What was put back last in an object.
+    /// Returns the drift that was last reverted in an object.
     pub(super) fn put_back(&self, kind: &str, name: &str) -> Option<&PutBack> {
         self.put_back.get(&format!("{kind} {name}"))
     }
 
-    /// The cache is behind our own write of the very same.
+    /// Whether the same content was just written and the cache does not show it yet.
     fn is_on_its_way(&self, object: &str, digest: &str, live: Option<&str>) -> bool {
         self.written.get(object).is_some_and(|written| {
             let number = |version: &str| version.parse::<u64>().unwrap_or(0);
@@ -109,7 +109,7 @@ impl Memory {
         })
     }
 
-    /// Beside what was yielded of this very spec before.
+    /// Adds to the fields that were already yielded for the same desired state.
     fn yield_more(&mut self, object: &str, digest: &str, mut conflict: Conflict) {
         let former = self.yielded.remove(object);
         let standing = former.filter(|former| former.digest == digest);
@@ -126,36 +126,36 @@ impl Memory {
         self.yielded.insert(object.to_owned(), entry);
     }
 
-    /// Leaves out what was yielded of this very spec not long ago.
+    /// Removes the fields that were recently yielded for the same desired state.
     fn leave_out(&self, object: &str, digest: &str, value: &mut Value) {
         let stands = self
             .yielded
             .get(object)
             .filter(|yielded| yielded.digest == digest && yielded.since.elapsed() < ASK_AGAIN);
         for held in stands.iter().flat_map(|yielded| &yielded.conflict.held) {
-            // A field that is not there any more is in nobody's way.
+            // An absent field cannot conflict.
             let _was_there = take_out(value, &held.field);
         }
     }
 }
 
-/// What applying came to.
+/// The outcome of applying an object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Applied {
     /// Nothing was written.
     AsWanted,
-    /// It was missing.
+    /// The object was missing and was created.
     Created,
-    /// Something else is wanted than before; what differed, and who wrote last.
+    /// The desired state changed and the object was updated.
     Changed(PutBack),
-    /// It was as the spec wants it, and somebody changed it.
+    /// An external change was reverted.
     PutBack(PutBack),
-    /// Fields were taken, or yielded, or some of each.
+    /// Conflicting fields were taken over or yielded.
     Conflicts(Vec<Conflict>),
 }
 
 impl Applied {
-    /// Who wrote last beside us, where something was changed.
+    /// Returns the last external field manager if the object was updated.
     pub(super) fn by(&self) -> Option<&str> {
         match self {
             Self::Changed(put_back) | Self::PutBack(put_back) => put_back.by.as_deref(),
@@ -164,7 +164,7 @@ impl Applied {
     }
 }
 
-/// Applies one object if what we own of it differs.
+/// Applies an object if any of the operator's fields differ from the desired state.
 pub(super) async fn apply<K>(
     client: &Client,
     memory: &mut Memory,
@@ -239,7 +239,7 @@ where
     })
 }
 
-/// One object on its way.
+/// A server-side apply request for one object.
 struct One<K> {
     api: Api<K>,
     kind: &'static str,
@@ -250,7 +250,7 @@ struct One<K> {
 }
 
 impl<K: Resource<DynamicType = ()> + DeserializeOwned + Serialize + Clone + Debug> One<K> {
-    /// The object as it is now, and whose fields were taken or left.
+    /// Returns the updated object and the field conflicts that occurred.
     async fn apply(
         &self,
         memory: &mut Memory,
@@ -268,7 +268,7 @@ impl<K: Resource<DynamicType = ()> + DeserializeOwned + Serialize + Clone + Debu
                 for held in held.iter().filter(left) {
                     let _was_there = take_out(&mut value, &held.field);
                 }
-                // Only what is left in the value can be taken by force.
+                // Yielded fields were removed above, so forcing takes over only the others.
                 let params = match held.iter().all(|held| left(&held)) {
                     true => gently,
                     false => gently.force(),
@@ -297,7 +297,7 @@ impl<K: Resource<DynamicType = ()> + DeserializeOwned + Serialize + Clone + Debu
             .await
     }
 
-    /// By what was done about them.
+    /// Groups conflicting fields by their resolution.
     fn parted(&self, held: &[Held], rewritten: Vec<Held>) -> Vec<Conflict> {
         let of = |decision: OnConflict| -> Vec<Held> {
             let held = held.iter();
@@ -318,7 +318,7 @@ impl<K: Resource<DynamicType = ()> + DeserializeOwned + Serialize + Clone + Debu
             .collect()
     }
 
-    /// What another version of us held here and this one does not want.
+    /// Releases fields owned by the field managers of other operator versions.
     async fn give_up_former(&self, applied: &K) -> Result<(), ReconcileError> {
         for entry in applied.managed_fields() {
             let manager = entry.manager.as_deref().unwrap_or_default();
@@ -354,7 +354,7 @@ impl<K: Resource<DynamicType = ()> + DeserializeOwned + Serialize + Clone + Debu
     }
 }
 
-/// What is not as it was just written.
+/// Returns the fields that admission mutated during the write.
 fn rewritten<K: Serialize>(applied: &K, value: &Value) -> Vec<Held> {
     let applied = serde_json::to_value(applied).unwrap_or_default();
     differences(&applied, value)
@@ -366,7 +366,7 @@ fn rewritten<K: Serialize>(applied: &K, value: &Value) -> Vec<Held> {
         .collect()
 }
 
-/// `Service`, for names that live as long as the program.
+/// Returns the kind, such as `Service`, as a static string.
 pub(super) fn kind<K: Resource<DynamicType = ()>>() -> &'static str {
     match K::kind(&()) {
         std::borrow::Cow::Borrowed(kind) => kind,
@@ -374,7 +374,7 @@ pub(super) fn kind<K: Resource<DynamicType = ()>>() -> &'static str {
     }
 }
 
-/// Another controller owns the object of that name.
+/// Returns the live object's controller if it is not this cluster.
 fn foreign<K: ResourceExt>(live: &K, wanted: &K) -> Option<String> {
     let ours = wanted
         .owner_references()
@@ -388,7 +388,7 @@ fn foreign<K: ResourceExt>(live: &K, wanted: &K) -> Option<String> {
     other.then(|| format!("{} {}", controller.kind, controller.name))
 }
 
-/// As it goes over the wire, with its type.
+/// Serializes an object with `apiVersion` and `kind`, and without its status.
 fn value<K: Resource<DynamicType = ()> + Serialize>(object: &K) -> Value {
     let mut value = serde_json::to_value(object).unwrap_or_default();
     value["apiVersion"] = json!(K::api_version(&()));
@@ -399,7 +399,7 @@ fn value<K: Resource<DynamicType = ()> + Serialize>(object: &K) -> Value {
     value
 }
 
-/// With its type and the mark of what was applied.
+/// Serializes an object for server-side apply, including the applied-hash annotation.
 pub(super) fn marked<K: Resource<DynamicType = ()> + Serialize>(object: &K) -> Value {
     let mut value = value(object);
     let digest = digest(&value);
@@ -407,7 +407,7 @@ pub(super) fn marked<K: Resource<DynamicType = ()> + Serialize>(object: &K) -> V
     value
 }
 
-/// Whether this very object was what was applied last.
+/// Whether `desired` is the state that was last applied to `live`.
 pub(super) fn is_applied<K>(live: &K, wanted: &K) -> bool
 where
     K: Resource<DynamicType = ()> + Serialize,

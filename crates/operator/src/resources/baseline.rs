@@ -1,4 +1,4 @@
-//! The conditions about owned objects against the compatibility baseline.
+//! Checks the conditions about owned objects against the compatibility baseline.
 
 use std::iter::empty;
 use std::time::Duration;

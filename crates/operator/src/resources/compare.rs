@@ -1,26 +1,25 @@
-//! Whether an object has what we want: only the fields that we set are looked
-//! at, quantities by value, lists of named things by name. What the API server
-//! and others add is never a difference. Pure.
+//! Compares a live object with its desired state. Fields added by the API server or other
+//! controllers are ignored. Quantities are compared by value and list elements by merge key.
 
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use manifests::quantity;
 use serde_json::{Map, Value};
 
-/// Keys under which quantities live.
+/// Fields whose values are maps of quantities.
 const QUANTITIES: [&str; 3] = ["requests", "limits", "capacity"];
 /// A map that is compared as a whole.
 const SELECTOR: &str = "selector";
-/// Keys by which an element of a list is known.
+/// Keys that identify a list element.
 const NAMES: [&str; 4] = ["uid", "name", "port", "key"];
 
-/// Everything wanted is there.
-pub(super) fn has(live: &Value, wanted: &Value) -> bool {
+/// Whether `live` has every field of `desired`, with the same value.
+pub(crate) fn has(live: &Value, wanted: &Value) -> bool {
     differences(live, wanted).is_empty()
 }
 
-/// The fields that are not as wanted, by their paths: `.spec.type`. A list and a
-/// selector are one field.
-pub(super) fn differences(live: &Value, wanted: &Value) -> Vec<String> {
+/// Returns the paths of differing fields, such as `.spec.type`. A list or selector counts as one
+/// field.
+pub(crate) fn differences(live: &Value, wanted: &Value) -> Vec<String> {
     let mut found = Vec::new();
     compare(live, wanted, "", &mut found);
     found
@@ -74,7 +73,7 @@ fn compare_field(
                 }
             }
         }
-        // One key more and it selects something else.
+        // An extra key changes what a selector matches.
         (live, wanted) if key == SELECTOR => {
             if live != wanted {
                 found.push(path.to_owned());
@@ -116,10 +115,9 @@ fn has_elements(live: &[Value], wanted: &[Value]) -> bool {
             .all(|(live, wanted)| has(live, wanted))
 }
 
-/// Takes a field out, by its path as a conflict names it (`.spec.type`,
-/// `.metadata.labels.team`, `.spec.ports[port=1,protocol="TCP"].name`). False
-/// when it is not there.
-pub(super) fn take_out(object: &mut Value, path: &str) -> bool {
+/// Removes a field by its path in a conflict error: `.spec.type`, `.metadata.labels.team` or
+/// `.spec.ports[port=1,protocol="TCP"].name`. Returns false if the field is absent.
+pub(crate) fn take_out(object: &mut Value, path: &str) -> bool {
     if let Some(path) = path.strip_prefix('[') {
         return take_out_of_element(object, path);
     }
@@ -127,7 +125,7 @@ pub(super) fn take_out(object: &mut Value, path: &str) -> bool {
     let Some(fields) = object.as_object_mut() else {
         return false;
     };
-    // Keys may hold dots: the longest that fits is meant.
+    // Keys may contain dots, so use the longest match.
     let fits = |key: &str| {
         let rest = path.strip_prefix(key);
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
@@ -144,7 +142,7 @@ pub(super) fn take_out(object: &mut Value, path: &str) -> bool {
     }
 }
 
-/// `port=1,protocol="TCP"].name`: the element with these values.
+/// Handles a path that starts with a list element's keys: `port=1,protocol="TCP"].name`.
 fn take_out_of_element(list: &mut Value, path: &str) -> bool {
     let (Some((keys, rest)), Some(list)) = (path.split_once(']'), list.as_array_mut()) else {
         return false;
@@ -154,7 +152,7 @@ fn take_out_of_element(list: &mut Value, path: &str) -> bool {
     };
     let is_meant = |element: &Value| {
         keys.split(',').all(|pair| match pair.split_once('=') {
-            // An element that is a plain value.
+            // A scalar element.
             Some(("", text)) => is(element, text),
             Some((key, text)) => element.get(key).is_some_and(|part| is(part, text)),
             None => false,

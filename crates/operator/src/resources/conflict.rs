@@ -1,59 +1,59 @@
-//! A field that another manager holds: read from what the API server says to an
-//! apply, parted by the written table, told in a sentence. Pure.
+//! Parses and describes server-side apply conflicts with other field managers.
 
 use kube::core::response::Status;
 use manifests::{FieldManager, OnConflict};
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry;
 
-/// What rewrites a field while we write it is not named in it.
-pub(super) const ADMISSION: &str = "an admission webhook or policy that rewrites it";
+/// Stands in for the manager name, because `managedFields` does not record admission.
+pub(crate) const ADMISSION: &str = "a mutating admission webhook or policy";
 
-/// One field and who holds it.
+/// A field owned by another field manager.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Held {
-    /// As the API server names it: `.spec.type`.
+pub(crate) struct Held {
+    /// The field path, such as `.spec.type`.
     pub field: String,
     /// The other manager.
     pub manager: String,
 }
 
 impl Held {
-    /// What is done about it: `None` where it is our own of another version.
-    pub(super) fn decision(&self, kind: &str) -> Option<OnConflict> {
+    /// Returns the conflict policy, or `None` if the manager is another operator version's.
+    pub(crate) fn decision(&self, kind: &str) -> Option<OnConflict> {
         let ours = FieldManager::is_ours(&self.manager);
         (!ours).then(|| OnConflict::of(kind, &self.field))
     }
 }
 
-/// Fields of one object that another manager holds.
+/// Conflicting fields of one object that were resolved the same way.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Conflict {
+pub(crate) struct Conflict {
     /// Kind of the object.
     pub kind: &'static str,
-    /// Its name.
+    /// Name of the object.
     pub name: String,
     /// The fields.
     pub held: Vec<Held>,
-    /// Whether they were taken or left.
+    /// Whether the operator took over the fields or yielded them.
     pub decision: OnConflict,
 }
 
 impl Conflict {
-    /// Object, fields, managers.
-    pub(super) fn sentence(&self) -> String {
+    /// Describes the conflict in one sentence.
+    pub(crate) fn sentence(&self) -> String {
         let what = match self.decision {
-            OnConflict::Take => "taken back from",
-            OnConflict::Yield => "left to",
+            OnConflict::Take => "took over ownership and applied its own values",
+            OnConflict::Yield => "did not apply its own values",
         };
         let fields = each(self.held.iter().map(|held| held.field.as_str()));
         let managers = each(self.held.iter().map(|held| held.manager.as_str()));
         let (kind, name) = (self.kind, &self.name);
-        format!("{kind} {name}: {fields} {what} {managers}")
+        format!(
+            "{kind} {name} has a field conflict with {managers} on {fields}; the operator {what}."
+        )
     }
 }
 
-/// In order, each once.
 fn each<'a>(words: impl Iterator<Item = &'a str>) -> String {
     let mut words: Vec<&str> = words.collect();
     words.sort_unstable();
@@ -61,8 +61,8 @@ fn each<'a>(words: impl Iterator<Item = &'a str>) -> String {
     words.join(", ")
 }
 
-/// What stands in the way of an apply; nothing, where the conflict is another one.
-pub(super) fn held(status: &Status) -> Vec<Held> {
+/// Returns the conflicting fields in an apply error. Empty for other kinds of conflict.
+pub(crate) fn held(status: &Status) -> Vec<Held> {
     let causes = status.details.iter().flat_map(|details| &details.causes);
     let quoted = |message: &str| message.split('"').nth(1).map(str::to_owned);
     causes
@@ -74,7 +74,7 @@ pub(super) fn held(status: &Status) -> Vec<Held> {
         .collect()
 }
 
-/// Who holds fields that were asked for; nobody, where the conflict is another one.
+/// Returns the conflicting managers in an apply error. Empty for other kinds of conflict.
 pub(crate) fn managers_in_the_way(status: &Status) -> Vec<String> {
     let mut managers: Vec<String> = held(status).into_iter().map(|held| held.manager).collect();
     managers.sort();
@@ -82,8 +82,16 @@ pub(crate) fn managers_in_the_way(status: &Status) -> Vec<String> {
     managers
 }
 
-/// Which manager that is neither ours nor Kubernetes' own wrote last. A field
-/// that somebody removed is held by nobody: this is the best that can be said.
+/// Returns a sentence to append to a message, naming the last external field manager if known.
+pub(crate) fn last_written_by(manager: Option<&str>) -> String {
+    match manager {
+        Some(manager) => format!(" The last external field manager was {manager}."),
+        None => String::new(),
+    }
+}
+
+/// Returns the most recent field manager other than Katazuke and Kubernetes components. This is
+/// only a hint at the source of a change, because a removed field has no manager.
 pub(crate) fn last_other(fields: &[ManagedFieldsEntry]) -> Option<&str> {
     let other = |entry: &&ManagedFieldsEntry| {
         let manager = entry.manager.as_deref().unwrap_or_default();
@@ -127,7 +135,8 @@ mod tests {
         };
         assert_eq!(
             conflict.sentence(),
-            "Service shop: .spec.ports, .spec.selector, .spec.type left to argocd, katazuke/all"
+            "Service shop has a field conflict with argocd, katazuke/all on .spec.ports, \
+             .spec.selector, .spec.type; the operator did not apply its own values."
         );
     }
 

@@ -1,222 +1,187 @@
-//! What can fail while bringing about the owned objects, and when to try again.
+//! Errors from reconciling owned objects, with their condition reasons and retry delays.
 
 use std::time::Duration;
 
+use crate::api_error::{namespace_ends, words};
 use crate::pki::PkiError;
 
-/// A reconciliation failed; the others of its objects were still brought about.
+/// A failure to reconcile one object. The text is shown in the `Reconciled` condition.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ReconcileError {
-    /// The API server refused or did not answer.
-    #[error("cannot {verb} {kind} {name}: {n}", n = words(source))]
+    /// An API request failed.
+    #[error("failed to {verb} {kind} {name}: {n}", n = words(source))]
     Api {
-        /// What was being done.
+        /// The attempted operation.
         verb: &'static str,
         /// Kind of the object.
         kind: &'static str,
-        /// Its name.
         name: String,
-        /// How it failed.
         source: Box<kube::Error>,
     },
-    /// The API server refused a larger size; the rest of the claim is as the spec wants it.
+    /// The API server rejected a PVC expansion. The PVC's other fields were applied.
     #[error(
-        "{claim} cannot grow from {has} to {wants}: {w}. It stays as it is, and the rest of the spec holds for it. \
-         Have the storage class or the quota allow it, or write the old size into spec.storage.size again",
+        "failed to expand PVC {claim} from {has} to {wants}: {w}. The PVC keeps its size; other \
+         changes were applied. Allow expansion in the StorageClass or ResourceQuota, or revert \
+         spec.storage.size",
         w = words(source).trim_end_matches('.')
     )]
     CannotGrow {
-        /// The claim.
         claim: String,
-        /// Its size.
         has: String,
-        /// The size of the spec.
         wants: String,
-        /// How it was refused.
         source: Box<kube::Error>,
     },
-    /// What mysqld reads is not what the spec says, whoever is in the way of it.
+    /// The ConfigMap that mysqld reads does not match `spec.config` yet.
     #[error(
-        "spec.config waits: ConfigMap {map}, which mysqld reads, does not have it yet. \
-         No instance is restarted for it before, and the settings from before it stay in force"
+        "ConfigMap {map} does not contain the new spec.config yet. The rolling restart is \
+         postponed and the previous settings remain in effect"
     )]
-    SettingsWait {
-        /// The ConfigMap.
-        map: String,
-    },
-    /// A certificate could not be made or read.
-    #[error("{secret}: {source}")]
-    Certificate {
-        /// Which Secret.
-        secret: String,
-        /// How it failed.
-        source: PkiError,
-    },
-    /// The authority's own certificate is too old. It is never replaced unasked:
-    /// whoever trusts it outside would trust nobody any more.
+    SettingsWait { map: String },
+    /// A certificate could not be issued or parsed.
+    #[error("Secret {secret}: {source}")]
+    Certificate { secret: String, source: PkiError },
+    /// The CA certificate expired. It is not replaced automatically, because external clients would
+    /// not trust the new CA.
     #[error(
-        "Secret {secret}: the certificate authority in it expired on {day}, so that mysqld refuses replication and clients that connect anew. \
-         Have another one made, with the certificates of all instances: kubectl -n {namespace} delete secret {secret}; \
-         clients that check certificates need ca.crt of the application's Secret anew",
+        "the CA certificate in Secret {secret} expired on {day}, so mysqld rejects replication \
+         and new client connections. After it is replaced, clients that verify certificates must \
+         reload ca.crt from the application Secret. To replace the CA and all instance \
+         certificates, run: kubectl -n {namespace} delete secret {secret}",
         day = since.date()
     )]
     Expired {
-        /// Which Secret.
         secret: String,
-        /// Its namespace.
         namespace: String,
-        /// The end of its life.
         since: time::OffsetDateTime,
     },
-    /// Keys of the application's Secret are gone, and what was in them is not known.
+    /// The application Secret lacks keys whose values cannot be recovered.
     #[error(
-        "Secret {secret} has no {k}, and what it was is not known here. Put it in again, as the application uses it, \
-         or have the Secret made anew, with a new password: kubectl -n {namespace} delete secret {secret}. \
-         Until then no Pod of this cluster can start",
+        "Secret {secret} is missing keys ({k}) that the operator cannot restore, so the \
+         cluster's Pods cannot start. Add the values that the application uses. To discard the \
+         current credentials and generate a new password instead, run: kubectl -n {namespace} \
+         delete secret {secret}",
         k = keys.join(", ")
     )]
     Lacks {
-        /// Which Secret.
         secret: String,
-        /// Its namespace.
         namespace: String,
-        /// Which keys.
         keys: Vec<&'static str>,
     },
-    /// The application's Secret, which somebody else made, lacks keys.
+    /// A user-provided application Secret lacks keys.
     #[error(
-        "Secret {secret} was there before this cluster and has no {k}: add them. \
-         user and password become the application's account, and database is its own. Until then no Pod of this cluster can start",
+        "user-provided Secret {secret} is missing keys ({k}), so the cluster's Pods cannot \
+         start. Add them: user and password define the application's MySQL account, and database \
+         names its database",
         k = keys.join(", ")
     )]
     GivenLacks {
-        /// Which Secret.
         secret: String,
-        /// Which keys.
         keys: Vec<&'static str>,
     },
-    /// A value that a user may change is none that an account can be made from.
+    /// The application Secret has an invalid user, password or database.
     #[error(
-        "Secret {secret}: {key} {why}; correct it there, the database's account is made from it"
+        "Secret {secret} is invalid: {key} {why}. The application's MySQL account is created \
+         from this Secret; correct the value"
     )]
     Unusable {
-        /// Which Secret.
         secret: String,
-        /// Which key.
         key: &'static str,
-        /// What is wrong with it, without the value of a password.
+        /// The violated rule. Must not include the password.
         why: String,
     },
-    /// Somebody changes it again and again: it is not written for a while.
+    /// The object reached its write rate limit, usually because another controller modifies it.
     #[error(
-        "{kind} {name} {f}, and was written so often within a minute that this waits",
+        "{kind} {name} {f}. The operator is delaying the repair because it wrote the object too \
+         often in the last minute; check for another controller that modifies it",
         f = match fields.is_empty() {
             true => "is missing".to_owned(),
-            false => format!("is not as the spec wants it ({})", fields.join(", ")),
+            false => format!("differs from the desired state ({})", fields.join(", ")),
         }
     )]
     TooOften {
         /// Kind of the object.
         kind: &'static str,
-        /// Its name.
         name: String,
-        /// What is not as the spec wants it.
+        /// The fields that differ. Empty if the object is missing.
         fields: Vec<String>,
-        /// Until it may be written again.
+        /// The delay until the next write is allowed.
         pause: Duration,
     },
-    /// Another cluster has a name that this one needs.
+    /// Another cluster uses an object name that this cluster needs.
     #[error(
-        "{kind} {name} is taken by MySQLCluster {by}, and MySQLCluster {cluster} needs that name: {rest}",
+        "MySQLCluster {cluster} needs {kind} {name}, but MySQLCluster {by} already uses that \
+         name. {rest}",
         rest = without(*has_begun, cluster)
     )]
     Taken {
         /// Kind of the object.
         kind: &'static str,
-        /// Its name.
         name: String,
         /// The other cluster.
         by: String,
         /// This cluster.
         cluster: String,
-        /// Whether this one had a primary once.
+        /// Whether this cluster has ever had a primary.
         has_begun: bool,
     },
-    /// A Pod that an adopted cluster left is in the way, and would take its data along.
+    /// A Pod of the adopted cluster must be deleted, but that would destroy its terminating PVC.
     #[error(
-        "Pod {pod} was left by the MySQLCluster whose volumes this one goes on with (spec.adopt), and is in its way; \
-         but somebody deleted {claim}, and its volume goes with this Pod, and with it the data. Keep the disk: {keep}. \
-         Then kubectl -n {namespace} delete pod {pod}, and bind a new {claim} to that disk"
+        "Pod {pod} of the previous MySQLCluster blocks spec.adopt, and its PVC {claim} is \
+         terminating. Deleting the Pod now can permanently destroy the data. First retain the \
+         PersistentVolume: {keep}. Then run kubectl -n {namespace} delete pod {pod}, and bind a \
+         new PVC {claim} to that volume"
     )]
     ClaimEnds {
-        /// The Pod.
         pod: String,
-        /// Its namespace.
         namespace: String,
-        /// The claim.
         claim: String,
-        /// The command that keeps the disk.
+        /// The command that sets the PersistentVolume's reclaim policy to Retain.
         keep: String,
     },
-    /// An object of that name belongs to somebody else.
-    #[error("{kind} {name} belongs to {owner}; rename one of the two")]
+    /// An object with the required name has another controller.
+    #[error(
+        "{kind} {name} is owned by {owner}, so this cluster cannot use it. Use a different name \
+         for the object or the cluster"
+    )]
     Foreign {
         /// Kind of the object.
         kind: &'static str,
-        /// Its name.
         name: String,
-        /// Its owner.
         owner: String,
     },
-    /// A Secret of that name is nobody's, and not ours to take.
+    /// A Secret with the required name has no controller and does not belong to this cluster.
     #[error(
-        "Secret {name} {left}; where nobody needs it, kubectl -n {namespace} delete secret {name}",
+        "Secret {name} {left}, so this cluster cannot use it. Deleting it permanently discards \
+         its contents. If it is no longer needed, run: kubectl -n {namespace} delete secret \
+         {name}",
         left = match maker {
-            Some(uid) => format!("was left by a deleted MySQLCluster of this name, uid {uid}, and spec.adopt does not name it"),
-            None => "is there already, and was not made by Katazuke".to_owned(),
+            Some(uid) => format!("belongs to a deleted MySQLCluster (UID {uid}) that spec.adopt does not reference"),
+            None => "already exists and was not created by Katazuke".to_owned(),
         }
     )]
     Left {
-        /// Its name.
         name: String,
-        /// Its namespace.
         namespace: String,
-        /// The cluster that made it, by its label.
+        /// The UID of the cluster that created the Secret, from its label.
         maker: Option<String>,
     },
 }
 
-/// What becomes of a cluster that lacks a name, and what to do.
+/// Describes the impact of a name conflict and how to resolve it.
 fn without(has_begun: bool, cluster: &str) -> String {
     match has_begun {
-        true => "it goes on without it; create one of the two under another name".to_owned(),
+        true => "The cluster keeps running without this object. Migrate one of the clusters to a \
+             different name"
+            .to_owned(),
         false => format!(
-            "nothing of it is made. Delete MySQLCluster {cluster} and create it under another name"
+            "The cluster cannot be provisioned. Delete MySQLCluster {cluster} and recreate it \
+             with a different name"
         ),
     }
 }
 
-/// What the API server said, without the wrapping.
-pub(crate) fn words(error: &kube::Error) -> String {
-    if let kube::Error::Api(status) = error {
-        return status.message.clone();
-    }
-    error.to_string()
-}
-
-/// The namespace is being deleted: nothing can be made in it, and nothing has to be.
-pub(crate) fn namespace_ends(error: &kube::Error) -> bool {
-    let kube::Error::Api(status) = error else {
-        return false;
-    };
-    let causes = status.details.iter().flat_map(|details| &details.causes);
-    causes
-        .map(|cause| cause.reason.as_str())
-        .any(|reason| reason == "NamespaceTerminating")
-}
-
 impl ReconcileError {
-    /// See [`namespace_ends`].
+    /// Whether the request was rejected because the namespace is terminating.
     pub(crate) fn is_namespace_ending(&self) -> bool {
         match self {
             Self::Api { source, .. } | Self::CannotGrow { source, .. } => namespace_ends(source),
@@ -234,7 +199,7 @@ impl ReconcileError {
         }
     }
 
-    /// Nothing of a cluster can be made that has not begun.
+    /// Whether a name conflict prevents creating any object of a new cluster.
     pub(super) fn forbids_to_begin(&self) -> bool {
         matches!(
             self,
@@ -245,7 +210,7 @@ impl ReconcileError {
         )
     }
 
-    /// Exhaustive, so that a new variant has to answer.
+    /// Returns the retry delay. The match is exhaustive so that each new variant must choose one.
     pub(super) fn retry(&self) -> Duration {
         match self {
             Self::Api { .. } => Duration::from_secs(3),
@@ -264,7 +229,7 @@ impl ReconcileError {
         }
     }
 
-    /// Reason of the condition and label of the metric.
+    /// Returns the condition reason, which is also a metric label value.
     pub(super) fn reason(&self) -> &'static str {
         match self {
             Self::Api { .. } => "ApiRefused",

@@ -1,5 +1,4 @@
-//! When the certificates of a cluster expire, as its Secrets hold them. Never makes
-//! one anew, and never fails: of one that cannot be read nothing is said here.
+//! Reads certificate expiry times from a cluster's Secrets, skipping unparsable ones.
 
 use std::collections::BTreeMap;
 
@@ -10,12 +9,12 @@ use super::fetch::Fetched;
 use super::secrets::text;
 use crate::pki;
 
-/// In seconds since 1970.
+/// Certificate expiry times as Unix timestamps.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Expiries {
-    /// Of the certificate authority.
+    /// Expiry of the CA certificate.
     pub authority: Option<i64>,
-    /// Of the leaf of each instance, by its name.
+    /// Expiry of each instance's certificate, by instance name.
     pub instances: BTreeMap<String, i64>,
 }
 

@@ -1,5 +1,4 @@
-//! What is there of one cluster's owned objects, from the caches at one moment.
-//! Never asks the API server.
+//! A snapshot of one cluster's owned objects, taken from the caches.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,18 +23,18 @@ pub(super) struct Fetched {
     pub config_maps: BTreeMap<String, Arc<ConfigMap>>,
     /// PodDisruptionBudgets.
     pub budgets: BTreeMap<String, Arc<PodDisruptionBudget>>,
-    /// Claims.
+    /// PVCs.
     pub claims: BTreeMap<String, Arc<PersistentVolumeClaim>>,
-    /// Instances that are wanted, recorded or have a Pod.
+    /// Instances that are in the spec, are in the HA record or have a Pod.
     pub ordinals: BTreeSet<u32>,
     /// Pods.
     pub pods: BTreeMap<String, Arc<Pod>>,
-    /// The role of the Pod on a claim, by the claim's name.
+    /// The role of the Pod that mounts each PVC, by PVC name.
     pub roles: BTreeMap<String, String>,
 }
 
 impl Fetched {
-    /// Looks.
+    /// Takes the snapshot.
     pub(super) fn of(caches: &Caches, key: &Key, replicas: u32, ha: Option<&HaRecord>) -> Self {
         let mut ordinals: BTreeSet<u32> = (0..replicas).collect();
         ordinals.extend(ha.into_iter().flat_map(recorded));
@@ -57,25 +56,25 @@ impl Fetched {
         }
     }
 
-    /// The budget that is wanted: instances that leave count as well.
+    /// Builds the desired PodDisruptionBudget, counting instances that are being scaled down.
     pub(super) fn budget(&self, valid: &Valid) -> Option<PodDisruptionBudget> {
         let instances = u32::try_from(self.ordinals.len()).unwrap_or(u32::MAX);
         manifests::disruption_budget(&valid.cluster, instances)
     }
 
-    /// A Secret.
+    /// Looks up a Secret by name.
     pub(super) fn secret(&self, name: &str) -> Option<Arc<Secret>> {
         self.secrets.get(name).cloned()
     }
 }
 
-/// Who has not left yet, whatever `spec.replicas` says: its Pod may be made again.
+/// Instances in the HA record. Their Pods may be recreated regardless of `spec.replicas`.
 fn recorded(ha: &HaRecord) -> impl Iterator<Item = u32> {
     let primary = ha.primary.iter().map(|primary| primary.ordinal);
     primary.chain(ha.ackers.iter().map(|acker| acker.ordinal))
 }
 
-/// The claims of a Pod that serves, with its role.
+/// Pairs each PVC of a Pod with the Pod's role label, if it has one.
 fn roles(pod: &Pod) -> Vec<(String, String)> {
     let Some(role) = pod.labels().get(manifests::labels::ROLE) else {
         return Vec::new();

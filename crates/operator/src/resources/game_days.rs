@@ -1,6 +1,6 @@
-//! Whether game days may break a cluster: the operator's flag and the cluster's spec,
-//! both. Without either there is no certificate for them anywhere, and what was made of
-//! one goes. Never looks at the namespace: that is asked by whoever runs game days.
+//! Game days require both the operator's flag and `spec.gameDays`. Otherwise no client certificate
+//! is issued for them and an existing one is deleted. The game day controller checks the
+//! namespace's opt-in itself.
 
 use k8s_openapi::api::core::v1::Secret;
 use katazuke_core::conditions::Condition;
@@ -11,22 +11,21 @@ use super::Valid;
 use super::fetch::Fetched;
 use super::secrets::{owned, text};
 
-/// What the operator was started with.
+/// The operator's `--game-days` setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum GameDays {
-    /// Nobody's game days: the rule.
+    /// Game days are disabled for all clusters. This is the default.
     Off,
-    /// Those of clusters whose spec allows them.
+    /// Game days are enabled for clusters whose spec allows them.
     Armed,
 }
 
-/// Whether there is to be a certificate for game days.
+/// Whether the cluster should have a game day client certificate.
 pub(super) fn are_allowed(valid: &Valid, game_days: GameDays) -> bool {
     game_days == GameDays::Armed && valid.cluster.blast_class_max.is_some()
 }
 
-/// The certificate that the instances let in: the one that is stored, and never one that
-/// is still to be.
+/// Returns the game day client certificate that agents should accept, once it is stored.
 pub(super) fn certificate(valid: &Valid, game_days: GameDays, fetched: &Fetched) -> Option<String> {
     if !are_allowed(valid, game_days) {
         return None;
@@ -36,21 +35,24 @@ pub(super) fn certificate(valid: &Valid, game_days: GameDays, fetched: &Fetched)
     text(ours, layout::TLS_CERT)
 }
 
-/// `GameDaysAllowed`, where the spec asks for them.
+/// Builds the `GameDaysAllowed` condition if the spec enables game days.
 pub(super) fn condition(valid: &Valid, game_days: GameDays) -> Option<Condition> {
     let most = valid.cluster.blast_class_max?;
     let (reason, message) = match game_days {
         GameDays::Armed => (
             "Armed",
             format!(
-                "game days may break this cluster up to blast class {most}, where the namespace allows them as well"
+                "Game days may inject faults up to blast class {most} into this cluster if the \
+                 namespace also allows them."
             ),
         ),
         GameDays::Off => (
             "OperatorNotArmed",
             format!(
-                "spec.gameDays allows blast class {most}, but no game day can break this cluster: the operator was not started for them. \
-                 Remove spec.gameDays, or: kubectl --namespace {OPERATOR_NAMESPACE} set env deployment/{OPERATOR_SERVICE_ACCOUNT} {GAME_DAYS_VARIABLE}=true"
+                "Game days cannot run: spec.gameDays allows faults up to blast class {most}, \
+                 but game days are disabled in the operator. Remove spec.gameDays, or enable \
+                 them: kubectl --namespace {OPERATOR_NAMESPACE} set env \
+                 deployment/{OPERATOR_SERVICE_ACCOUNT} {GAME_DAYS_VARIABLE}=true"
             ),
         ),
     };

@@ -1,6 +1,6 @@
-//! The application's Secret where somebody else made it, as a repository that is applied
-//! before the cluster does, or an operator for secrets. Pods mount whatever has the name, so
-//! it is used as it is. Never owns, relabels or deletes it, and adds one key at most.
+//! An application Secret provided by the user, for example through GitOps or a secrets operator.
+//! Pods mount it by name, so it is used as is. The operator does not own, relabel or delete it, and
+//! at most adds `ca.crt`.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use super::application;
 use super::error::ReconcileError;
 use super::secrets::text;
 
-/// Whether neither this cluster nor another one made it.
+/// Whether the Secret was not created for any MySQLCluster.
 pub(super) fn is_given(secret: &Secret) -> bool {
     match controller(secret) {
         Some(kind) => kind != api::KIND,
@@ -26,8 +26,8 @@ pub(super) fn is_given(secret: &Secret) -> bool {
     }
 }
 
-/// Whether it will do; with the certificate to trust in it, where nobody else says what is
-/// in there.
+/// Validates the Secret and sets `ca.crt`, unless the user set that key or the Secret is immutable
+/// or has a controller.
 pub(super) async fn take(
     client: &Client,
     secret: Arc<Secret>,
@@ -68,7 +68,7 @@ pub(super) async fn take(
     }
 }
 
-/// The kind of the controller that owns it.
+/// Returns the kind of the Secret's controller.
 fn controller(secret: &Secret) -> Option<&str> {
     let mut owners = secret.owner_references().iter();
     let owner = owners.find(|owner| owner.controller == Some(true))?;

@@ -1,6 +1,5 @@
-//! The certificates that a cluster's authority signs: one of each instance, and one of
-//! whoever may break them on game days. Renewed by a written rule. Never overwrites a
-//! Secret of that name that is somebody else's.
+//! Issues and renews the instance certificates and the game day client certificate. An existing
+//! Secret is overwritten only if it belongs to this cluster.
 
 use std::sync::Arc;
 
@@ -14,34 +13,34 @@ use time::OffsetDateTime;
 use wire::layout;
 
 use super::apply::{Applied, Memory, PutBack, apply, is_applied};
-use super::conflict::last_other;
+use super::conflict::{last_other, last_written_by};
 use super::error::ReconcileError;
 use super::fetch::Fetched;
 use super::secrets::{key_pair, owned, pair, present, text};
-use super::{Owned, Valid, game_days, report};
+use super::{Owned, Valid, game_days};
 use crate::clustering::uids;
 use crate::context::reference;
 use crate::events::{Happening, Reason};
 use crate::pki::{self, InstanceName, Pair, PkiError, Renewal};
 
-/// Who signs, and when.
+/// The inputs for signing a certificate.
 #[derive(Clone, Copy)]
 pub(super) struct Signs<'a> {
-    /// Who.
+    /// The cluster's CA.
     pub authority: &'a Pair,
-    /// The time.
+    /// The time of issue.
     pub now: OffsetDateTime,
 }
 
-/// Whose certificate it is.
+/// The subject of a certificate.
 #[derive(Clone, Copy)]
 enum Holder<'a> {
-    /// An instance. Beside its own it has the certificate of whoever may break it.
+    /// An instance. Its Secret also holds the game day client certificate that it accepts.
     Instance {
         ordinal: u32,
         let_in: Option<&'a str>,
     },
-    /// Whoever runs game days.
+    /// The game day controller.
     GameDays,
 }
 
@@ -56,7 +55,7 @@ impl Holder<'_> {
     fn name(self, cluster: &str) -> String {
         match self {
             Self::Instance { ordinal, let_in: _ } => names::instance(cluster, ordinal),
-            Self::GameDays => "game days".to_owned(),
+            Self::GameDays => "the game day controller".to_owned(),
         }
     }
 
@@ -86,8 +85,8 @@ impl Holder<'_> {
 }
 
 impl Owned {
-    /// Each by itself. What the instances let in follows from the Secret that is there:
-    /// one that is made now is theirs in the next look.
+    /// Reconciles each certificate independently. A game day certificate issued in this pass is
+    /// copied to the instance Secrets in the next one.
     pub(super) async fn leaves(
         &mut self,
         resource: &MySQLCluster,
@@ -109,7 +108,7 @@ impl Owned {
         failed
     }
 
-    /// One of them, and what is told of it.
+    /// Reconciles one certificate and publishes the resulting Events.
     async fn leaf(
         &mut self,
         resource: &MySQLCluster,
@@ -123,25 +122,25 @@ impl Owned {
         let of = (resource, cluster);
         let brought = bring(&client, &mut self.memory, of, (holder, signs), cached);
         let (applied, renewal) = brought.await?;
-        // Of a leaf that stays, others may have changed something else.
+        // Other fields of the Secret may have drifted even if the certificate was kept.
         if renewal.is_none() || matches!(applied, Applied::Conflicts(_)) {
             self.applied(resource, ("Secret", &secret), &applied);
         }
         let happening = match renewal {
             None => return Ok(()),
-            Some(Renewal::Missing) => Happening::new(
-                Reason::ObjectCreated,
-                format!("Secret {secret} was created"),
-            ),
+            Some(Renewal::Missing) => {
+                Happening::new(Reason::ObjectCreated, format!("Created Secret {secret}."))
+            }
             Some(Renewal::Due | Renewal::OtherAuthority | Renewal::OtherNames) => {
                 let whose = holder.name(&cluster.name);
-                let note = format!("the certificate of {whose} was renewed");
+                let note = format!("Renewed the TLS certificate of {whose}.");
                 Happening::new(Reason::CertificateRenewed, note)
             }
             Some(Renewal::Unreadable) => {
-                let by = report::last_written_by(applied.by());
+                let by = last_written_by(applied.by());
                 let note = format!(
-                    "Secret {secret} held no certificate that can be used, and has one again{by}"
+                    "Issued a new TLS certificate because Secret {secret} had no usable \
+                     one.{by}"
                 );
                 Happening::new(Reason::CertificateRenewed, note)
             }
@@ -151,7 +150,7 @@ impl Owned {
     }
 }
 
-/// What became of the Secret, and why the certificate was made anew, if it was.
+/// Returns the apply outcome and, if the certificate was reissued, the reason.
 async fn bring(
     client: &Client,
     memory: &mut Memory,
@@ -160,7 +159,7 @@ async fn bring(
     cached: Option<Arc<Secret>>,
 ) -> Result<(Applied, Option<Renewal>), ReconcileError> {
     let secret = holder.secret(&cluster.name);
-    // The cache holds what carries our labels; the name may be taken all the same.
+    // The cache has only labeled objects, so an unlabeled Secret may still have this name.
     let cached = match cached {
         Some(secret) => Some(secret),
         None => present(client, cluster, &secret).await?,
@@ -198,8 +197,8 @@ async fn bring(
     Ok((applied, renewal))
 }
 
-/// Applying takes a key away only where nobody else holds it as well. That is right for
-/// every other key.
+/// Server-side apply does not remove a key that another manager also owns. That is acceptable for
+/// every key except this one, which grants access.
 fn lets_in_too_many(stored: &Secret, wanted: &Secret) -> bool {
     let has = |secret: &Secret| {
         let data = secret.data.as_ref();
@@ -208,7 +207,7 @@ fn lets_in_too_many(stored: &Secret, wanted: &Secret) -> bool {
     has(stored) && !has(wanted) && is_applied(stored, wanted)
 }
 
-/// Takes the certificate of game days out, whoever put it there.
+/// Removes the game day certificate regardless of its field manager.
 async fn shut_out(
     client: &Client,
     memory: &Memory,

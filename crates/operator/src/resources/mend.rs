@@ -1,6 +1,6 @@
-//! What somebody took out of an object that is written once: its owner, or data
-//! that is known, merged back into the very object that was seen. Never touches
-//! what another living cluster owns, and no owner while the cluster is deleted.
+//! Restores owner references and Secret keys on objects that are created once and not applied
+//! again. Also deletes the Pods that an adopted cluster left behind. Objects of other existing
+//! clusters are not modified, and no owner is restored while the cluster is being deleted.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -26,17 +26,17 @@ use crate::clustering::{belongs, ends_with, is_ours, maker_of_ownerless, uids};
 use crate::context::reference;
 use crate::events::{Happening, Reason};
 
-/// Keys of a Secret and what is in them.
+/// The keys and values of a Secret.
 pub(super) type Data = BTreeMap<String, ByteString>;
 
-/// What is to be merged into an object.
+/// A merge patch and the paths of the fields that it restores.
 pub(super) struct Mend {
     patch: Value,
     fields: Vec<String>,
 }
 
 impl Mend {
-    /// The owner and the label of this cluster, where the object has no owner.
+    /// Restores the owner reference and cluster UID label if this cluster is not an owner.
     pub(super) fn owner<K: ResourceExt>(cluster: &ValidatedCluster, object: &K) -> Self {
         let mut mend = Self {
             patch: json!({"metadata": {}}),
@@ -54,7 +54,7 @@ impl Mend {
         mend
     }
 
-    /// Keys of a Secret as well.
+    /// Also restores these Secret keys.
     pub(super) fn data(mut self, data: &Data) -> Self {
         if !data.is_empty() {
             self.patch["data"] = json!(data);
@@ -66,7 +66,7 @@ impl Mend {
 }
 
 impl Owned {
-    /// Merges, if there is anything to merge, and tells what and who took it out.
+    /// Sends the patch, unless it is empty, and publishes an Event.
     pub(super) async fn mend<K>(
         &self,
         resource: &MySQLCluster,
@@ -101,7 +101,7 @@ impl Owned {
         let api: Api<K> = Api::namespaced(self.context.client.clone(), &self.key.namespace);
         let mended = api.patch(&name, &params, &Patch::Merge(patch)).await;
         let mended = mended.map_err(|source| ReconcileError::Api {
-            verb: "put back what is missing in",
+            verb: "restore missing fields of",
             kind,
             name: name.clone(),
             source: Box::new(source),
@@ -113,9 +113,9 @@ impl Owned {
         Ok(())
     }
 
-    /// `kubectl delete --cascade=orphan` takes the owner from everything before the
-    /// cluster is gone, and the watch of clusters may be behind the others: whoever
-    /// got its owner back then would be deleted after all.
+    /// Before owner references are restored, confirms with a live read that the cluster is not
+    /// being deleted. `kubectl delete --cascade=orphan` removes them first, and the MySQLCluster
+    /// watch may lag. Restoring one then would get the object garbage collected.
     pub(super) async fn may_own(
         &self,
         valid: &Valid,
@@ -160,8 +160,7 @@ impl Owned {
         all.any(|object| is_ours(&**object, &self.uid) && !belongs(&**object, &self.uid))
     }
 
-    /// A Pod that the adopted cluster left running has the name, and the volume, of
-    /// the one that goes on with it.
+    /// Deletes a Pod left by the adopted cluster, whose name and PVC the new Pod needs.
     pub(super) async fn end_former(
         &self,
         resource: &MySQLCluster,
@@ -183,14 +182,14 @@ impl Owned {
             name: name.clone(),
             source: Box::new(source),
         };
-        // The cache does not say which volumes it uses.
+        // Check the Pod's volumes on the live object, not the stripped cached copy.
         let live = api.get_opt(&name).await;
         let live = live.map_err(|source| failed("read", source))?;
         let Some(pod) = live.filter(is_in_the_way) else {
             return Ok(());
         };
         self.none_ends(&pod).await?;
-        // Of this version: whoever got an owner meanwhile stays.
+        // The resource version precondition protects a Pod that has since gained an owner.
         let params = DeleteParams::default().preconditions(Preconditions {
             uid: pod.uid(),
             resource_version: pod.resource_version(),
@@ -201,22 +200,22 @@ impl Owned {
             Err(source) => return Err(failed("delete", source)),
         }
         let note = format!(
-            "Pod {name} was left by the MySQLCluster whose volumes this one goes on with (spec.adopt), and was deleted to make room"
+            "Deleted Pod {name} of the previous MySQLCluster so that this cluster can adopt its \
+             volume (spec.adopt)."
         );
         let happening = Happening::new(Reason::InstanceDeleted, note);
         self.context.voice.tell(&reference(resource), happening);
         Ok(())
     }
 
-    /// A claim that somebody deleted goes with the last Pod that uses it, and with it
-    /// the data that is to be adopted.
+    /// A terminating PVC is removed with its last Pod, which would destroy the data to adopt.
     async fn none_ends(&self, pod: &Pod) -> Result<(), ReconcileError> {
         let namespace = &self.key.namespace;
         let claims: Api<PersistentVolumeClaim> =
             Api::namespaced(self.context.client.clone(), namespace);
         let ends = ends_with(&claims, pod).await;
         let ends = ends.map_err(|source| ReconcileError::Api {
-            verb: "read the volumes of",
+            verb: "read the PVCs of",
             kind: kind::<Pod>(),
             name: pod.name_any(),
             source: Box::new(source),
@@ -231,7 +230,7 @@ impl Owned {
         })
     }
 
-    /// What somebody took out of a Secret that is written once.
+    /// Restores a Secret's owner reference and the given keys.
     pub(super) async fn mend_secret(
         &self,
         resource: &MySQLCluster,

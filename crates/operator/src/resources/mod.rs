@@ -1,13 +1,13 @@
-//! The objects that a cluster owns beside its Pods: Secrets, Services,
-//! ConfigMap, PodDisruptionBudget, and the labels, owner, size and last role of
-//! its claims. fetch → validate → apply → report. Never touches a Pod, never
-//! decides anything about data, and nothing here can hold a failover back: it
-//! runs beside the passes.
+//! Reconciles a cluster's Secrets, Services, ConfigMap and PodDisruptionBudget, the metadata of its
+//! Pods, and the metadata and size of its PVCs. It also deletes Pods left by an adopted cluster.
+//!
+//! Each pass validates the spec, fetches, applies and reports. It runs separately from the HA task,
+//! so it cannot delay a failover.
 
 mod application;
 mod apply;
-mod compare;
-mod conflict;
+pub(crate) mod compare;
+pub(crate) mod conflict;
 mod error;
 mod expiries;
 mod fetch;
@@ -16,9 +16,11 @@ mod given;
 mod leaves;
 mod mend;
 mod objects;
+mod pods;
 mod references;
 mod report;
 mod secrets;
+mod services;
 mod settings;
 mod taken;
 mod tidy;
@@ -41,6 +43,7 @@ use time::OffsetDateTime;
 use tokio::time::Instant;
 use tracing::Instrument;
 
+pub(crate) use crate::api_error::{namespace_ends, words};
 use crate::cache::Key;
 use crate::context::{Caches, Context, Findings, Shared, reference};
 use crate::ending::{Ending, News};
@@ -50,9 +53,7 @@ use crate::pass;
 use crate::pki::Pair;
 use apply::{Applied, Memory};
 use conflict::Conflict;
-pub(crate) use conflict::{last_other, managers_in_the_way};
 use error::ReconcileError;
-pub(crate) use error::{namespace_ends, words};
 pub use expiries::Expiries;
 use fetch::Fetched;
 pub use game_days::GameDays;
@@ -62,13 +63,13 @@ pub use untold::Quotes;
 use untold::Untold;
 pub(crate) use volumes::grow_to;
 
-/// Between looks while nothing changes: certificates grow old.
+/// Passes also run without changes, because certificates become due for renewal.
 const RESYNC: Duration = Duration::from_mins(1);
 
-/// While mysqld looks at changed settings; it says at once when it has.
+/// Fallback interval during config validation. A result wakes the task immediately.
 const TRIED: Duration = Duration::from_secs(1);
 
-/// A spec that was valid: what Pods and claims are built from.
+/// A validated spec, from which Pods and PVCs are built.
 #[derive(Debug, PartialEq)]
 pub struct Valid {
     cluster: ValidatedCluster,
@@ -76,17 +77,17 @@ pub struct Valid {
 }
 
 impl Valid {
-    /// The claim of an instance.
+    /// Builds the PVC of an instance.
     pub fn claim(&self, ordinal: Ordinal, generation: u32) -> PersistentVolumeClaim {
         manifests::volume_claim(&self.cluster, place(ordinal, generation))
     }
 
-    /// The Pod of an instance.
+    /// Builds the Pod of an instance.
     pub fn pod(&self, ordinal: Ordinal, generation: u32) -> Pod {
         manifests::pod(&self.cluster, place(ordinal, generation), &self.agent_image)
     }
 
-    /// What an up-to-date Pod is marked with.
+    /// Returns the spec hash of an up-to-date Pod.
     pub fn spec_hash(&self, ordinal: Ordinal, generation: u32) -> Option<String> {
         manifests::spec_hash(&self.pod(ordinal, generation)).map(str::to_owned)
     }
@@ -99,17 +100,17 @@ fn place(ordinal: Ordinal, generation: u32) -> InstancePlace {
     }
 }
 
-/// The cluster's authority, as far as the cache knows it.
+/// Returns the cluster's CA from the Secret cache.
 pub fn authority(caches: &Caches, key: &Key, uid: &str) -> Option<Pair> {
     secrets::cached_authority(caches, key, uid)
 }
 
-/// An object as it goes over the wire, with its type and the mark of what was applied.
+/// Serializes an object for server-side apply, including the applied-hash annotation.
 pub fn wire_value<K: Resource<DynamicType = ()> + Serialize>(object: &K) -> Value {
     apply::marked(object)
 }
 
-/// Brings the owned objects about until the resource is gone.
+/// Reconciles the owned objects until the MySQLCluster is deleted.
 pub async fn run(context: Arc<Context>, key: Key, uid: String, shared: Arc<Shared>) {
     let mut owned = Owned {
         memory: Memory::new(context.metrics.writes.clone()),
@@ -134,7 +135,7 @@ pub async fn run(context: Arc<Context>, key: Key, uid: String, shared: Arc<Share
             () = tokio::time::sleep(pause) => {}
             () = shared.resources.notified() => {}
         }
-        // Changes come in crowds.
+        // Debounce bursts of changes.
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
@@ -154,7 +155,7 @@ struct Owned {
 }
 
 impl Owned {
-    /// One reconciliation; the pause until the next, `None` when the resource is gone.
+    /// Runs one pass. Returns the delay until the next, or `None` if the cluster was deleted.
     async fn look(&mut self, shared: &Shared) -> Option<Duration> {
         let cluster = self.context.caches.clusters.get(&self.key, &self.key.name);
         let cluster =
@@ -188,17 +189,17 @@ impl Owned {
             .reconcile
             .observe(begun.elapsed().as_secs_f64());
         if errors.iter().any(ReconcileError::is_namespace_ending) {
-            let note = "the namespace is being deleted";
+            let note = "namespace is terminating, backing off reconciliation";
             if self.ending.refused(Instant::now(), note) == News::Yes {
                 tracing::info!("{note}");
             }
             return Some(RESYNC);
         }
         for error in &errors {
-            tracing::warn!(%error, "cannot bring about an owned object");
+            tracing::warn!(%error, "failed to reconcile an owned object");
             context.metrics.failed(ErrorStep::Resources, error.reason());
         }
-        // No Pod of a cluster that cannot have its names.
+        // Withhold the spec so that no Pods are created for a new cluster with a name conflict.
         let may_begin = !errors.iter().any(ReconcileError::forbids_to_begin);
         let valid = valid.filter(|_| may_begin);
         let mut findings = Findings {
@@ -210,7 +211,7 @@ impl Owned {
             expiries: self.expiries.clone(),
         };
         if cluster.spec.paused {
-            // Pods are made from it, and what they read was not brought about.
+            // Pods are built from this spec, and the objects they mount were not updated.
             findings.valid.clone_from(&self.findings.valid);
         }
         self.tell(&cluster, &findings);
@@ -221,7 +222,6 @@ impl Owned {
         Some(self.pause(&errors))
     }
 
-    /// Until the next look.
     fn pause(&self, errors: &[ReconcileError]) -> Duration {
         errors
             .iter()
@@ -252,8 +252,8 @@ impl Owned {
         all
     }
 
-    /// The spec as it is if it is valid, else the last one that was. `None` while mysqld
-    /// looks at its settings.
+    /// Returns the current spec if it is valid, otherwise the last valid one, along with any
+    /// validation errors. Returns `None` while mysqld validates `spec.config`.
     fn validate(
         &mut self,
         cluster: &MySQLCluster,
@@ -275,8 +275,8 @@ impl Owned {
         }
     }
 
-    /// Everything, each by itself: one failure holds nothing else back. Of a paused cluster
-    /// the Secrets alone.
+    /// Reconciles each kind independently, so that one failure does not block the others. For a
+    /// paused cluster, reconciles only the Secrets.
     async fn reconcile(&mut self, resource: &MySQLCluster, valid: &Valid) -> Vec<ReconcileError> {
         let mut errors = Vec::new();
         if !self.context.caches.are_synced() {
@@ -297,7 +297,7 @@ impl Owned {
         if !resource.spec.paused {
             errors = self.everything(resource, valid, &fetched).await;
         } else if has_begun(resource) {
-            // Servers whose certificates end trust each other no more.
+            // Keep renewing certificates: instances reject each other's once they expire.
             errors = self.secrets(resource, valid, &fetched).await;
         }
         let (client, namespace) = (&self.context.client, &self.key.namespace);
@@ -328,8 +328,8 @@ impl Owned {
         errors
     }
 
-    /// The authority first: all others carry its certificate. All troubles are told:
-    /// one Secret's must not hide another's.
+    /// Reconciles the CA first, because the other Secrets contain its certificate. Returns all
+    /// errors so that one does not hide another.
     async fn secrets(
         &mut self,
         resource: &MySQLCluster,
@@ -350,7 +350,7 @@ impl Owned {
         results.into_iter().filter_map(Result::err).collect()
     }
 
-    /// Says what is worth an event: refused specs, failures, conflicts.
+    /// Publishes an Event for each changed condition that indicates a problem.
     fn tell(&self, resource: &MySQLCluster, findings: &Findings) {
         for condition in &findings.conditions {
             let former = self
@@ -368,7 +368,7 @@ impl Owned {
         }
     }
 
-    /// An event for what applying did, and the count of conflicts.
+    /// Publishes the Events for an apply outcome and counts field conflicts.
     fn applied(&self, resource: &MySQLCluster, (kind, name): (&str, &str), applied: &Applied) {
         let say = |reason: Reason, note: String| {
             let happening = Happening::new(reason, note);
@@ -376,7 +376,7 @@ impl Owned {
         };
         match applied {
             Applied::AsWanted | Applied::Changed(_) => {}
-            Applied::Created => say(Reason::ObjectCreated, format!("{kind} {name} was created")),
+            Applied::Created => say(Reason::ObjectCreated, format!("Created {kind} {name}.")),
             Applied::PutBack(put_back) => {
                 say(Reason::FieldPutBack, report::put_back(kind, name, put_back));
             }

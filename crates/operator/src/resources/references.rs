@@ -1,6 +1,5 @@
-//! What the spec refers to and others make: does it exist? Only asks and says.
-//! Never holds anything back by what it finds: Kubernetes may do without, and a
-//! Pod that cannot is named by its own trouble.
+//! Reports user-managed objects that the spec references but that do not exist. This blocks
+//! nothing: a Pod may start without them, and otherwise its own diagnosis shows the failure.
 
 use std::time::Duration;
 
@@ -11,23 +10,21 @@ use manifests::ValidatedCluster;
 
 use super::error::ReconcileError;
 
-/// Between looks while something is missing: it is no object of ours, so no
-/// watch says when it comes.
+/// Missing objects are polled for, because the watches cover only managed objects.
 pub(super) const MISSING_RESYNC: Duration = Duration::from_secs(10);
 
-/// A Secret that the spec names and that is not there.
+/// A referenced Secret that does not exist.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Missing {
-    /// Where the spec names it.
+    /// The spec field that references it.
     pub field: &'static str,
-    /// Its name.
+    /// The Secret's name.
     pub secret: String,
-    /// Where it was looked for.
+    /// The cluster's namespace.
     pub namespace: String,
 }
 
-/// The Secrets with which the image is pulled, as far as they do not exist.
-/// Only metadata is read.
+/// Returns the image pull Secrets that do not exist. Reads only metadata.
 pub(super) async fn missing(
     client: &Client,
     cluster: &ValidatedCluster,
@@ -38,7 +35,7 @@ pub(super) async fn missing(
         let name = &reference.name;
         let found = secrets.get_metadata_opt(name).await;
         let found = found.map_err(|source| ReconcileError::Api {
-            verb: "look for",
+            verb: "read",
             kind: "Secret",
             name: name.clone(),
             source: Box::new(source),
@@ -54,7 +51,7 @@ pub(super) async fn missing(
     Ok(missing)
 }
 
-/// `ReferencesResolved`.
+/// Builds the `ReferencesResolved` condition.
 pub(super) fn condition(missing: &[Missing]) -> Condition {
     let sentence = |missing: &Missing| {
         let Missing {
@@ -63,16 +60,17 @@ pub(super) fn condition(missing: &[Missing]) -> Condition {
             namespace,
         } = missing;
         format!(
-            "{field} names Secret {secret}, which does not exist in namespace {namespace}: create it, or take the name out of the spec"
+            "Secret {secret}, referenced by {field}, does not exist in namespace {namespace}. \
+             Image pulls may fail. Create the Secret or remove the reference."
         )
     };
     let all: Vec<String> = missing.iter().map(sentence).collect();
     let (reason, message) = match all.is_empty() {
         true => (
             "AllFound",
-            "everything that the spec refers to exists".to_owned(),
+            "All objects referenced by the spec exist.".to_owned(),
         ),
-        false => ("SecretMissing", all.join("; ")),
+        false => ("SecretMissing", all.join(" ")),
     };
     Condition {
         kind: "ReferencesResolved",
@@ -96,7 +94,8 @@ mod tests {
         assert_eq!((said.status, said.reason), (Some(false), "SecretMissing"));
         assert_eq!(
             said.message,
-            "spec.podTemplate.imagePullSecrets names Secret registry, which does not exist in namespace db: create it, or take the name out of the spec"
+            "Secret registry, referenced by spec.podTemplate.imagePullSecrets, does not exist \
+             in namespace db. Image pulls may fail. Create the Secret or remove the reference."
         );
         assert_eq!(condition(&[]).status, Some(true));
     }

@@ -1,22 +1,21 @@
-//! What is said about the owned objects: two conditions, always the same, with
-//! reasons from a closed list. Pure.
+//! Builds the conditions and Event messages about owned objects.
 
 use katazuke_core::conditions::Condition;
 
 use manifests::field_manager;
 
 use super::apply::PutBack;
-use super::conflict::Conflict;
+use super::conflict::{Conflict, last_written_by};
 use super::error::ReconcileError;
 use crate::events::Reason;
 
-/// How the owned objects are while nothing is refused and nothing fails.
+/// The state of the owned objects when the spec is valid and no error occurred.
 pub(super) enum Standing {
-    /// As the spec wants them.
+    /// All objects match the spec.
     AsWanted,
-    /// So are they, but for volumes that a sentence names.
+    /// All objects match, except for the oversized PVCs that the message lists.
     VolumesLarger(String),
-    /// Whoever works on them is left alone.
+    /// Reconciliation is paused, so manual changes are kept.
     Paused,
 }
 
@@ -26,13 +25,15 @@ impl Standing {
             Self::AsWanted => (
                 Some(true),
                 "AsWanted",
-                "every owned object is as the spec wants it".to_owned(),
+                "All owned objects match the spec.".to_owned(),
             ),
             Self::VolumesLarger(sentence) => (Some(true), "VolumesLarger", sentence),
             Self::Paused => (
                 None,
                 "Paused",
-                "while spec.paused is true, only the Secrets of all that belongs to this cluster are kept up to date".to_owned(),
+                "Reconciliation is paused by spec.paused. Only the cluster's Secrets are kept \
+                 up to date."
+                    .to_owned(),
             ),
         };
         Condition {
@@ -44,7 +45,7 @@ impl Standing {
     }
 }
 
-/// `Reconciled` and `FieldConflict`.
+/// Builds the `Reconciled` and `FieldConflict` conditions.
 pub(super) fn conditions<'a>(
     refused: &[String],
     errors: &[ReconcileError],
@@ -55,44 +56,45 @@ pub(super) fn conditions<'a>(
     let reconciled = if !refused.is_empty() {
         condition("Reconciled", false, "SpecRefused", refused.join("; "))
     } else if let Some(first) = errors.first() {
-        let all: Vec<String> = errors.iter().map(ToString::to_string).collect();
+        let all: Vec<String> = errors.iter().map(capitalized_message).collect();
         condition("Reconciled", false, first.reason(), all.join("; "))
     } else {
         standing.condition()
     };
     let conflict = if conflicts.is_empty() {
-        let message = "no other manager holds a field that is wanted".to_owned();
+        let message = "There are no conflicts with other field managers.".to_owned();
         condition("FieldConflict", false, "NoConflict", message)
     } else {
         let message = format!(
-            "{}. To have it as the MySQLCluster says, take the field out of what the other manager applies",
-            conflicts.join("; ")
+            "{} To use the values from the MySQLCluster, remove these fields from the other \
+             manager's configuration.",
+            conflicts.join(" ")
         );
         condition("FieldConflict", true, "Yielded", message)
     };
     vec![reconciled, conflict]
 }
 
-/// What somebody changed, that it is as before, and where to set it.
+/// Describes a reverted change and where to configure the object instead.
 pub(super) fn put_back(kind: &str, name: &str, put_back: &PutBack) -> String {
     let fields = put_back.fields.join(", ");
     let by = last_written_by(put_back.by.as_deref());
     let set_in = match field_manager::set_in(kind) {
-        Some(set_in) => format!("; what is to be there is set in {set_in}"),
+        Some(set_in) => format!(" This object is configured in {set_in}."),
         None => String::new(),
     };
-    format!("{kind} {name}: {fields} was changed and is put back{by}{set_in}")
+    format!("Reverted an external change to {fields} of {kind} {name}.{by}{set_in}")
 }
 
-/// The end of a sentence that names the other manager, where one is known.
-pub(super) fn last_written_by(manager: Option<&str>) -> String {
-    match manager {
-        Some(manager) => format!("; beside Katazuke, {manager} wrote it last"),
-        None => String::new(),
+fn capitalized_message(error: &ReconcileError) -> String {
+    let mut message = error.to_string();
+    if let Some(first) = message.get_mut(..1) {
+        first.make_ascii_uppercase();
     }
+    message
 }
 
-/// The event of a condition that is not as it should be.
+/// Returns the Event reason for a condition that indicates a problem.
 pub(super) fn event(condition: &Condition) -> Option<Reason> {
     match (condition.kind, condition.status, condition.reason) {
         ("Reconciled", Some(false), "SpecRefused") => Some(Reason::SpecRefused),
@@ -147,8 +149,9 @@ mod tests {
         assert_eq!(said[0].status, Some(true));
         assert_eq!(
             said[1].message,
-            "Service shop-primary: .spec.type left to kubectl. To have it as the MySQLCluster says, \
-             take the field out of what the other manager applies"
+            "Service shop-primary has a field conflict with kubectl on .spec.type; the operator \
+             did not apply its own values. To use the values from the MySQLCluster, remove these \
+             fields from the other manager's configuration."
         );
     }
 }

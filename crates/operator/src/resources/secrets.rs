@@ -1,7 +1,6 @@
-//! Secrets that are made once: the authority's, and the application's. Only what
-//! somebody took out of them is written again. What exists is read back, so that two
-//! operators that race use the same authority. Never uses and never overwrites a Secret
-//! of that name that is somebody else's; never logs what is inside.
+//! The CA Secret and the application Secret, which are created once and then only repaired. If
+//! creation races with another operator, the stored Secret wins, so both use the same CA. Secrets
+//! of other clusters are neither used nor overwritten. Contents must not be logged.
 
 use std::sync::Arc;
 
@@ -30,15 +29,15 @@ use crate::pki::{self, Pair};
 /// Name of the application's account and of the database that it owns.
 const APP: &str = "app";
 
-/// What was in the Secrets that are written once when they were last right. Lost
-/// with the process: only what somebody empties while we look is put back from it.
+/// The last valid contents of both Secrets. Kept only in memory, so keys can be restored only if
+/// they are removed while this process is running.
 #[derive(Default)]
 pub(super) struct Known {
     authority: Option<Pair>,
     application: Option<AppCredentials>,
 }
 
-/// The authority of a cluster, as the cache knows it.
+/// Returns the cluster's CA from the Secret cache.
 pub(super) fn cached_authority(caches: &Caches, key: &Key, uid: &str) -> Option<Pair> {
     let secret = caches.secrets.get(key, &names::ca_secret(&key.name))?;
     let secret = owned(&secret, &[uid]).ok()?;
@@ -46,9 +45,9 @@ pub(super) fn cached_authority(caches: &Caches, key: &Key, uid: &str) -> Option<
 }
 
 impl Owned {
-    /// The authority; made where there is none, and where what is left of it can sign
-    /// nothing any more: nobody could be dialled after the next start of an operator.
-    /// That its Secret could not be mended is no reason not to use it.
+    /// Returns the CA. Generates one if it is missing or unrecoverable, because a restarted
+    /// operator could not otherwise connect to any agent. A usable CA is returned even if repairing
+    /// its Secret's metadata fails.
     pub(super) async fn authority(
         &mut self,
         resource: &MySQLCluster,
@@ -92,16 +91,15 @@ impl Owned {
         };
         let data = ca_secret(cluster, &key_pair(&pair, &pair.certificate)).data;
         let data = data.unwrap_or_default();
-        // Nothing is signed by an authority that is not stored.
+        // A CA must be stored before it signs anything.
         match self.mend_secret(resource, valid, (&stored, &data)).await {
             Ok(()) => (Some(pair), Ok(())),
             Err(error) => (None, Err(error)),
         }
     }
 
-    /// The application's Secret: made where there is none, and used as it is where
-    /// somebody else made it. What is in it is the user's, but for the certificates to
-    /// trust; what is missing is put back as far as it is known.
+    /// Creates the application Secret unless it exists or the user provided one. The user may edit
+    /// every key except `ca.crt`. Missing keys are restored if their values are known.
     pub(super) async fn application(
         &mut self,
         resource: &MySQLCluster,
@@ -111,7 +109,7 @@ impl Owned {
     ) -> Result<(), ReconcileError> {
         let (client, cluster) = (self.context.client.clone(), &valid.cluster);
         let name = names::app_secret(&cluster.name);
-        // The cache holds what carries our labels.
+        // The cache has only labeled objects.
         let stored = match fetched.secret(&name) {
             Some(stored) => Some(stored),
             None => present(&client, cluster, &name).await?,
@@ -139,7 +137,8 @@ impl Owned {
             set_trust(&client, cluster, trust).await?;
             if trusted.is_some() {
                 let note = format!(
-                    "ca.crt of Secret {} was of another certificate authority, and is now of the one that signs for {}: clients that check certificates need it anew",
+                    "Updated ca.crt in Secret {} to the current CA of cluster {}. Clients that \
+                     verify server certificates must reload it.",
                     stored.name_any(),
                     cluster.name
                 );
@@ -155,7 +154,7 @@ impl Owned {
     }
 }
 
-/// Whether the authority's own certificate still proves anything.
+/// Fails if the CA certificate has expired or cannot be parsed.
 pub(super) fn lasts(
     authority: &Pair,
     cluster: &ValidatedCluster,
@@ -173,7 +172,7 @@ pub(super) fn lasts(
     }
 }
 
-/// One key of a Secret whose others may be a user's by now.
+/// Patches only `ca.crt`, because the user may have edited the other keys.
 async fn set_trust(
     client: &Client,
     cluster: &ValidatedCluster,
@@ -197,7 +196,7 @@ async fn set_trust(
     }
 }
 
-/// What the API server has under a name.
+/// Reads a Secret from the API server.
 pub(super) async fn present(
     client: &Client,
     cluster: &ValidatedCluster,
@@ -214,9 +213,9 @@ pub(super) async fn present(
         })
 }
 
-/// A Secret is used only if this very cluster made it, or one that it adopts:
-/// whoever owns another one knows its key, or wants it for something else. One that
-/// lost its owner is known by its labels.
+/// Accepts a Secret only if this cluster or the adopted one created it. Any other Secret has a key
+/// known to a third party, or serves another purpose. A Secret without a controller is identified
+/// by its cluster UID label.
 pub(super) fn owned<'a>(secret: &'a Secret, uids: &[&str]) -> Result<&'a Secret, ReconcileError> {
     let name = secret.name_any();
     let mut owners = secret.owner_references().iter();
@@ -240,7 +239,7 @@ pub(super) fn owned<'a>(secret: &'a Secret, uids: &[&str]) -> Result<&'a Secret,
     }
 }
 
-/// Creates a Secret, or reads the one that was there first.
+/// Creates a Secret, or returns the existing one.
 async fn create_once(
     client: &Client,
     resource: &MySQLCluster,
@@ -319,19 +318,22 @@ mod tests {
         let others = refused(Some("mine"), json!([owner("adopted", true)]));
         assert_eq!(
             others.to_string(),
-            "Secret shop-ca belongs to MySQLCluster shop (adopted); rename one of the two"
+            "Secret shop-ca is owned by MySQLCluster shop (adopted), so this cluster cannot use \
+             it. Use a different name for the object or the cluster"
         );
         let left = refused(Some("old"), json!([]));
         assert_eq!(
             left.to_string(),
-            "Secret shop-ca was left by a deleted MySQLCluster of this name, uid old, and spec.adopt does not name it; \
-             where nobody needs it, kubectl -n db delete secret shop-ca"
+            "Secret shop-ca belongs to a deleted MySQLCluster (UID old) that spec.adopt does \
+             not reference, so this cluster cannot use it. Deleting it permanently discards its \
+             contents. If it is no longer needed, run: kubectl -n db delete secret shop-ca"
         );
         let nobodys = refused(None, json!([]));
         assert_eq!(
             nobodys.to_string(),
-            "Secret shop-ca is there already, and was not made by Katazuke; \
-             where nobody needs it, kubectl -n db delete secret shop-ca"
+            "Secret shop-ca already exists and was not created by Katazuke, so this cluster \
+             cannot use it. Deleting it permanently discards its contents. If it is no longer \
+             needed, run: kubectl -n db delete secret shop-ca"
         );
         assert_eq!(nobodys.reason(), "NameTaken");
     }

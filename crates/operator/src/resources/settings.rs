@@ -1,26 +1,30 @@
-//! Changed settings are taken when mysqld has looked at them ([`crate::trials`]) and they
-//! are where it reads them. Until then, and where it would not start with them, everything
-//! else of the spec holds and they are as they were. Never holds back the first settings of a cluster, nor those that come
-//! with another image: nobody there could try them. What is taken untried is told.
+//! Reconciles the `my.cnf` ConfigMap.
+//!
+//! A change to `spec.config` takes effect once mysqld has validated it
+//! ([`crate::cluster::config_validation`]) and the ConfigMap contains it. Until then, or if it is
+//! rejected, the previous settings are used with the rest of the new spec. No running mysqld can
+//! validate the initial settings or those for a new image, so they are accepted. An Event reports
+//! each unvalidated change.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api::MySQLCluster;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod};
-use kube::Api;
-use manifests::{ValidatedCluster, config_in, my_cnf, names};
+use kube::{Api, ResourceExt};
+use manifests::{FieldManager, ValidatedCluster, config_in, my_cnf, names};
 use tokio::time::Instant;
 use wire::layout::MY_CNF_FILE;
 
 use super::error::ReconcileError;
+use super::fetch::Fetched;
 use super::{Owned, Valid};
 use crate::clustering::{ordinal, record_of};
 use crate::context::{Shared, reference};
 use crate::events::{Happening, Reason};
 use crate::trials::Verdict;
 
-/// What admission makes of the image that a spec names: a digest, or the name of a mirror.
+/// The references, such as a digest or mirror, to which admission rewrote the spec's image.
 #[derive(Default)]
 pub(super) struct Images {
     asked: String,
@@ -28,22 +32,34 @@ pub(super) struct Images {
 }
 
 impl Images {
-    /// Whether a Pod with this image was asked for with that one.
+    /// Whether `actual` is the `requested` image or a known rewrite of it.
     fn is(&self, there: &str, asked: &str) -> bool {
         there == asked || (self.asked == asked && self.made.contains(there))
     }
 }
 
 impl Owned {
-    /// With settings that may be taken, and why those of the spec are not. `None` while
-    /// they are tried.
+    pub(super) async fn config(
+        &mut self,
+        resource: &MySQLCluster,
+        valid: &Valid,
+        fetched: &Fetched,
+    ) -> Result<(), ReconcileError> {
+        let wanted = manifests::config_map(&valid.cluster);
+        let live = fetched.config_maps.get(&wanted.name_any()).cloned();
+        self.bring(resource, FieldManager::Config, &wanted, live)
+            .await
+    }
+
+    /// Returns the spec with the accepted settings, and the errors if the new ones were rejected.
+    /// Returns `None` while validation is in progress.
     pub(super) fn tried(
         &mut self,
         mut cluster: ValidatedCluster,
         resource: &MySQLCluster,
         shared: &Shared,
     ) -> Option<(ValidatedCluster, Vec<String>)> {
-        // Those of a paused cluster are tried when they are to be taken.
+        // A paused cluster's settings are validated when it resumes.
         let former = self.former(&cluster).filter(|_| !resource.spec.paused);
         let Some(former) = former else {
             return Some((cluster, Vec::new()));
@@ -55,7 +71,8 @@ impl Owned {
         }
         if !self.can_try(&cluster.image) {
             let why = format!(
-                "the instances run another image than {}, and no other mysqld can say whether that one starts with it",
+                "not all instances run image {} yet, and only its mysqld can validate the \
+                 settings",
                 cluster.image
             );
             self.tell_untried(resource, &why);
@@ -68,23 +85,24 @@ impl Owned {
         let refused = match verdict {
             Verdict::Good => Vec::new(),
             Verdict::Unheard => {
-                self.tell_untried(resource, "no instance answered");
+                self.tell_untried(resource, "no instance responded");
                 Vec::new()
             }
             Verdict::Refused(why) => {
                 cluster.config.clone_from(former);
                 let why = why.trim_end_matches('.');
                 vec![format!(
-                    "spec.config: mysqld would not start with it: {why}. No instance is restarted for it, and the settings from before it stay in force: correct it"
+                    "spec.config was rejected by mysqld: {why}. No instance is restarted and \
+                     the previous settings remain in effect. Correct spec.config."
                 )]
             }
         };
         Some((cluster, refused))
     }
 
-    /// The spec with settings that an instance reads when it is made now. One that is
-    /// restarted for others would come back with the former ones and the mark of the new:
-    /// nothing would ever restart it again.
+    /// Keeps the previous settings in the spec until the ConfigMap has the new ones. A Pod
+    /// restarted earlier would get the old settings with the new spec hash, and would not be
+    /// restarted again.
     pub(super) async fn readable(
         &self,
         valid: Option<Arc<Valid>>,
@@ -100,12 +118,12 @@ impl Owned {
         if resource.spec.paused || cached.as_ref() == Some(wanted) {
             return Some(valid);
         }
-        // The cache may be behind what was just written.
+        // The cache may not show the latest write yet.
         let client = self.context.client.clone();
         let api: Api<ConfigMap> = Api::namespaced(client, &self.key.namespace);
         let there = match api.get_opt(&name).await {
             Ok(live) => live.and_then(|map| Some(config_in(text(&map)?))),
-            // Nobody says more than the watch did.
+            // Fall back to the cached version.
             Err(_) => cached,
         };
         if there.as_ref() == Some(wanted) {
@@ -113,7 +131,7 @@ impl Owned {
         }
         let former = match &self.findings.valid {
             Some(former) => Some(former.cluster.config.clone()),
-            // Somebody changed the file after all instances were made for these.
+            // All Pods already have these settings, so the ConfigMap was modified externally.
             None if self.have_it(&valid, resource) => None,
             None => there,
         };
@@ -130,7 +148,7 @@ impl Owned {
         }))
     }
 
-    /// Whether every instance was made from this spec.
+    /// Whether every Pod was created from this spec.
     fn have_it(&self, valid: &Valid, resource: &MySQLCluster) -> bool {
         let Ok(record) = record_of(resource) else {
             return false;
@@ -144,8 +162,8 @@ impl Owned {
         !pods.is_empty() && pods.iter().all(has_it)
     }
 
-    /// The spec with the settings that the instances have. Also while there is none: what
-    /// was refused before stays refused.
+    /// Returns the spec with the settings currently in effect. This does not depend on Pods, so
+    /// rejected settings stay rejected while no instance is running.
     fn former(&self, cluster: &ValidatedCluster) -> Option<Arc<Valid>> {
         if let Some(valid) = &self.findings.valid {
             return Some(valid.clone());
@@ -161,8 +179,8 @@ impl Owned {
         }))
     }
 
-    /// A Pod that was made from the former spec was asked for with its image, whatever is
-    /// written there now.
+    /// A Pod with the previous spec's hash was created with that spec's image. If it shows a
+    /// different reference, admission rewrote it.
     fn learn_images(&mut self, former: &Valid, resource: &MySQLCluster) {
         let asked = &former.cluster.image;
         if self.images.asked != *asked {
@@ -196,7 +214,8 @@ impl Owned {
 
     fn tell_untried(&self, resource: &MySQLCluster, why: &str) {
         let note = format!(
-            "spec.config is taken untried: {why}. One instance is restarted with it before all others; if it does not start, correct spec.config"
+            "Applying spec.config without validation: {why}. One instance is restarted first; \
+             if it fails to start, correct spec.config."
         );
         let happening = Happening::new(Reason::SettingsNotTried, note);
         self.context.voice.tell(&reference(resource), happening);
@@ -207,7 +226,6 @@ fn text(map: &ConfigMap) -> Option<&str> {
     map.data.as_ref()?.get(MY_CNF_FILE).map(String::as_str)
 }
 
-/// The image of mysqld.
 fn image(pod: &Pod) -> Option<&str> {
     let mut containers = pod.spec.iter().flat_map(|spec| &spec.containers);
     let mysqld = containers.find(|container| container.name == manifests::MYSQLD)?;

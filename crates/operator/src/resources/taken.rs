@@ -1,7 +1,6 @@
-//! Names that two clusters of one namespace want: `shop-primary` is the Service in
-//! front of the primary of `shop`, and the headless one of a cluster `shop-primary`.
-//! Whoever was there first keeps the object. Never writes, and never takes what
-//! another cluster controls, whoever owns which of its fields.
+//! Detects object name conflicts between clusters in one namespace. For example, `shop-primary` is
+//! both the primary Service of `shop` and the headless Service of a cluster named `shop-primary`.
+//! The first cluster keeps the object, regardless of field ownership.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -17,7 +16,8 @@ use super::apply::kind;
 use super::error::ReconcileError;
 use crate::cache::{Cache, Key};
 
-/// It had a primary once: what is missing is made again, and nothing is held back.
+/// Whether the cluster has ever had a primary. If so, a name conflict does not stop its other
+/// objects from being reconciled.
 pub(super) fn has_begun(cluster: &MySQLCluster) -> bool {
     let ha = cluster
         .status
@@ -26,8 +26,8 @@ pub(super) fn has_begun(cluster: &MySQLCluster) -> bool {
     ha.is_some_and(|ha| ha.primary.is_some())
 }
 
-/// The name of another cluster that lives and controls this object, or for which it
-/// was made, where somebody removed the controller.
+/// Returns the name of another existing cluster that controls `object`, or that its labels identify
+/// if it has no controller.
 fn holder<K: ResourceExt>(
     clusters: &Cache<MySQLCluster>,
     object: &K,
@@ -54,8 +54,8 @@ fn holder<K: ResourceExt>(
 }
 
 impl Owned {
-    /// What has the name of a wanted object. The cache holds what carries our labels;
-    /// where it has nothing, the API server is asked.
+    /// Returns the existing object with the desired name, or fails if another cluster owns it. A
+    /// cache miss is checked against the API server, because only labeled objects are cached.
     pub(super) async fn present<K>(
         &self,
         resource: &MySQLCluster,
@@ -93,8 +93,8 @@ impl Owned {
         }
     }
 
-    /// A cluster that serves and needs a Service of the same name, whether that is
-    /// there at this moment or not.
+    /// Fails if a bootstrapped cluster needs one of this cluster's Service names, even if that
+    /// Service is currently missing.
     pub(super) fn rival(&self, resource: &MySQLCluster) -> Result<(), ReconcileError> {
         let clusters = &self.context.caches.clusters;
         for (rival, service) in names::rivals(&self.key.name) {

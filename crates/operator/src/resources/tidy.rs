@@ -1,7 +1,6 @@
-//! Orphans: what was made for this cluster once and is not wanted any more goes,
-//! whatever made it unwanted. Found by label, deleted only after a live read
-//! shows that this very resource owns it, with that read's uid and version.
-//! Never deletes a claim or a Pod: those have rules of their own.
+//! Deletes owned objects that are no longer desired. Candidates are found by label, ownership is
+//! confirmed with a live read, and the deletion is conditional on the UID and resource version.
+//! Pods and PVCs have their own rules and are not pruned.
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
@@ -23,7 +22,7 @@ use crate::context::reference;
 use crate::events::{Happening, Reason};
 
 impl Owned {
-    /// Each kind by itself.
+    /// Prunes each kind independently.
     pub(super) async fn tidy(
         &self,
         resource: &MySQLCluster,
@@ -58,7 +57,7 @@ impl Owned {
         Ok(())
     }
 
-    /// Removes what is ours and not among the wanted names.
+    /// Deletes the owned objects whose names are not in `desired`.
     async fn keep_only<K>(
         &self,
         resource: &MySQLCluster,
@@ -81,7 +80,7 @@ impl Owned {
                 Ok(false) => {}
                 Ok(true) => {
                     let note = format!(
-                        "{} {name} is not wanted any more and was deleted",
+                        "Deleted {} {name}, which the cluster no longer needs.",
                         kind::<K>()
                     );
                     let happening = Happening::new(Reason::ObjectDeleted, note);
@@ -93,7 +92,7 @@ impl Owned {
         failed
     }
 
-    /// Deletes the very object that was seen, if it is ours.
+    /// Deletes the object if it still has this UID and belongs to the cluster.
     async fn remove<K>(&self, name: &str, uid: Option<String>) -> Result<bool, ReconcileError>
     where
         K: Resource<DynamicType = (), Scope = NamespaceResourceScope>

@@ -1,21 +1,22 @@
-//! Which objects of one cluster are written again and again, and what is known of
-//! whoever is on the other side. Only tells: whoever writes asks for room itself.
+//! Reports objects that are caught in an update loop with another controller. Each writer enforces
+//! the rate limit itself.
 
 use katazuke_core::conditions::Condition;
 use tokio::time::Instant;
 
 use super::Owned;
 use super::apply::PutBack;
+use super::conflict::last_written_by;
 use crate::writes::Object;
 
-/// One object that is written too often.
+/// An object that reached its write rate limit.
 pub(super) struct Fight {
     object: Object,
     put_back: Option<PutBack>,
 }
 
 impl Owned {
-    /// The fights of this cluster.
+    /// Returns this cluster's update loops.
     pub(super) fn fights(&self) -> Vec<Fight> {
         let writes = &self.context.metrics.writes;
         let all = writes.too_often(&self.key.namespace, Instant::now());
@@ -27,7 +28,7 @@ impl Owned {
         ours.collect()
     }
 
-    /// The kind of an object of this cluster.
+    /// Returns the object's kind, or `None` if it does not belong to this cluster.
     fn kind_of(&self, object: &Object) -> Option<&'static str> {
         let (caches, key, name) = (&self.context.caches, &self.key, object.name.as_str());
         let (kind, ours) = match object.resource.as_str() {
@@ -50,7 +51,8 @@ impl Owned {
     }
 }
 
-/// `ReconcileUnstable`. Nothing in it ticks.
+/// Builds the `ReconcileUnstable` condition. It has no counts or times, which would cause a status
+/// write on every pass.
 pub(super) fn condition(fights: &[Fight]) -> Condition {
     let kind = "ReconcileUnstable";
     if fights.is_empty() {
@@ -58,7 +60,7 @@ pub(super) fn condition(fights: &[Fight]) -> Condition {
             kind,
             status: Some(false),
             reason: "Stable",
-            message: "no object is written again and again".to_owned(),
+            message: "No object is in an update loop.".to_owned(),
         };
     }
     let sentences: Vec<String> = fights.iter().map(sentence).collect();
@@ -78,24 +80,18 @@ fn sentence(Fight { object, put_back }: &Fight) -> String {
     } = object;
     let what = match put_back {
         Some(put_back) if !put_back.fields.is_empty() => put_back.fields.join(", "),
-        Some(_) | None => "something".to_owned(),
+        Some(_) | None => "the object".to_owned(),
     };
-    let by = match put_back
-        .as_ref()
-        .and_then(|put_back| put_back.by.as_deref())
-    {
-        Some(manager) => format!(", and beside Katazuke {manager} wrote it last"),
-        None => String::new(),
-    };
-    // What was done is recorded whatever happens.
+    let by = last_written_by(put_back.as_ref().and_then(|drift| drift.by.as_deref()));
+    // Status writes are not rate limited.
     let less = match resource.as_str() {
         "mysqlclusters" => "",
-        _ => "; Katazuke writes it less often until that ends",
+        _ => " The operator is rate limiting its writes to this object.",
     };
     format!(
-        "{resource}/{name} is written again and again, since {what} in it is changed each time{by}{less}. \
-         Find who changes it: \
-         kubectl -n {namespace} get {resource} {name} --show-managed-fields -o yaml"
+        "Update loop on {resource}/{name}: {what} keeps being modified.{by}{less} To find the \
+         responsible controller, run: kubectl -n {namespace} get {resource} {name} \
+         --show-managed-fields -o yaml"
     )
 }
 

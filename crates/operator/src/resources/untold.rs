@@ -1,7 +1,6 @@
-//! What Kubernetes says in events and in no status: why a claim is not bound, and
-//! why the containers of a Pod do not begin (a volume that cannot be attached or
-//! mounted, a network that is not there). Asked for only while something waits,
-//! and the longer it waits the more seldom. Never judges what it quotes.
+//! Finds out why a PVC is unbound or a Pod's containers have not started. Kubernetes reports
+//! provisioning, attach, mount and network failures only in Events. These are polled while an
+//! object is pending, at increasing intervals, and quoted without interpretation.
 
 mod sameness;
 
@@ -19,15 +18,14 @@ use super::fetch::Fetched;
 use crate::clustering::uses;
 use sameness::is_the_same;
 
-/// Most of what waits does so for a moment.
+/// Most objects are pending only briefly.
 const FIRST: Duration = Duration::from_secs(4);
-/// Events are no watch of ours, and there are many.
+/// Events are too numerous to watch, so they are polled.
 const AGAIN: Duration = Duration::from_secs(10);
-/// What has waited for so long may do so for days.
+/// An object may stay pending for days.
 const SELDOM: Duration = Duration::from_mins(1);
 
-/// Said again and again while a volume or a network is made, whether or not that goes
-/// well.
+/// Reasons that recur during volume or network setup whether or not it succeeds.
 const ROUTINE: [&str; 5] = [
     "ExternalProvisioning",
     "Provisioning",
@@ -35,21 +33,21 @@ const ROUTINE: [&str; 5] = [
     "WaitForFirstConsumer",
     "WaitForPodScheduled",
 ];
-/// The one of them that names who does not answer, where nothing else is said.
+/// A routine reason whose message names the provisioner. Quoted if there is no other Event.
 const WAITS_FOR_PROVISIONER: &str = "ExternalProvisioning";
-/// Not of type Warning, and as final.
+/// Indicates a failure although its type is not Warning.
 const NO_VOLUME: &str = "FailedBinding";
 
-/// What client-go writes before the message where too many differ in a number alone.
+/// The prefix that client-go adds when it aggregates similar Events.
 const COMBINED: &str = "(combined from similar events): ";
 
-/// Sentences by the uid of the object that they are about.
+/// Event messages by the UID of the involved object.
 pub type Quotes = BTreeMap<String, String>;
 
-/// What was asked so far.
+/// Polls the Events of pending Pods and PVCs.
 #[derive(Debug, Default)]
 pub(super) struct Untold {
-    /// What waited at the last look, and since when nothing else does.
+    /// The UIDs pending at the last pass. `since` is when the newest of them was added.
     waiting: BTreeSet<String>,
     since: Option<Instant>,
     next: Option<Instant>,
@@ -57,18 +55,18 @@ pub(super) struct Untold {
 }
 
 impl Untold {
-    /// The newest quotes about what waits.
+    /// Returns the latest message for each pending object.
     pub(super) fn quotes(&self) -> Quotes {
         self.quotes.clone()
     }
 
-    /// Until there may be another one.
+    /// Returns the time until the next poll.
     pub(super) fn pause(&self) -> Option<Duration> {
         let next = self.next?;
         Some(next.saturating_duration_since(Instant::now()))
     }
 
-    /// Asks, if it is time to.
+    /// Lists Events if a poll is due.
     pub(super) async fn ask(&mut self, client: &Client, namespace: &str, fetched: &Fetched) {
         let waiting = waiting(&fetched.pods, &fetched.claims);
         if waiting.is_empty() {
@@ -87,14 +85,15 @@ impl Untold {
                     Some(quote) => self.take(uid, quote),
                     None => drop(self.quotes.remove(&uid)),
                 },
-                // What was said before holds until something else is heard.
-                Err(error) => tracing::warn!(%error, "cannot ask why a Pod or a volume waits"),
+                // Keep the previous message.
+                Err(error) => {
+                    tracing::warn!(%error, "failed to list Events of a pending Pod or PVC")
+                }
             }
         }
     }
 
-    /// Whether it is time to ask. One more that waits is asked for as soon as the
-    /// first one was, however long that has waited.
+    /// Whether a poll is due. A newly pending object resets the interval.
     fn is_due(&mut self, waiting: &BTreeSet<String>, now: Instant) -> bool {
         if !waiting.is_subset(&self.waiting) {
             let first = now + FIRST;
@@ -110,8 +109,7 @@ impl Untold {
         is_due
     }
 
-    /// The former sentence stays where the new one says the same: a status that ticks
-    /// is written for ever.
+    /// Keeps the previous message if the new one is equivalent, to avoid endless status writes.
     fn take(&mut self, uid: String, quote: String) {
         let former = self.quotes.get(&uid);
         if former.is_none_or(|former| !is_the_same(former, &quote)) {
@@ -120,9 +118,8 @@ impl Untold {
     }
 }
 
-/// Pods on a node of which no container has begun, and claims that are not bound. Of
-/// the latter only those that a Pod is to use: nothing is said of the others, and many
-/// wait for a Pod by design.
+/// Returns the UIDs of scheduled Pods with no started container and of unbound PVCs that a Pod
+/// uses. Other PVCs are not reported, and often wait for their first consumer by design.
 fn waiting(
     pods: &BTreeMap<String, Arc<Pod>>,
     claims: &BTreeMap<String, Arc<PersistentVolumeClaim>>,
@@ -139,7 +136,6 @@ fn waiting(
     claims.chain(pods.filter_map(|pod| pod.uid())).collect()
 }
 
-/// Whether it is not on a node yet, or a container of it was started there.
 fn has_begun(pod: &Pod) -> bool {
     let has_node = pod.spec.as_ref().is_some_and(|s| s.node_name.is_some());
     let status = pod.status.iter();
@@ -154,7 +150,7 @@ fn has_begun(pod: &Pod) -> bool {
         })
 }
 
-/// The newest event, if it says that something does not go on.
+/// Returns the message of the newest non-routine Event if it indicates a failure.
 fn quote(events: &[Event]) -> Option<String> {
     let mut events: Vec<&Event> = events.iter().collect();
     events.sort_by_key(|event| std::cmp::Reverse(at(event)));
@@ -176,7 +172,6 @@ fn quote(events: &[Event]) -> Option<String> {
     Some(words.collect::<Vec<_>>().join(" "))
 }
 
-/// When it was last said.
 fn at(event: &Event) -> Option<Timestamp> {
     let series = event.series.as_ref();
     let series = series.and_then(|series| series.last_observed_time.as_ref());
@@ -238,7 +233,7 @@ mod tests {
         assert_eq!(quote(&events(&[mount, pulls])), None);
     }
 
-    /// As the kubelet says it, every few seconds, with another id each time.
+    /// The kubelet repeats this Event every few seconds with a new sandbox id.
     #[test]
     fn a_network_that_is_not_there_is_quoted_once_however_often_it_is_tried() {
         let failed = |sandbox: &str| {

@@ -1,6 +1,6 @@
-//! The claims: labels, owner by policy, and a size that only grows. What becomes of the
-//! data never waits for a size that Kubernetes refuses. Never makes or deletes a claim,
-//! never shrinks one, and enlarges none that no instance uses.
+//! Reconciles the labels, owner reference and size of existing PVCs; the HA task creates and
+//! deletes them. PVCs only grow, and only while an instance uses them. A rejected expansion does
+//! not delay a change of deletion policy.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,19 +9,21 @@ use api::{MySQLCluster, Policy};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use katazuke_core::record::Ordinal;
-use kube::ResourceExt;
-use manifests::{FieldManager, ValidatedCluster, labels, quantity};
+use kube::{Api, ResourceExt};
+use manifests::{FieldManager, OnConflict, ValidatedCluster, labels, quantity};
 
+use super::apply::{Applied, kind};
+use super::conflict::{Conflict, Held};
 use super::error::ReconcileError;
 use super::fetch::Fetched;
 use super::{Owned, Valid};
 use crate::clustering::{belongs, is_marked, is_of, uses};
+use crate::routing;
 
 type Claims = BTreeMap<String, Arc<PersistentVolumeClaim>>;
 
 impl Owned {
-    /// Claims that belong to another resource of this name are left alone, unless the
-    /// spec says that this one goes on with them.
+    /// Skips the PVCs of an earlier cluster with the same name unless `spec.adopt` references it.
     pub(super) async fn volumes(
         &mut self,
         resource: &MySQLCluster,
@@ -47,7 +49,7 @@ impl Owned {
         failed
     }
 
-    /// One claim; without its new size where that is refused.
+    /// Applies one PVC, and retries with its current size if the expansion is rejected.
     async fn volume(
         &mut self,
         resource: &MySQLCluster,
@@ -75,25 +77,107 @@ impl Owned {
         })
     }
 
-    /// What goes and what stays, as the claims themselves say it: whatever the policy, one
-    /// goes with its owner. A change of it is told to nobody, and nothing in it ticks.
+    /// Copies each Pod's role label to its PVC, so that a retained volume shows its last role. This
+    /// is reconciled separately from the Pod's label, because a crash between two writes would
+    /// otherwise leave it stale permanently.
+    pub(super) async fn roles(
+        &mut self,
+        resource: &MySQLCluster,
+        fetched: &Fetched,
+    ) -> Result<(), ReconcileError> {
+        let mut failed = Ok(());
+        for (name, role) in &fetched.roles {
+            let Some(claim) = fetched.claims.get(name) else {
+                continue;
+            };
+            let ours = claim.labels().get(manifests::labels::CLUSTER_UID) == Some(&self.uid);
+            if !ours || claim.labels().get(manifests::labels::ROLE) == Some(role) {
+                continue;
+            }
+            let noted = self.note_role(resource, claim, role).await;
+            failed = noted.and(failed);
+        }
+        failed
+    }
+
+    async fn note_role(
+        &mut self,
+        resource: &MySQLCluster,
+        claim: &PersistentVolumeClaim,
+        role: &str,
+    ) -> Result<(), ReconcileError> {
+        let (kind, name) = (kind::<PersistentVolumeClaim>(), claim.name_any());
+        if let Some(pause) = self.memory.no_room_for(claim) {
+            return Err(ReconcileError::TooOften {
+                kind,
+                name,
+                fields: vec![routing::FIELD.to_owned()],
+                pause,
+            });
+        }
+        let client = self.context.client.clone();
+        let api: Api<PersistentVolumeClaim> = Api::namespaced(client, &self.key.namespace);
+        let uid = claim.uid().unwrap_or_default();
+        match routing::label(&api, (&name, &uid), &[(manifests::labels::ROLE, role)]).await {
+            Ok(labelled) => {
+                self.taken(resource, (kind, &name), labelled.taken_from);
+                Ok(())
+            }
+            Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
+            Err(source) => Err(ReconcileError::Api {
+                verb: "label",
+                kind,
+                name,
+                source: Box::new(source),
+            }),
+        }
+    }
+
+    /// Reports that the role label was taken over from other field managers.
+    fn taken(
+        &self,
+        resource: &MySQLCluster,
+        (kind, name): (&'static str, &str),
+        others: Vec<String>,
+    ) {
+        if others.is_empty() {
+            return;
+        }
+        let held = others.into_iter().map(|manager| Held {
+            field: routing::FIELD.to_owned(),
+            manager,
+        });
+        let conflict = Conflict {
+            kind,
+            name: name.to_owned(),
+            held: held.collect(),
+            decision: OnConflict::Take,
+        };
+        self.applied(resource, (kind, name), &Applied::Conflicts(vec![conflict]));
+    }
+
+    /// Builds `status.onDeletion` from the PVCs' actual owner references, which determine garbage
+    /// collection regardless of the policy. The text is stable between passes, and a change emits
+    /// no Event.
     pub(super) fn on_deletion(&self, valid: &Valid) -> String {
         let claims = self.context.caches.claims.of(&self.key);
         let data = fate(&claims, &valid.cluster);
         match valid.cluster.protection {
-            true => format!("refused, since spec.deletion.protection is true; without it {data}"),
+            true => format!(
+                "Deletion is blocked by spec.deletion.protection. Without protection: {data}"
+            ),
             false => data,
         }
     }
 
-    /// What is larger than the spec says, if anything is.
+    /// Describes the PVCs that are larger than `spec.storage.size`, if any.
     pub(super) fn larger_volumes(&self, valid: &Valid) -> Option<String> {
         larger(&self.context.caches.claims.of(&self.key), &valid.cluster)
     }
 }
 
-/// A claim that is made beside others is as large as this one of them: it is to hold the
-/// same data, and the spec may say less by now.
+/// Raises a new PVC's size to that of `other`. It must hold the same data, and `spec.storage.size`
+/// may have been reduced since.
 pub(crate) fn grow_to(wanted: &mut PersistentVolumeClaim, other: &PersistentVolumeClaim) {
     if let (Some(has), Some(wants)) = (size(other), size_mut(wanted))
         && quantity::nano(has) > quantity::nano(wants)
@@ -109,7 +193,7 @@ fn fate(claims: &Claims, cluster: &ValidatedCluster) -> String {
         let is_ours = is_owned || claim.labels().get(labels::CLUSTER_UID) == Some(&cluster.uid);
         let fate = match claim.metadata.deletion_timestamp {
             _ if !is_ours => continue,
-            // It goes with the last Pod that uses it, whatever the policy.
+            // A terminating PVC is removed with its last Pod regardless of the policy.
             Some(_) => &mut gone,
             None if is_owned => &mut go,
             None => &mut stay,
@@ -118,21 +202,24 @@ fn fate(claims: &Claims, cluster: &ValidatedCluster) -> String {
     }
     let (stays, goes) = (stay.join(", "), go.join(", "));
     let data = match (cluster.deletion_policy, stay.is_empty(), go.is_empty()) {
-        (Policy::Retain, true, true) => "the data stays: no volumes yet".to_owned(),
-        (Policy::Delete, true, true) => "the data is deleted: no volumes yet".to_owned(),
-        (Policy::Retain, false, true) => format!("the data stays: {stays}"),
-        (Policy::Delete, true, false) => format!("the data is deleted: {goes}"),
+        (Policy::Retain, true, true) => "The data will be retained (no PVCs yet).".to_owned(),
+        (Policy::Delete, true, true) => "The data will be deleted (no PVCs yet).".to_owned(),
+        (Policy::Retain, false, true) => format!("The data will be retained: {stays}."),
+        (Policy::Delete, true, false) => format!("The data will be deleted: {goes}."),
         (Policy::Retain, _, false) => format!(
-            "the data is deleted: {goes}, though spec.deletion.policy is Retain: this cluster still owns them. \
-             To keep the data, remove metadata.ownerReferences from them, or wait until Katazuke has, which does nothing while spec.paused is true"
+            "The data will be deleted: {goes}. The cluster still owns these PVCs although \
+             spec.deletion.policy is Retain. To keep the data, remove their \
+             metadata.ownerReferences, or wait for the operator to do so, which requires \
+             spec.paused to be false."
         ),
         (Policy::Delete, false, _) => format!(
-            "the data stays: {stays}, though spec.deletion.policy is Delete: this cluster does not own them yet"
+            "The data will be retained: {stays}. The cluster does not own these PVCs yet \
+             although spec.deletion.policy is Delete."
         ),
     };
     match gone.is_empty() {
         true => data,
-        false => format!("{data}; deleted by somebody already: {}", gone.join(", ")),
+        false => format!("{data} PVCs already being deleted: {}.", gone.join(", ")),
     }
 }
 
@@ -149,15 +236,16 @@ fn larger(claims: &Claims, cluster: &ValidatedCluster) -> Option<String> {
     let larger: Vec<String> = larger.collect();
     (!larger.is_empty()).then(|| {
         format!(
-            "spec.storage.size is {}, and a volume cannot shrink: {}. They stay as they are; write their size there",
+            "PVCs cannot shrink to spec.storage.size ({}) and keep their size: {}. Set \
+             spec.storage.size to match them.",
             asked.0,
             larger.join(", ")
         )
     })
 }
 
-/// An instance is on it, or is to be. All others cost money for as long as somebody keeps
-/// them, and would cost more for ever.
+/// Whether an instance uses or will use the PVC. Expanding any other would permanently increase its
+/// cost for no benefit.
 fn is_used(cluster: &ValidatedCluster, claim: &PersistentVolumeClaim) -> bool {
     let ordinal = number(claim, labels::ORDINAL);
     !is_marked(claim) && ordinal.is_some_and(|ordinal| ordinal < cluster.replicas)
@@ -167,8 +255,8 @@ fn number(claim: &PersistentVolumeClaim, label: &str) -> Option<u32> {
     claim.labels().get(label)?.parse().ok()
 }
 
-/// Kubernetes lets a claim grow and nothing else; a size that somebody enlarged
-/// is not taken back, and one that is only written otherwise is no other size.
+/// Copies the immutable fields from the live PVC, and its size unless the desired size is larger.
+/// This preserves manual expansions and the notation of an equal quantity.
 fn keep_what_is_fixed(wanted: &mut PersistentVolumeClaim, live: &PersistentVolumeClaim) {
     let (Some(spec), Some(there)) = (&mut wanted.spec, &live.spec) else {
         return;

@@ -1,8 +1,7 @@
-//! Whether two sentences of Kubernetes say the same: they are told again and again
-//! with another attempt's id, time, port or pause in them. Never takes the name or the
-//! address of something for one of these.
+//! Compares Kubernetes Event messages, ignoring the ids, timestamps, ports and durations that
+//! change with each retry. Object names and IP addresses are significant.
 
-/// The same but for what ticks.
+/// Whether two messages differ only in parts that change with each retry.
 pub(super) fn is_the_same(one: &str, other: &str) -> bool {
     steady(one).eq(steady(other))
 }
@@ -14,8 +13,7 @@ fn steady(sentence: &str) -> impl Iterator<Item = &str> {
     words.filter(|word| !word.is_empty() && !is_id(word) && !is_number(word))
 }
 
-/// Of a sandbox, a Pod or a request: hexadecimal and long, also behind a word
-/// (`cni-6c3f…`).
+/// Matches a long hexadecimal sandbox, Pod or request id, optionally prefixed (`cni-6c3f…`).
 fn is_id(word: &str) -> bool {
     let behind = word.split_once('-').filter(|(word, _)| {
         let mut letters = word.chars();
@@ -26,7 +24,7 @@ fn is_id(word: &str) -> bool {
     id.len() >= 8 && id.chars().all(is_hexadecimal) && id.contains(|c: char| c.is_ascii_digit())
 }
 
-/// How many, how long or when: `3`, `1m20s`, `2026-01-01T00`. An address is none.
+/// Matches a count, duration or time (`3`, `1m20s`, `2026-01-01T00`), but not an IP address.
 fn is_number(word: &str) -> bool {
     let is_part = |letter: char| letter.is_ascii_digit() || "hmsTZ-.".contains(letter);
     let begins = word.starts_with(|letter: char| letter.is_ascii_digit());
