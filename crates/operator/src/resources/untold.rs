@@ -87,7 +87,7 @@ impl Untold {
                 },
                 // Keep the previous message.
                 Err(error) => {
-                    tracing::warn!(%error, "failed to list Events of a pending Pod or PVC")
+                    tracing::warn!(%error, "failed to list Events of a pending Pod or PVC");
                 }
             }
         }
