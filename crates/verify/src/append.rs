@@ -1,6 +1,5 @@
-//! One append to a log: a transaction that locks the log's head, puts one entry
-//! behind the last and commits. Whoever appends has read what it appends to, at
-//! any isolation level. Never commits what it did not finish.
+//! The append transaction: lock a log's head row, add an entry after the last one, and commit. The
+//! locking read returns the latest entry at any isolation level.
 
 use mysql_async::prelude::Queryable;
 use tokio::time::timeout;
@@ -11,7 +10,7 @@ use super::tables::Logs;
 use super::writer::{Begun, Shared};
 
 impl Shared {
-    /// Appends; returns the connection if it can be used again.
+    /// Appends one entry. Returns the connection if it is reusable.
     pub(crate) async fn append(
         &self,
         begun: Begun,
@@ -26,19 +25,19 @@ impl Shared {
                 let answer = timeout(patience, committing).await;
                 return self.answered(begun, Some(link), answer, session).await;
             }
-            Ok(Ok(None)) => format!("there is no log {log}"),
+            Ok(Ok(None)) => format!("log {log} has no head row"),
             Ok(Err(error)) => error.to_string(),
-            Err(_) => format!("no answer within {} ms", patience.as_millis()),
+            Err(_) => format!("timed out after {} ms", patience.as_millis()),
         };
-        // Without a COMMIT nothing of it can be there: that much is certain, whatever
-        // the server did not say. The connection goes, and the transaction with it.
-        let why = format!("before its COMMIT: {failed}");
+        // No COMMIT was sent, so the write definitely failed. Dropping the connection rolls back
+        // the transaction.
+        let why = format!("failed before COMMIT: {failed}");
         self.note(begun, Answer::Failed { why }, None);
         None
     }
 }
 
-/// All but the COMMIT; `None`: the log has no head.
+/// Runs the transaction up to the COMMIT. Returns `None` if the log has no head row.
 async fn prepare(
     session: &mut Session,
     begun: Begun,

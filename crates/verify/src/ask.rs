@@ -1,5 +1,4 @@
-//! Asking a server for something, with a bound. Never waits without one, and never
-//! says of a silence more than that it was one.
+//! Timeouts, connection retries and errors for MySQL requests.
 
 use std::time::Duration;
 
@@ -7,34 +6,34 @@ use tokio::time::timeout;
 
 use super::connect::{Endpoint, Session, Whom};
 
-/// A server that did not do what it was asked for.
+/// A failed MySQL request.
 #[derive(Debug, thiserror::Error)]
 pub enum AskError {
-    /// It refused, or went away.
-    #[error("{doing} on {address}")]
+    /// The server returned an error or the connection was lost.
+    #[error("failed to {operation} {address}")]
     Refused {
-        /// What was being done.
-        doing: &'static str,
-        /// Where.
+        /// The operation, ending in a preposition: "create tables on".
+        operation: &'static str,
+        /// The server address.
         address: String,
-        /// Why.
+        /// The driver error.
         source: mysql_async::Error,
     },
-    /// It did not answer.
-    #[error("{doing} on {address}: no answer within {seconds} s{why}")]
+    /// The request timed out, and its outcome is unknown.
+    #[error("failed to {operation} {address} within {seconds} s{detail}")]
     Silent {
-        /// What was being done.
-        doing: &'static str,
-        /// Where.
+        /// The operation, ending in a preposition: "connect to".
+        operation: &'static str,
+        /// The server address.
         address: String,
-        /// How long it was given.
+        /// The timeout.
         seconds: u64,
-        /// What was heard instead, after a colon.
-        why: String,
+        /// The last error, prefixed with a colon, or empty.
+        detail: String,
     },
 }
 
-/// An error with its causes, in one line.
+/// Formats an error and its sources on one line.
 pub fn chain(error: &dyn std::error::Error) -> String {
     let causes = std::iter::successors(Some(error), |error| error.source());
     let causes: Vec<String> = causes.map(ToString::to_string).collect();
@@ -42,41 +41,42 @@ pub fn chain(error: &dyn std::error::Error) -> String {
 }
 
 impl Endpoint {
-    /// Waits so long for an answer.
+    /// Awaits a request with a timeout.
     pub(crate) async fn ask<T>(
         &self,
-        doing: &'static str,
+        operation: &'static str,
         within: Duration,
         work: impl Future<Output = Result<T, mysql_async::Error>>,
     ) -> Result<T, AskError> {
         match timeout(within, work).await {
             Ok(Ok(done)) => Ok(done),
             Ok(Err(source)) => Err(AskError::Refused {
-                doing,
+                operation,
                 address: self.address.to_string(),
                 source,
             }),
-            Err(_) => Err(self.silent(doing, within, "")),
+            Err(_) => Err(self.silent(operation, within, "")),
         }
     }
 
-    /// Nothing, or not what was waited for.
-    pub(crate) fn silent(&self, doing: &'static str, within: Duration, why: &str) -> AskError {
+    /// Builds a timeout error that includes the last error, if any.
+    pub(crate) fn silent(&self, operation: &'static str, within: Duration, why: &str) -> AskError {
         AskError::Silent {
-            doing,
+            operation,
             address: self.address.to_string(),
             seconds: within.as_secs(),
-            why: match why.is_empty() {
+            detail: match why.is_empty() {
                 true => String::new(),
                 false => format!(": {why}"),
             },
         }
     }
 
-    /// A connection, as soon as it leads to somebody who is wanted. Many short
-    /// attempts: a packet that was sent before a Service knew its endpoint is never
-    /// answered, and what is sent again for the same connection goes the same way;
-    /// one whose port a former connection had may still be led to the former primary.
+    /// Retries until it connects to a server that meets the requirement.
+    ///
+    /// Many short attempts work better than a long one. A packet sent before a Service has an
+    /// endpoint gets no reply, and its retransmissions take the same route. A connection that
+    /// reuses a source port may still be routed to the old primary.
     pub(crate) async fn reach(&self, whom: Whom, within: Duration) -> Result<Session, AskError> {
         let mut last = String::new();
         let attempts = async {
@@ -84,7 +84,7 @@ impl Endpoint {
                 match self.connect(self.patience.connect).await {
                     Ok(mut session) => match session.is(whom).await {
                         Ok(true) => return session,
-                        Ok(false) => last = format!("{} takes no writes", session.server),
+                        Ok(false) => last = format!("server {} is read-only", session.server),
                         Err(error) => last = error.to_string(),
                     },
                     Err(why) => last = why,
@@ -93,7 +93,7 @@ impl Endpoint {
             }
         };
         let reached = timeout(within, attempts).await;
-        reached.map_err(|_| self.silent("connecting", within, &last))
+        reached.map_err(|_| self.silent("connect to", within, &last))
     }
 }
 

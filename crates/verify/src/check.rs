@@ -1,29 +1,29 @@
-//! What a record proves of one server. Pure: a record and what is there, nothing else.
+//! Pure checks of a write history: lost writes, unexpected rows and changes of primary.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use super::record::{Answer, History};
 
-/// The judgement over one record and one server's table.
+/// The result of comparing a history with one server's rows.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Verdict {
-    /// Writes tried.
+    /// The number of attempted writes.
     pub attempted: usize,
-    /// Answered OK.
+    /// The number of acknowledged writes.
     pub acknowledged: usize,
-    /// Not answered, or with something that proves nothing.
+    /// The number of writes with an unknown outcome.
     pub unknown: usize,
-    /// Promised and not there. Must be empty.
+    /// Writes that must be present but are missing. Any entry is a violation.
     pub lost: BTreeSet<u64>,
-    /// There, although nobody tried or every answer said no. Must be empty.
+    /// Rows whose write failed or was never attempted. Any entry is a violation.
     pub unexpected: BTreeSet<u64>,
-    /// Not answered and there: fine, a client has to ask.
+    /// The number of writes with an unknown outcome that are present. This is not a violation.
     pub recovered: usize,
 }
 
 impl Verdict {
-    /// Compares what was promised with what is `present`.
+    /// Compares the history with the IDs that are `present` on a server.
     pub fn of(history: &History, present: &BTreeSet<u64>) -> Self {
         let (mut acknowledged, mut unknown) = (BTreeSet::new(), BTreeSet::new());
         for attempt in &history.attempts {
@@ -45,14 +45,14 @@ impl Verdict {
         }
     }
 
-    /// Whether every promise was kept.
+    /// Whether there are no lost writes or unexpected rows.
     pub fn holds(&self) -> bool {
         self.lost.is_empty() && self.unexpected.is_empty()
     }
 }
 
-/// What must be there: all that was answered OK, and every write without an answer
-/// that an append read before it was answered OK itself.
+/// Returns the writes that must be present: acknowledged writes, and writes with an unknown outcome
+/// that an acknowledged append has read.
 fn promised(
     history: &History,
     acknowledged: &BTreeSet<u64>,
@@ -66,28 +66,28 @@ fn promised(
     acknowledged.iter().copied().chain(read).collect()
 }
 
-/// A time in which one server acknowledged.
+/// A period in which one server acknowledged writes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Term {
-    /// Its uuid.
+    /// The server's UUID.
     pub server: String,
-    /// It certainly acknowledged by then, in microseconds of the record.
+    /// The latest possible start of the term, in microseconds since the history began.
     pub by_micros: u64,
 }
 
-/// How often the acknowledging server certainly changed: the longest chain of
-/// acknowledged writes, each begun after the one before was answered, in which
-/// each has another server than the one before. A chain with more links than
-/// there were primaries means that two servers acknowledged at once; a change of
-/// primary that is hidden by slow answers is not counted, so it never accuses
-/// wrongly.
+/// Returns the provable sequence of primaries.
+///
+/// This is the longest chain of acknowledged writes in which each write started after the previous
+/// one finished and was acknowledged by a different server. More terms than actual primaries
+/// indicate split-brain. A change hidden by slow responses is not counted, so there are no false
+/// positives.
 pub fn terms(history: &History) -> Vec<Term> {
     let writes: Vec<_> = history.acknowledged().collect();
     let mut order: Vec<usize> = (0..writes.len()).collect();
     order.sort_by_key(|index| writes[*index].0.started_micros);
-    // Begun and not yet answered, by the time of the answer.
+    // In-flight writes, ordered by completion time.
     let mut waiting: BTreeMap<(u64, usize), Option<Rc<Link>>> = BTreeMap::new();
-    // The longest chain of answered writes that ends with this server.
+    // For each server, the longest chain of completed writes that ends on it.
     let mut longest: BTreeMap<&str, Rc<Link>> = BTreeMap::new();
     for index in order {
         let (attempt, server) = writes[index];
@@ -148,8 +148,8 @@ mod tests {
     use super::super::record::Attempt;
     use super::*;
 
-    /// "7 a 10-20": write 7, answered OK by a. "7 ? 10-20": no answer.
-    /// "7 ! 10-20": refused.
+    /// Parses lines such as "7 a 10-20": write 7, acknowledged by server a, from time 10 to 20. In
+    /// place of the server, `?` means an unknown outcome and `!` a failure.
     fn history(lines: &[&str]) -> History {
         let attempts = lines.iter().map(|line| {
             let words: Vec<&str> = line.split([' ', '-']).collect();
@@ -235,7 +235,6 @@ mod tests {
     }
 
     proptest! {
-        /// A history made by one primary after another is never accused.
         #[test]
         fn one_primary_at_a_time_is_never_accused(
             lengths in proptest::collection::vec(1u64..50, 1..8),
@@ -261,7 +260,6 @@ mod tests {
             prop_assert!(terms(&history).len() <= lengths.len());
         }
 
-        /// Every promise kept, every row explained: the verdict holds.
         #[test]
         fn a_faithful_server_passes(
             answers in proptest::collection::vec((0u8..3, any::<bool>()), 0..50),
@@ -283,7 +281,7 @@ mod tests {
                 (0..).zip(&answers).filter(|(_, row)| is_there(row)).map(|(id, _)| id).collect();
             let history = History::of(attempts);
             prop_assert!(Verdict::of(&history, &present).holds());
-            // And taking any acknowledged row away is noticed.
+            // Removing any acknowledged row must be detected.
             for (id, (kind, _)) in (0..).zip(&answers) {
                 let mut less = present.clone();
                 less.remove(&id);

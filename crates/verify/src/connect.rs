@@ -1,5 +1,5 @@
-//! Short-tempered connections: a client that waits long measures its own
-//! patience, not the cluster. Never shows a password.
+//! MySQL connections. Timeouts are short so that they do not inflate the measured downtime. `Debug`
+//! output omits passwords.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -11,16 +11,16 @@ use mysql_async::{Conn, Opts, OptsBuilder, SslOpts};
 
 use super::record::Answer;
 
-/// A host and its port.
+/// A host and port.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Address {
-    /// A name or an IP address.
+    /// A host name or IP address.
     pub host: String,
-    /// MySQL's port.
+    /// The TCP port.
     pub port: u16,
 }
 
-/// Where MySQL listens unless told otherwise.
+/// The default MySQL port.
 pub const MYSQL_PORT: u16 = 3306;
 
 impl fmt::Display for Address {
@@ -36,7 +36,7 @@ impl fmt::Display for Address {
 impl FromStr for Address {
     type Err = String;
 
-    /// `shop-0.db`, `shop-0.db:3307`, `[::1]:3306`.
+    /// Parses `shop-0.db`, `shop-0.db:3307` or `[::1]:3306`.
     fn from_str(text: &str) -> Result<Self, String> {
         let unusable = || format!("{text:?} is not HOST or HOST:PORT");
         let (host, port) = match text.strip_prefix('[') {
@@ -60,12 +60,12 @@ impl FromStr for Address {
     }
 }
 
-/// Who logs in; shown without the password.
+/// MySQL credentials. `Debug` omits the password.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Account {
-    /// The user.
+    /// The user name.
     pub user: String,
-    /// Its password; empty for none.
+    /// The password, or empty if the account has none.
     pub password: String,
 }
 
@@ -76,25 +76,25 @@ impl fmt::Debug for Account {
     }
 }
 
-/// What is asked of the connection.
+/// The TLS mode of a connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Tls {
-    /// Nothing is encrypted.
+    /// No encryption.
     Off,
-    /// Encrypted; whoever answers is taken for the server.
+    /// Encryption without certificate verification.
     Encrypted,
-    /// The server's certificate holds by the authority in this file, its name included.
+    /// Verify the certificate and host name against the CA in this file.
     Verified(PathBuf),
-    /// The same by an authority that is given as PEM.
+    /// Verify the certificate and host name against this PEM-encoded CA.
     VerifiedBy(String),
 }
 
-/// How long is waited for an answer.
+/// Client-side timeouts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Patience {
-    /// Of a new connection.
+    /// The timeout for opening a connection.
     pub connect: Duration,
-    /// Of a statement.
+    /// The timeout for a statement.
     pub statement: Duration,
 }
 
@@ -107,12 +107,12 @@ impl Default for Patience {
     }
 }
 
-/// A server, or what leads to one, and how to log in.
+/// The address of a server, Service or proxy, with its connection options.
 #[derive(Clone)]
 pub struct Endpoint {
-    /// Where it is.
+    /// The address to connect to.
     pub address: Address,
-    /// How long it is waited for.
+    /// The connection and statement timeouts.
     pub patience: Patience,
     options: Opts,
 }
@@ -125,7 +125,7 @@ impl fmt::Debug for Endpoint {
 }
 
 impl Endpoint {
-    /// With the schema that statements without one are about.
+    /// Creates an endpoint. `schema` is the default database.
     pub fn new(address: Address, account: &Account, tls: &Tls, schema: Option<&str>) -> Self {
         let options = OptsBuilder::default()
             .ip_or_hostname(&address.host)
@@ -135,7 +135,7 @@ impl Endpoint {
             .db_name(schema)
             .ssl_opts(encryption(tls))
             .prefer_socket(false)
-            // Known, so that connecting needs no further question.
+            // Setting these saves the driver a query on each connection.
             .max_allowed_packet(Some(1 << 24))
             .wait_timeout(Some(28_800));
         Self {
@@ -145,7 +145,7 @@ impl Endpoint {
         }
     }
 
-    /// A connection, and the uuid of who is at its other end.
+    /// Connects and reads the server's UUID.
     pub(crate) async fn connect(&self, patience: Duration) -> Result<Session, String> {
         let connecting = async {
             let mut connection = Conn::new(self.options.clone()).await?;
@@ -158,17 +158,20 @@ impl Endpoint {
         match tokio::time::timeout(patience, connecting).await {
             Ok(Ok(session)) => Ok(session),
             Ok(Err(error)) => Err(error.to_string()),
-            Err(_) => Err(format!("no connection within {} ms", patience.as_millis())),
+            Err(_) => Err(format!(
+                "connection timed out after {} ms",
+                patience.as_millis()
+            )),
         }
     }
 }
 
-/// Who may answer a connection.
+/// Which servers are acceptable for a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Whom {
-    /// A server that takes writes.
+    /// A server with `read_only` off.
     Writable,
-    /// Whoever is there.
+    /// Any server.
     Anybody,
 }
 
@@ -176,7 +179,7 @@ fn encryption(tls: &Tls) -> Option<SslOpts> {
     let options = SslOpts::default().with_disable_built_in_roots(true);
     match tls {
         Tls::Off => None,
-        // It is checked what becomes of data, not who the server is.
+        // The tool checks durability, so verifying the server's identity is optional.
         Tls::Encrypted => Some(SslOpts::default().with_danger_accept_invalid_certs(true)),
         Tls::Verified(file) => Some(options.with_root_certs(vec![file.clone().into()])),
         Tls::VerifiedBy(pem) => {
@@ -185,14 +188,14 @@ fn encryption(tls: &Tls) -> Option<SslOpts> {
     }
 }
 
-/// A connection and who is at its other end.
+/// A connection and the UUID of its server.
 pub(crate) struct Session {
     pub(crate) connection: Conn,
     pub(crate) server: String,
 }
 
 impl Session {
-    /// Whether it is somebody who is wanted.
+    /// Whether the server meets the requirement.
     pub(crate) async fn is(&mut self, whom: Whom) -> Result<bool, mysql_async::Error> {
         if whom == Whom::Anybody {
             return Ok(true);
@@ -202,19 +205,18 @@ impl Session {
     }
 }
 
-/// Errors that come before anything could have been written. Whatever is not
-/// listed is unknown: a wrong "unknown" costs nothing, a wrong "failed" would
-/// call a rightful row unexpected.
+/// Error codes that guarantee that nothing was written. All others count as unknown, which is the
+/// safe default: a write wrongly marked as failed would be reported as an unexpected row.
 const REFUSED_BEFORE_WRITING: [u16; 6] = [
-    1044, // no access to the schema
-    1045, // no access
-    1049, // no such schema
-    1142, // not allowed on the table
-    1146, // no such table
-    1205, // a lock was not to be had
+    1044, // ER_DBACCESS_DENIED_ERROR
+    1045, // ER_ACCESS_DENIED_ERROR
+    1049, // ER_BAD_DB_ERROR
+    1142, // ER_TABLEACCESS_DENIED_ERROR
+    1146, // ER_NO_SUCH_TABLE
+    1205, // ER_LOCK_WAIT_TIMEOUT
 ];
 
-/// What an error says about the row.
+/// Classifies an error as a definite failure or an unknown outcome.
 pub(crate) fn answer_of(error: &mysql_async::Error) -> Answer {
     let why = error.to_string();
     match error {

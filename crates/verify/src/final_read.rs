@@ -1,6 +1,5 @@
-//! The final read: from the endpoint, from each instance once it has what the endpoint
-//! had, and from the endpoint again where an instance has more. Never waits without a
-//! bound, and says where one was reached.
+//! The final read: first the endpoint, then each instance once it has caught up, then the endpoint
+//! again if an instance has extra rows. Every wait has a deadline, and timeouts are reported.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -18,7 +17,7 @@ use super::tables::Tables;
 
 const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(250);
 
-/// The endpoint first, then the instances as they were named.
+/// Reads all servers. Returns the endpoint first, then the instances in the given order.
 pub async fn read_everywhere(
     endpoint: &Endpoint,
     instances: &[Endpoint],
@@ -48,11 +47,11 @@ pub async fn read_everywhere(
     copies
 }
 
-/// What an instance has and the endpoint had not: a commit that came late is there by now,
-/// or soon.
-async fn look_beyond<Answer>(copies: &mut [Copy], deadline: Instant, ask_again: impl Fn() -> Answer)
+/// Finds rows that an instance has and the endpoint lacks. Polls the endpoint until the deadline,
+/// because such a row may belong to a late commit.
+async fn look_beyond<Fut>(copies: &mut [Copy], deadline: Instant, ask_again: impl Fn() -> Fut)
 where
-    Answer: Future<Output = Result<BTreeSet<u64>, String>>,
+    Fut: Future<Output = Result<BTreeSet<u64>, String>>,
 {
     let Some((first, instances)) = copies.split_first_mut() else {
         return;
@@ -91,8 +90,8 @@ async fn read_anew(
     read(endpoint, session, tables).await
 }
 
-/// Reads until nothing is missing or the time is over: a new primary may still be
-/// applying what it had received.
+/// Reads until no write is missing or the deadline passes. A new primary may still be applying its
+/// relay log.
 async fn until_all_is_there(
     endpoint: &Endpoint,
     whom: Whom,
@@ -110,9 +109,9 @@ async fn until_all_is_there(
     }
 }
 
-/// One that is restarting is waited for.
+/// Retries until the deadline, in case the server is restarting.
 async fn connect(endpoint: &Endpoint, whom: Whom, deadline: Instant) -> Result<Session, AskError> {
-    // Whoever comes late, after another instance took the time, is asked once.
+    // Allow one attempt even if an earlier instance used up the time.
     let left = deadline.saturating_duration_since(Instant::now());
     let left = left.max(endpoint.patience.connect);
     endpoint.reach(whom, left).await
@@ -129,11 +128,11 @@ async fn read_instance(
     let (standing, reading) = match executed {
         None | Some("") => {
             let reading = until_all_is_there(instance, Whom::Anybody, history, tables, deadline);
-            let why = "the endpoint told no GTIDs to catch up with";
+            let why = "the endpoint reported no GTID set to wait for";
             (not_known(why), reading.await)
         }
         Some(executed) => match connect(instance, Whom::Anybody, deadline).await {
-            Err(error) => (not_known("no connection"), Err(chain(&error))),
+            Err(error) => (not_known("connection failed"), Err(chain(&error))),
             Ok(mut session) => {
                 let standing = catch_up(&mut session, executed, deadline).await;
                 let reading = read(instance, session, tables).await;
@@ -151,13 +150,13 @@ async fn read_instance(
 
 async fn catch_up(session: &mut Session, executed: &str, deadline: Instant) -> Standing {
     let left = deadline.saturating_duration_since(Instant::now()).as_secs();
-    // 0 would be for ever.
+    // A timeout of 0 would wait forever.
     let left = left.max(1);
     let question = "SELECT WAIT_FOR_EXECUTED_GTID_SET(?, ?)";
     let waiting = session
         .connection
         .exec_first::<u8, _, _>(question, (executed, left));
-    let behind = || Standing::Behind("it has not all that the endpoint had in time".to_owned());
+    let behind = || Standing::Behind("timed out waiting for the endpoint's GTID set".to_owned());
     match timeout(Duration::from_secs(left + 1), waiting).await {
         Ok(Ok(Some(0))) => Standing::CaughtUp,
         Ok(Err(error)) => Standing::Behind(error.to_string()),
@@ -184,8 +183,8 @@ mod tests {
         }
     }
 
-    /// What one that has caught up has beyond an endpoint with 1, which answers so when it
-    /// is asked again.
+    /// Returns the extra rows of a caught-up instance with rows 1 to 3, when the endpoint first has
+    /// row 1 and then returns the given result.
     async fn beyond(answer: Result<&[u64], &str>) -> Result<BTreeSet<u64>, String> {
         let late = Standing::Behind("late".to_owned());
         let mut copies = [
@@ -208,6 +207,6 @@ mod tests {
     async fn a_commit_that_came_late_is_no_row_that_an_instance_alone_has() {
         assert_eq!(beyond(Ok(&[1, 2, 3])).await, Ok(BTreeSet::new()));
         assert_eq!(beyond(Ok(&[1, 3])).await, Ok([2].into()));
-        assert_eq!(beyond(Err("silent")).await, Err("silent".to_owned()));
+        assert_eq!(beyond(Err("timed out")).await, Err("timed out".to_owned()));
     }
 }

@@ -1,6 +1,5 @@
-//! Whether every log was one log for all who read it. Pure. Each append names
-//! the write that it was put behind, so two readers disagree exactly if somewhere
-//! two writes had the same place.
+//! Detects forks in the append logs. Each append records its predecessor, so two readers saw
+//! different logs exactly if two writes took the same position.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,20 +8,20 @@ use serde::Serialize;
 use super::read::Entry;
 use super::record::History;
 
-/// A place of a log at which there were several writes: two servers took writes at
-/// once, or one took its writes in another order than the other.
+/// A log position taken by several writes: two servers accepted writes concurrently, or they
+/// applied writes in different orders.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Fork {
-    /// Which log.
+    /// The log number.
     pub log: u32,
-    /// Where in it.
+    /// The position in the log.
     pub position: u64,
-    /// The writes.
+    /// The IDs of the conflicting writes.
     pub writes: Vec<u64>,
 }
 
-/// Every place at which two writes were acknowledged, read while the log was locked,
-/// or found at the end.
+/// Returns every position at which different writes were acknowledged, read under the log's lock,
+/// or found in the final read.
 pub fn forks<'a>(history: &History, found: impl IntoIterator<Item = &'a Entry>) -> Vec<Fork> {
     let mut places: BTreeMap<(u32, u64), BTreeSet<u64>> = BTreeMap::new();
     let mut there = |log, position, id| {

@@ -1,25 +1,24 @@
-//! How long writes were away: from the last good probe before to the first good
-//! one after, as a client sees it. Pure.
+//! Measures client-visible write downtime as the interval between successful probes.
 
 use super::record::{History, PROBE};
 
-/// The longest time without a good probe.
+/// An interval without a successful probe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Gap {
-    /// Last good answer before it, on the wall clock.
+    /// The wall-clock time of the last success before the gap.
     pub from_micros: u64,
-    /// First good answer after it, on the wall clock.
+    /// The wall-clock time of the first success after the gap.
     pub until_micros: u64,
 }
 
 impl Gap {
-    /// Its length.
+    /// Returns the duration of the gap.
     pub fn milliseconds(&self) -> u64 {
         (self.until_micros - self.from_micros) / 1000
     }
 }
 
-/// When probes were answered OK on the wall clock, in order.
+/// Returns the wall-clock completion times of successful probes, in order.
 pub fn good_probes(history: &History) -> Vec<u64> {
     let probes = history
         .acknowledged()
@@ -31,9 +30,8 @@ pub fn good_probes(history: &History) -> Vec<u64> {
     good
 }
 
-/// The longest interval between two good probes that touches the time from
-/// `since` to `until` on the wall clock. `None`: no probe has been answered on
-/// both sides, so nothing is known.
+/// Returns the longest gap that overlaps the given wall-clock interval, or `None` if no such gap
+/// has a successful probe at both ends.
 pub fn write_gap(history: &History, since_micros: u64, until_micros: u64) -> Option<Gap> {
     let good = good_probes(history);
     let gaps = good.windows(2).map(|pair| Gap {
@@ -44,8 +42,8 @@ pub fn write_gap(history: &History, since_micros: u64, until_micros: u64) -> Opt
     near.max_by_key(|gap| gap.until_micros - gap.from_micros)
 }
 
-/// The longest time in which no probe was answered OK, in milliseconds, from the first
-/// attempt to the last: an outage that has not ended counts as well.
+/// Returns the longest time without a successful probe in the whole history, in milliseconds. An
+/// ongoing outage counts too.
 pub fn longest_without_write(history: &History) -> Option<u64> {
     let ended = history.attempts.iter().map(|attempt| attempt.ended_micros);
     let (begin, end) = (history.on_the_wall(0), history.on_the_wall(ended.max()?));

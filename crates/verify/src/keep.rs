@@ -1,5 +1,4 @@
-//! Keeps the record of a run: in memory, and in a file where one is wanted, line
-//! by line while the writers work. Never drops a line that it was given.
+//! Records the write history in memory, and optionally in a file, while the workload runs.
 
 use std::fs::File;
 use std::io::{BufWriter, Write};
@@ -11,23 +10,23 @@ use super::record::{Attempt, History, Line, RecordError};
 use super::tables::Place;
 use super::wall_micros;
 
-/// The record could not be written or read.
+/// The history could not be written or read.
 #[derive(Debug, thiserror::Error)]
 pub enum KeepError {
-    /// The file.
-    #[error("the record {path}")]
+    /// An I/O error.
+    #[error("failed to access history file {path}")]
     File {
-        /// Which.
+        /// The path of the history file.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
-    /// What is in it.
-    #[error("the record of the writes")]
+    /// The contents are malformed or incomplete.
+    #[error("invalid write history")]
     Record(#[from] RecordError),
 }
 
-/// Takes a record down while it grows.
+/// Appends write attempts to a history.
 #[derive(Debug)]
 pub struct Keeper {
     file: Option<Lines>,
@@ -35,17 +34,17 @@ pub struct Keeper {
     made: u64,
 }
 
-/// Whether there is more to write down at once.
+/// Whether to flush the history file after a line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum More {
-    /// There is: the file may wait for it.
+    /// More lines are queued, so keep buffering.
     Waits,
-    /// Nothing, for a while.
+    /// Flush now.
     Later,
 }
 
 impl Keeper {
-    /// `wall_micros` is the wall clock at which the attempts' times are zero.
+    /// Starts a history. Attempt times are relative to the wall-clock time `wall_micros`.
     pub fn begin(
         path: Option<&Path>,
         place: Option<Place>,
@@ -60,18 +59,18 @@ impl Keeper {
         Ok(keeper)
     }
 
-    /// One more answer.
+    /// Records a completed attempt.
     pub fn keep(&mut self, attempt: Attempt, more: More) -> Result<(), KeepError> {
         self.made += 1;
         self.take(Line::Attempt(attempt), more)
     }
 
-    /// As far as it is.
+    /// Returns the history recorded so far.
     pub fn history(&self) -> &History {
         &self.history
     }
 
-    /// The last writer has gone.
+    /// Writes the end marker. Call this after all writers have stopped.
     pub fn end(mut self) -> Result<History, KeepError> {
         let attempts = self.made;
         self.take(Line::End { attempts }, More::Later)?;
@@ -87,7 +86,7 @@ impl Keeper {
     }
 }
 
-/// Takes in every answer until the last writer has gone.
+/// Records attempts until all senders are dropped. Blocks the calling thread.
 pub fn keep_record(
     path: Option<&Path>,
     place: Option<Place>,
@@ -104,12 +103,12 @@ pub fn keep_record(
     keeper.end()
 }
 
-/// A complete record out of a file.
+/// Reads a history file and checks that it is complete.
 pub fn read_record(path: &Path) -> Result<History, KeepError> {
     Ok(read_as_far(path)?.complete()?)
 }
 
-/// The same of a writer that was killed: of its last writes nothing may be known.
+/// Reads a history file that may lack its last writes because the writer was killed.
 pub fn read_as_far(path: &Path) -> Result<History, KeepError> {
     let text = std::fs::read_to_string(path).map_err(|source| KeepError::File {
         path: path.to_path_buf(),

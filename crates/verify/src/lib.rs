@@ -1,10 +1,10 @@
-//! The verifying workload: writes to any MySQL endpoint, remembers exactly what it
-//! was promised, and holds every server to it. `katazuke verify` is its command.
+//! The workload behind `katazuke verify`. It writes to a MySQL endpoint, records the outcome of
+//! each write, and checks that every server has the acknowledged ones. It is independent of the
+//! operator and works with any MySQL cluster.
 //!
-//! record (what is written down) → writer and append (who writes it) → read (what
-//! is there) → check, forks and gap (what that proves) → report. Never retries a
-//! write under the same id: an answer that did not come is unknown, and stays so.
-//! Never knows an operator: it works on anybody's cluster.
+//! `writer` and `append` produce a `history`, and `read` fetches each server's rows. `check`,
+//! `forks` and `gap` analyze them for the `report`. A write is never retried under the same ID, so
+//! an unknown outcome stays unknown.
 
 mod append;
 mod ask;
@@ -43,48 +43,49 @@ pub use run::{VerifyError, verify};
 pub use tables::{Logs, Place, Tables, make_anew, make_set, remove};
 pub use writer::{Work, write};
 
-/// Exit codes; documented in docs/verify.md, never reused. 2 is clap's, for a usage
-/// that it does not know.
+/// Exit codes are documented in docs/verify.md and must not be reassigned. clap uses 2 for usage
+/// errors.
 const NOT_BEGUN: u8 = 1;
 const BROKEN: u8 = 3;
 const UNCLEAR: u8 = 4;
 
-/// `katazuke verify`.
+/// Runs `katazuke verify`.
 pub fn main(options: &Options) -> ExitCode {
-    // Two libraries bring TLS; both shall use this one. Set already by an embedder: fine.
+    // Select one crypto provider for both libraries that use TLS. An error means that the caller
+    // has already installed one.
     let _set = rustls::crypto::ring::default_provider().install_default();
     let runtime = match tokio::runtime::Runtime::new() {
         Ok(runtime) => runtime,
         Err(error) => {
-            eprintln!("could not start the runtime: {error}");
+            eprintln!("failed to start the async runtime: {error}");
             return ExitCode::from(NOT_BEGUN);
         }
     };
     let code = runtime.block_on(until_told(options));
-    // Connections to a dead server would hold the process for minutes.
+    // Connections to a dead server would delay the exit by minutes.
     runtime.shutdown_background();
     ExitCode::from(code)
 }
 
-/// The first signal ends the writing, the second one everything.
+/// The first signal stops writing and starts verification. The second one aborts the run.
 async fn until_told(options: &Options) -> u8 {
     let signals = (
         signal(SignalKind::interrupt()),
         signal(SignalKind::terminate()),
     );
     let (Ok(mut interrupt), Ok(mut terminate)) = signals else {
-        eprintln!("could not listen for signals");
+        eprintln!("failed to install signal handlers");
         return NOT_BEGUN;
     };
     let (stop, stopped) = watch::channel(false);
     let told = async {
         if options.check.is_none() {
             eprintln!(
-                "writing to {}:{} for {} s; Ctrl-C ends it earlier, with a report",
+                "writing to {}:{} for {} s; press Ctrl-C to stop early and verify",
                 options.host, options.port, options.seconds
             );
             either(&mut interrupt, &mut terminate).await;
-            eprintln!("writing ends; reading back (once more to leave without a report)");
+            eprintln!("stopping writes and verifying; press Ctrl-C again to abort");
             let _ = stop.send(true);
         }
         either(&mut interrupt, &mut terminate).await;
@@ -98,7 +99,7 @@ async fn until_told(options: &Options) -> u8 {
             }
         },
         () = told => {
-            eprintln!("left without a report; the tables stay where they are");
+            eprintln!("aborted without a report; the test tables were not dropped");
             UNCLEAR
         }
     }
@@ -122,14 +123,14 @@ fn say(output: Output, report: Report) -> u8 {
         Output::Text => print!("{report}"),
         Output::Json => match serde_json::to_string_pretty(&report) {
             Ok(text) => println!("{text}"),
-            Err(error) => eprintln!("the report cannot be written: {error}"),
+            Err(error) => eprintln!("failed to serialize the report: {error}"),
         },
     }
     code
 }
 
-/// Microseconds since 1970 by the wall clock, the time line that the record and
-/// whoever breaks things have in common.
+/// Returns microseconds since the Unix epoch, the time base shared by histories and fault
+/// injectors.
 pub fn wall_micros() -> u64 {
     let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
     since.map_or(0, |since| {

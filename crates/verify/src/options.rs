@@ -1,5 +1,5 @@
-//! The command line of `katazuke verify`. Never takes a password: a process list
-//! and a shell's history would show it.
+//! The command line of `katazuke verify`. The password is only accepted in a file, to keep it out
+//! of process lists and shell history.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -8,73 +8,73 @@ use clap::{Args, ValueEnum};
 
 use super::connect::{Account, Address, Endpoint, MYSQL_PORT, Patience, Tls};
 
-/// As many writes as are held in memory.
+/// Limits the size of the in-memory history.
 const WRITES_MAX: u64 = 5_000_000;
 
-/// What to verify, and how.
+/// Options of `katazuke verify`.
 #[derive(Debug, Clone, Args)]
 pub struct Options {
-    /// Where applications write: a name or an IP address.
+    /// Host name or IP address of the endpoint that applications write to.
     #[arg(long)]
     pub host: String,
-    /// Its port.
+    /// Port of the endpoint.
     #[arg(long, default_value_t = MYSQL_PORT)]
     pub port: u16,
-    /// The account; it must be allowed to make, write and drop tables in the schema.
+    /// MySQL user; needs privileges to create, write and drop tables in the schema.
     #[arg(long)]
     pub user: String,
-    /// File with its password, as a mounted Secret has it; none: no password.
+    /// File containing the password, such as a mounted Secret (default: no password).
     #[arg(long)]
     pub password_file: Option<PathBuf>,
-    /// File with the authority by which the servers' certificates, names included,
-    /// must hold; without it the connection is encrypted and believes who answers.
+    /// CA file for verifying server certificates and host names (default: TLS without
+    /// verification).
     #[arg(long)]
     pub tls_ca: Option<PathBuf>,
-    /// Encrypt nothing, for servers without TLS.
+    /// Disable TLS.
     #[arg(long, conflicts_with = "tls_ca")]
     pub no_tls: bool,
-    /// An instance to read from at the end, HOST or HOST:PORT; may be given again.
+    /// Instance to check at the end, as HOST or HOST:PORT; can be repeated.
     #[arg(long = "instance")]
     pub instances: Vec<Address>,
-    /// Schema for the tables; made unless it is there, and removed if it was made.
+    /// Schema for the test tables; if it does not exist, it is created and dropped afterwards.
     #[arg(long, default_value = "katazuke_verify", value_parser = schema_name)]
     pub schema: String,
-    /// Write for so long; Ctrl-C ends it earlier, with a report.
+    /// How long to write; Ctrl-C stops early and still prints a report.
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     pub seconds: u64,
-    /// Writes per second of all clients together, at most; a probe adds 20.
+    /// Maximum writes per second across all clients; the downtime probe adds 20.
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     pub rate: u32,
-    /// Clients that write at once.
+    /// Number of concurrent clients.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=100))]
     pub clients: u32,
-    /// A write that is not answered by then is unknown.
+    /// Connection and statement timeout; a commit that times out has an unknown outcome.
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u64).range(1..=60_000))]
     pub patience_milliseconds: u64,
-    /// At the end: how long the endpoint may take to answer with everything, and each
-    /// instance to catch up with it.
+    /// How long to wait for the endpoint to return all writes, and then for the instances to catch
+    /// up with it.
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     pub settle_seconds: u64,
-    /// File for the record of the writes, for --check.
+    /// Save the write history to this file, for a later --check.
     #[arg(long)]
     pub history: Option<PathBuf>,
-    /// Leave the tables, for --check or for you.
+    /// Keep the test tables, for a later --check or for inspection.
     #[arg(long)]
     pub keep: bool,
-    /// Write nothing; read again what a former run with --history and --keep wrote.
+    /// Recheck an earlier run that used --history and --keep, without new writes.
     #[arg(long, value_name = "HISTORY", conflicts_with_all = ["history", "schema", "seconds"])]
     pub check: Option<PathBuf>,
-    /// How the report is printed.
+    /// Output format of the report.
     #[arg(long, short, value_enum, default_value_t = Output::Text)]
     pub output: Output,
 }
 
-/// How the report is printed.
+/// Output format of the report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Output {
-    /// For people.
+    /// Human-readable text.
     Text,
-    /// For programs.
+    /// Machine-readable JSON.
     Json,
 }
 
@@ -82,28 +82,28 @@ fn schema_name(text: &str) -> Result<String, String> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';
     match !text.is_empty() && text.len() <= 64 && text.chars().all(is_plain) {
         true => Ok(text.to_owned()),
-        false => Err("letters, digits, - and _ only".to_owned()),
+        false => Err("must be 1 to 64 letters, digits, hyphens or underscores".to_owned()),
     }
 }
 
-/// What the command line asks for and cannot have.
+/// Invalid options.
 #[derive(Debug, thiserror::Error)]
 pub enum OptionsError {
-    /// A file that is named.
-    #[error("cannot read {path}")]
+    /// The password or CA file is unreadable.
+    #[error("failed to read {path}")]
     File {
-        /// Which.
+        /// The path of the file.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
-    /// More than fits.
-    #[error("{0} writes are more than the {WRITES_MAX} that one run remembers")]
+    /// The run would exceed the history size limit.
+    #[error("{0} writes exceed the limit of {WRITES_MAX} per run; lower --seconds or --rate")]
     TooMany(u64),
 }
 
 impl Options {
-    /// Where the writes go, and each instance that is read.
+    /// Returns the write endpoint and the instances to check.
     pub(crate) fn endpoints(&self) -> Result<(Endpoint, Vec<Endpoint>), OptionsError> {
         let writes = self.seconds * u64::from(self.rate);
         if writes > WRITES_MAX {
@@ -115,7 +115,7 @@ impl Options {
         };
         let tls = match (&self.tls_ca, self.no_tls) {
             (Some(file), _) => {
-                // The driver would say it of each connection.
+                // Fail early, instead of on every connection attempt.
                 read(file)?;
                 Tls::Verified(file.clone())
             }
@@ -139,7 +139,7 @@ impl Options {
         Ok((endpoint(&address), instances))
     }
 
-    /// A line's end at the end of the file belongs to the editor, not to the password.
+    /// Reads the password and strips trailing newlines, which editors add.
     fn password(&self) -> Result<String, OptionsError> {
         let text = self.password_file.as_ref().map(read).transpose()?;
         let text = text.unwrap_or_default();

@@ -1,5 +1,4 @@
-//! The last word of each server: its rows, its set of GTIDs and the checksum of
-//! the table. Never judges what it finds.
+//! Reads a server's rows, executed GTID set and table checksum.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,12 +10,12 @@ use super::ask::AskError;
 use super::connect::{Endpoint, Session};
 use super::tables::{Logs, Tables};
 
-/// Reading a hundred thousand rows on a busy machine.
+/// Enough to read 100,000 rows on a busy machine.
 const READ_SECONDS_MAX: u64 = 60;
-/// No such schema, no such table.
+/// `ER_BAD_DB_ERROR` and `ER_NO_SUCH_TABLE`.
 const ABSENT: [u16; 2] = [1049, 1146];
 
-/// What one server has.
+/// The contents of the test tables on one server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reading {
     /// `@@server_uuid`.
@@ -25,28 +24,27 @@ pub struct Reading {
     pub executed: String,
     /// `CHECKSUM TABLE`.
     pub checksum: Option<u64>,
-    /// Every write that is there, in the set or in a log.
+    /// The IDs of all writes in the set table and the logs.
     pub ids: BTreeSet<u64>,
-    /// What the logs hold.
+    /// The entries of all logs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub entries: Vec<Entry>,
 }
 
-/// An entry of a log, as it stands there.
+/// A stored entry of an append log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
-    /// Which log.
+    /// The log number.
     pub log: u32,
-    /// The first is 1.
+    /// The position in the log, starting at 1.
     pub position: u64,
-    /// The write.
+    /// The write ID.
     pub id: u64,
-    /// The write that it was put behind; 0 for the first.
+    /// The ID of the preceding write, or 0 for the first entry.
     pub previous: u64,
 }
 
-/// Reads everything that is there. Tables that are not there hold nothing: their
-/// making was lost too.
+/// Reads the test tables. A missing table counts as empty, because its creation was lost too.
 pub(crate) async fn read(
     endpoint: &Endpoint,
     session: Session,
@@ -55,18 +53,18 @@ pub(crate) async fn read(
     let within = Duration::from_secs(READ_SECONDS_MAX);
     let taking = take(session, tables);
     endpoint
-        .ask("reading the tables back", within, taking)
+        .ask("read the test tables on", within, taking)
         .await
 }
 
-/// The same on a new connection, tried once.
+/// Connects, without retrying, and reads the test tables.
 pub async fn read_back(
     endpoint: &Endpoint,
     tables: &Tables,
     within: Duration,
 ) -> Result<Reading, AskError> {
     let connected = endpoint.connect(within).await;
-    let session = connected.map_err(|why| endpoint.silent("connecting", within, &why))?;
+    let session = connected.map_err(|why| endpoint.silent("connect to", within, &why))?;
     read(endpoint, session, tables).await
 }
 

@@ -1,130 +1,132 @@
-//! The record of a writer: one JSON line per attempt, written when its answer is
-//! known. Times are of one monotonic clock, anchored once at the wall clock.
+//! The write history: one JSON line per attempt, written when the attempt completes. Times come
+//! from one monotonic clock, anchored to the wall clock at the start.
 
 use gtid::Gtid;
 use serde::{Deserialize, Serialize};
 
 use super::tables::Place;
 
-/// The number of the client that only measures whether writes get through.
+/// The client number of the probe that measures write availability.
 pub const PROBE: u32 = 0;
 
-/// What the server said to one write.
+/// The outcome of a write, as seen by the client.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind")]
 pub enum Answer {
-    /// OK: this row must never be lost.
+    /// The commit succeeded, so the row must never be lost.
     Acknowledged {
-        /// `@@server_uuid` of who said so.
+        /// `@@server_uuid` of the acknowledging server.
         server: String,
-        /// The transaction, where it was asked for and told.
+        /// The transaction's GTID, if requested and available.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         gtid: Option<Gtid>,
     },
-    /// No answer, or one after which the row may or may not be there.
+    /// The write may or may not have committed.
     Unknown {
-        /// What came instead.
+        /// The error message.
         why: String,
     },
-    /// The write never reached a server, or was refused before it began.
+    /// The write definitely did not commit.
     Failed {
-        /// What came instead.
+        /// The error message.
         why: String,
     },
 }
 
-/// The place of an append in its log, taken while the log was locked.
+/// The position of an append, determined while its log was locked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Link {
-    /// Which log.
+    /// The log number.
     pub log: u32,
-    /// The first is 1.
+    /// The position in the log, starting at 1.
     pub position: u64,
-    /// The write at the position before, as it was read; 0 before the first.
+    /// The write ID read at the preceding position, or 0 for the first entry.
     pub previous: u64,
 }
 
-/// One write.
+/// One attempted write.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attempt {
-    /// The row's own number; never used twice.
+    /// The unique ID of the write and its row.
     pub id: u64,
-    /// Who wrote; [`PROBE`] is the probe.
+    /// The client number; 0 is the probe.
     pub client: u32,
     /// Microseconds from the start of the writer to the request.
     pub started_micros: u64,
-    /// Microseconds from the start of the writer to the answer.
+    /// Microseconds from the start of the writer to the response or timeout.
     pub ended_micros: u64,
-    /// The answer.
+    /// The outcome.
     pub answer: Answer,
-    /// Of an append that got as far as its COMMIT.
+    /// The log position, for an append that sent its COMMIT.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub link: Option<Link>,
 }
 
 impl Attempt {
-    /// Whether the server said OK.
+    /// Whether the server acknowledged the commit.
     pub fn is_acknowledged(&self) -> bool {
         matches!(self.answer, Answer::Acknowledged { .. })
     }
 }
 
-/// One line of the record.
+/// One line of a history file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "line")]
 pub enum Line {
-    /// The first.
+    /// The header.
     Begin {
-        /// Wall clock at which the attempts' times are zero.
+        /// The wall-clock time to which attempt times are relative.
         wall_micros: u64,
-        /// Where the tables are, if they were made for this record alone.
+        /// The location of the tables, if they were created for this history.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         place: Option<Place>,
     },
     /// One write.
     Attempt(Attempt),
-    /// The last; without it the writer was killed and the record has holes.
+    /// The end marker. If it is missing, the writer was killed and attempts may be missing too.
     End {
-        /// How many attempts were made.
+        /// The total number of attempts.
         attempts: u64,
     },
 }
 
-/// Why a record cannot be trusted.
+/// A malformed or incomplete history.
 #[derive(Debug, thiserror::Error)]
 pub enum RecordError {
-    /// A whole line does not parse.
-    #[error("a line does not parse")]
+    /// A complete line is malformed.
+    #[error("failed to parse a history line")]
     Line(#[from] serde_json::Error),
-    /// There is no first line yet.
-    #[error("it has no first line")]
+    /// The header is missing.
+    #[error("the history has no Begin line")]
     NotBegun,
-    /// The last line is missing or counts differently.
-    #[error("it is not complete: {written} attempts are written down, {made} were made")]
+    /// The end marker is missing or has a different count.
+    #[error(
+        "the history is incomplete: found {written} attempts, but its End line is missing or declares {declared}"
+    )]
     Incomplete {
-        /// In the file.
+        /// The number of attempts in the file.
         written: u64,
-        /// By the last line; 0 without one.
-        made: u64,
+        /// The number in the end marker, or 0 if there is none.
+        declared: u64,
     },
 }
 
-/// A record, as far as it was read.
+/// A write history, possibly incomplete.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct History {
-    /// Wall clock at which the attempts' times are zero.
+    /// The wall-clock time to which attempt times are relative.
     pub wall_micros: Option<u64>,
-    /// Where the tables are, if they were made for this record alone.
+    /// The location of the tables, if they were created for this history.
     pub place: Option<Place>,
-    /// In the order of their answers.
+    /// The attempts, in order of completion.
     pub attempts: Vec<Attempt>,
-    /// What the last line says.
+    /// The attempt count from the end marker.
     pub made: Option<u64>,
     bytes: u64,
 }
 
 impl History {
-    /// A complete one, for checking the checkers.
+    /// Builds a complete history for tests.
     #[cfg(test)]
     pub(crate) fn of(attempts: Vec<Attempt>) -> Self {
         Self {
@@ -136,8 +138,8 @@ impl History {
         }
     }
 
-    /// Takes in the text after [`History::bytes`]. A last line without its end is
-    /// left for the next time.
+    /// Parses the text that follows the bytes already consumed. An unterminated last line is left
+    /// for the next call.
     pub fn extend(&mut self, fresh: &str) -> Result<(), RecordError> {
         let whole = fresh.rfind('\n').map_or("", |end| &fresh[..=end]);
         for line in whole.lines() {
@@ -147,7 +149,7 @@ impl History {
         Ok(())
     }
 
-    /// Takes in one line.
+    /// Adds one parsed line.
     pub(crate) fn take(&mut self, line: Line) {
         match line {
             Line::Begin { wall_micros, place } => {
@@ -159,12 +161,12 @@ impl History {
         }
     }
 
-    /// How much of the file has been taken in.
+    /// Returns the number of bytes parsed so far.
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    /// The history, if nothing is missing from it.
+    /// Returns the history, or an error if it is incomplete.
     pub fn complete(self) -> Result<Self, RecordError> {
         let written = self.attempts.len() as u64;
         match (self.wall_micros, self.made) {
@@ -172,19 +174,18 @@ impl History {
             (Some(_), Some(made)) if made == written => Ok(self),
             (Some(_), made) => Err(RecordError::Incomplete {
                 written,
-                made: made.unwrap_or_default(),
+                declared: made.unwrap_or_default(),
             }),
         }
     }
 
-    /// A moment of this record on the wall clock.
+    /// Converts a time in this history to wall-clock time.
     pub fn on_the_wall(&self, micros: u64) -> u64 {
         self.wall_micros.unwrap_or_default() + micros
     }
 
-    /// How many probes began after this moment on the wall clock and were
-    /// answered OK. Attempts stand in the order of their answers: the last ones
-    /// are enough to look at.
+    /// Counts the successful probes that started after the given wall-clock time. Attempts are
+    /// ordered by completion, so only the most recent ones are scanned.
     pub fn good_probes_since(&self, wall_micros: u64) -> usize {
         let recent = self.attempts.iter().rev();
         let recent =
@@ -196,7 +197,7 @@ impl History {
         good.count()
     }
 
-    /// Writes that were answered OK: the attempt and who answered.
+    /// Returns each acknowledged write with the UUID of its server.
     pub fn acknowledged(&self) -> impl Iterator<Item = (&Attempt, &str)> {
         self.attempts
             .iter()
@@ -241,7 +242,7 @@ mod tests {
             history.complete(),
             Err(RecordError::Incomplete {
                 written: 1,
-                made: 0
+                declared: 0
             })
         ));
     }

@@ -1,5 +1,5 @@
-//! What was found, as a value. Pure: the record of the writes and what each server
-//! holds go in, findings come out. Never takes silence for loss, nor for its absence.
+//! Builds the report from the write history and each server's contents. An unreadable server
+//! neither proves nor rules out data loss.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,128 +12,133 @@ use super::gap::longest_without_write;
 use super::read::Reading;
 use super::record::{Answer, Attempt, History};
 
-/// A server that was read, or should have been.
+/// The result of the final read from one server.
 #[derive(Debug, Clone)]
 pub struct Copy {
-    /// As it was named.
+    /// The address as the user specified it.
     pub address: String,
-    /// Whether it had to have everything by then.
+    /// Whether the server had caught up when it was read.
     pub standing: Standing,
-    /// What it holds, or why that is not known.
+    /// The server's contents, or the read error.
     pub reading: Result<Reading, String>,
-    /// Of one that has caught up: the writes that the endpoint has not, though it was asked
-    /// again, or why that is not known.
+    /// For a caught-up instance, the writes that the endpoint still lacked when it was read again,
+    /// or the error from that read.
     pub beyond: Result<BTreeSet<u64>, String>,
 }
 
-/// Whether a write that a server lacks is lost there.
+/// Determines whether a write that is missing from a server counts as lost.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Standing {
-    /// The endpoint: where the writes were answered, whoever is behind it now.
+    /// The server currently behind the write endpoint. It must have every acknowledged write.
     Endpoint,
-    /// It has every transaction that the endpoint had.
+    /// The instance has executed the endpoint's GTID set.
     CaughtUp,
-    /// It may still come to have them; in words.
+    /// The instance may still be catching up, for the given reason.
     Behind(String),
 }
 
-/// In one word.
+/// The overall result of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub enum Outcome {
-    /// Every write that was answered OK is there, on every server that was named.
+    /// Every acknowledged write is on every server checked.
+    #[serde(rename = "Kept")]
     Kept,
-    /// A write was lost, appeared from nowhere, or is on an instance alone, or a log forked.
+    /// There is a lost write, an unexpected row, an extra row on an instance, or a fork.
+    #[serde(rename = "Broken")]
     Broken,
-    /// Nothing is known to be lost, and not everything could be read.
+    /// No violation was found, but the check was incomplete.
+    #[serde(rename = "Unclear")]
     Unclear,
 }
 
-/// Everything that was found.
+/// The findings of a run.
 #[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Report {
-    /// In one word.
+    /// The overall result.
     pub outcome: Outcome,
-    /// Writes tried.
+    /// The number of attempted writes.
     pub attempted: usize,
-    /// Answered OK.
+    /// The number of acknowledged writes.
     pub ok: usize,
-    /// Certainly not done.
+    /// The number of writes that definitely did not commit.
     pub failed: usize,
-    /// Not answered, or with something that proves nothing.
+    /// The number of writes with an unknown outcome.
     pub unknown: usize,
-    /// Unknown, and there on the endpoint.
+    /// The number of writes with an unknown outcome that are present on the endpoint.
     pub recovered: usize,
-    /// The longest time in which no write was answered OK.
+    /// The longest time without a successful probe write.
     pub longest_without_write_milliseconds: Option<u64>,
-    /// Who answered OK, one after another.
+    /// The servers that acknowledged writes, in order.
     pub acknowledged_by: Vec<Acknowledger>,
-    /// Each server that was read, the endpoint first.
+    /// The result for each server, starting with the endpoint.
     pub instances: Vec<Instance>,
-    /// How many writes are lost.
+    /// The number of lost writes.
     pub lost: usize,
-    /// Which.
+    /// The lost writes.
     pub lost_writes: Vec<LostWrite>,
-    /// How many rows nobody wrote, or only with the answer that they are not done.
+    /// The number of unexpected rows, whose write failed or was never attempted.
     pub never_attempted: usize,
-    /// Which.
+    /// The IDs of the unexpected rows.
     pub never_attempted_writes: Vec<u64>,
-    /// How many places of a log had several writes.
+    /// The number of log positions taken by several writes.
     pub forked: usize,
-    /// Which.
+    /// The forked positions.
     pub forks: Vec<Fork>,
-    /// What else whoever reads this should know.
+    /// Caveats and cleanup errors.
     pub notes: Vec<String>,
 }
 
-/// A server that answered OK since then.
+/// A server that acknowledged writes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Acknowledger {
     /// `@@server_uuid`.
     pub server: String,
-    /// Its first such answer that is known to be after the server's before it.
+    /// The time of its first acknowledgement known to follow one from the previous server.
     pub since: String,
 }
 
-/// A server at the end.
+/// The findings for one server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Instance {
-    /// As it was named.
+    /// The address as the user specified it.
     pub address: String,
     /// `@@server_uuid`.
     pub server: Option<String>,
-    /// Writes that it lacks.
+    /// The number of required writes that are missing.
+    #[serde(rename = "lacks")]
     pub lacks: usize,
-    /// Writes that it has and the endpoint has not.
+    /// The number of writes that this server has and the endpoint lacks.
+    #[serde(rename = "beyond")]
     pub beyond: usize,
-    /// Why what it lacks says nothing; `None`: it does.
+    /// The reason why the comparison is inconclusive, if it is.
     pub not_compared: Option<String>,
 }
 
-/// A write that was promised and is not there.
+/// A write that must be present but is missing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LostWrite {
-    /// The row's number.
+    /// The write ID.
     pub id: u64,
-    /// The log and the place in it, of an append.
+    /// The log number and position, for an append.
     pub place: Option<(u32, u64)>,
-    /// When it was answered.
+    /// The time at which the attempt completed.
     pub answered_at: String,
-    /// Who answered OK; `None`: nobody did, yet an append that was answered OK had
-    /// read it.
+    /// The acknowledging server, or `None` if the write was not acknowledged but an acknowledged
+    /// append read it.
     pub server: Option<String>,
-    /// Its transaction, if it was told.
+    /// The transaction's GTID, if known.
     pub gtid: Option<Gtid>,
-    /// Where it is missing.
+    /// The addresses of the servers that lack the write.
     pub missing_on: Vec<String>,
-    /// Where it still is.
+    /// The addresses of the servers that still have it.
     pub still_on: Vec<String>,
 }
 
-/// Compares the record with what each server holds; the endpoint is the first. Of a
-/// record without its end, a row that it does not know says nothing.
+/// Compares the history with each server's contents. The endpoint must come first. Unexpected rows
+/// are ignored if the history has no end marker.
 pub fn judge(history: &History, copies: &[Copy]) -> Report {
     let verdicts: Vec<Option<Verdict>> = copies
         .iter()
@@ -147,16 +152,16 @@ pub fn judge(history: &History, copies: &[Copy]) -> Report {
     let readings = copies.iter().filter_map(|copy| copy.reading.as_ref().ok());
     let forks = forks(history, readings.flat_map(|reading| &reading.entries));
     let instances: Vec<Instance> = copies.iter().zip(&verdicts).map(instance).collect();
-    // Of what was written, any verdict says the same.
+    // The write counts do not depend on any server's contents.
     let nothing = Verdict::of(history, &BTreeSet::new());
     let endpoint = verdicts.first().and_then(Option::as_ref);
     let mut notes = Vec::new();
     if nothing.acknowledged == 0 {
-        notes.push("no write was answered OK, so nothing is proved".to_owned());
+        notes.push("no write was acknowledged, so durability was not tested".to_owned());
     }
     if history.made.is_none() {
         unexpected.clear();
-        notes.push("the writer was killed, and its last writes are not known".to_owned());
+        notes.push("the writer was killed, so the history may lack its last writes".to_owned());
     }
     let is_clear = notes.is_empty() && instances.iter().all(|one| one.not_compared.is_none());
     let are_same = instances.iter().all(|one| one.beyond == 0);
@@ -189,7 +194,7 @@ fn instance((copy, verdict): (&Copy, &Option<Verdict>)) -> Instance {
     let lacks = verdict.as_ref().map_or(0, |verdict| verdict.lost.len());
     let not_compared = match (&copy.reading, &copy.standing) {
         (Err(why), _) => Some(why.clone()),
-        // What has everything need not have caught up with anything else.
+        // Lag matters only if writes are missing.
         (Ok(_), Standing::Behind(why)) if lacks > 0 => Some(why.clone()),
         (Ok(_), Standing::Endpoint | Standing::CaughtUp | Standing::Behind(_)) => {
             copy.beyond.as_ref().err().cloned()
@@ -256,7 +261,7 @@ fn acknowledgers(history: &History) -> Vec<Acknowledger> {
     terms.collect()
 }
 
-/// RFC 3339.
+/// Formats a time in the history as RFC 3339.
 fn moment(history: &History, micros: u64) -> String {
     let micros = i64::try_from(history.on_the_wall(micros)).unwrap_or(i64::MAX);
     jiff::Timestamp::from_microsecond(micros).map_or_else(|_| String::new(), |at| at.to_string())

@@ -1,6 +1,5 @@
-//! One run from its first table to its last: prepare, write, read back, judge,
-//! remove. Never leaves tables behind without saying so, and never removes any that
-//! another run made.
+//! One verification run: create the tables, write, read back, build the report and clean up. A new
+//! run refuses to use or drop the tables of another run.
 
 use std::time::Duration;
 
@@ -17,41 +16,41 @@ use super::tables::{MAKING, Place, remove};
 use super::wall_micros;
 use super::writer::{Work, write};
 
-/// "table already exists".
+/// `ER_TABLE_EXISTS_ERROR`.
 const TABLE_EXISTS: u16 = 1050;
 
 const PROBE_EVERY: Duration = Duration::from_millis(50);
-/// As many can wait at once when nothing answers.
+/// Limits the probes in flight while the server is unresponsive.
 const PROBES_AT_ONCE: usize = 40;
 
-/// Why there is no report.
+/// An error that prevents a report.
 #[derive(Debug, thiserror::Error)]
 pub enum VerifyError {
-    /// What was asked for.
+    /// The options are invalid.
     #[error(transparent)]
     Options(#[from] OptionsError),
-    /// The record.
+    /// The history could not be written or read.
     #[error(transparent)]
     Keep(#[from] KeepError),
-    /// The record is not one of `katazuke verify`.
-    #[error("the record does not say where its tables are")]
+    /// The history was not written by `katazuke verify`.
+    #[error("the history does not name its tables; use a file written with --history")]
     NoPlace,
-    /// The server.
+    /// A MySQL request failed.
     #[error(transparent)]
     Ask(#[from] AskError),
-    /// Another run's tables.
+    /// The schema contains the tables of another run.
     #[error(
-        "schema {schema} has tables of another run: if it has ended, drop its tables \
-         katazuke_verify_set, katazuke_verify_heads and katazuke_verify_entries; \
-         or give another --schema"
+        "schema {schema} contains tables from another run; use a different --schema or, if that \
+         run has finished, drop katazuke_verify_set, katazuke_verify_heads and \
+         katazuke_verify_entries"
     )]
     Taken {
-        /// Which.
+        /// The schema name.
         schema: String,
     },
 }
 
-/// Verifies, until the time is over or `stopped` says so.
+/// Writes until the duration elapses or `stopped` becomes true, then verifies the writes.
 pub async fn verify(
     options: &Options,
     stopped: watch::Receiver<bool>,
@@ -79,15 +78,18 @@ pub async fn verify(
     match (judged, remove(&endpoint, &place, settle).await) {
         (judged, Ok(())) => judged,
         (Ok(mut report), Err(error)) => {
-            report.notes.push(format!("tables stay: {}", chain(&error)));
+            report.notes.push(format!(
+                "the test tables were left behind: {}",
+                chain(&error)
+            ));
             Ok(report)
         }
-        // What went wrong first is what matters.
+        // Report the original error instead of the cleanup error.
         (Err(first), Err(_)) => Err(first),
     }
 }
 
-/// The schema and the first table, after which the place is this run's.
+/// Creates the schema and the first table, which reserves the location for this run.
 async fn claim(endpoint: &Endpoint, schema: &str, within: Duration) -> Result<Place, VerifyError> {
     let mut session = endpoint.reach(Whom::Writable, within).await?;
     let conn = &mut session.connection;
@@ -95,12 +97,15 @@ async fn claim(endpoint: &Endpoint, schema: &str, within: Duration) -> Result<Pl
         let place = Place::find(schema, conn).await?;
         let claimed = place.claim(conn).await;
         if claimed.is_err() && place.made {
-            // Nobody else can have put anything there that would go with it.
+            // This run just created the schema, so cleanup cannot remove other data.
             place.clear(conn).await?;
         }
         claimed.map(|()| place)
     };
-    match endpoint.ask("making a table", MAKING, claiming).await {
+    match endpoint
+        .ask("create a test table on", MAKING, claiming)
+        .await
+    {
         Err(AskError::Refused {
             source: mysql_async::Error::Server(said),
             ..
@@ -111,7 +116,7 @@ async fn claim(endpoint: &Endpoint, schema: &str, within: Duration) -> Result<Pl
     }
 }
 
-/// Makes the other tables and writes until the end.
+/// Creates the log tables and runs the workload until it is stopped.
 async fn write_all(
     options: &Options,
     endpoint: &Endpoint,
@@ -121,7 +126,9 @@ async fn write_all(
     let settle = Duration::from_secs(options.settle_seconds);
     let mut session = endpoint.reach(Whom::Writable, settle).await?;
     let filling = place.fill(&mut session.connection);
-    endpoint.ask("making the tables", MAKING, filling).await?;
+    endpoint
+        .ask("create the test tables on", MAKING, filling)
+        .await?;
     drop(session);
     let (record, attempts) = mpsc::unbounded_channel();
     let (file, of) = (options.history.clone(), place.clone());
@@ -132,13 +139,13 @@ async fn write_all(
     let ending = async {
         tokio::select! {
             () = tokio::time::sleep(Duration::from_secs(options.seconds)) => {}
-            // Fails when nobody can stop it any more: then it is stopped.
+            // A dropped sender also stops the run.
             _ = stopped.wait_for(|stopped| *stopped) => {}
-            // A record that cannot be kept proves nothing.
+            // The recorder failed, so further writes could not be verified.
             () = record.closed() => {}
         }
         let _ = stop.send(true);
-        // The last sender: the record ends when it is gone.
+        // The recorder finishes once all senders are dropped.
         drop(record);
     };
     tokio::join!(writing, ending);
@@ -159,7 +166,7 @@ fn work(options: &Options, endpoint: &Endpoint, place: &Place) -> Work {
         pause: Duration::from_secs(1) * options.clients / options.rate,
         probe_every: PROBE_EVERY,
         probes_at_once: PROBES_AT_ONCE,
-        // No other run can have had it.
+        // A timestamp avoids reusing the IDs of an earlier run.
         first_id: wall_micros(),
         gtids: true,
     }

@@ -1,5 +1,4 @@
-//! The tables that are written to. Never touches a table or a schema that it did
-//! not make.
+//! Creates and drops the test tables.
 
 use std::time::Duration;
 
@@ -10,56 +9,57 @@ use serde::{Deserialize, Serialize};
 use super::ask::AskError;
 use super::connect::{Endpoint, Whom};
 
-/// How the tables of `katazuke verify` begin.
+/// The table name prefix of `katazuke verify`.
 const OURS: &str = "katazuke_verify";
 const SET: &str = "set";
 const HEADS: &str = "heads";
 const ENTRIES: &str = "entries";
 
-/// "can't create database, database exists".
+/// `ER_DB_CREATE_EXISTS`.
 const SCHEMA_EXISTS: u16 = 1007;
-/// Few enough that clients meet, enough that they are not one after another.
+/// Few enough for clients to contend, but enough to allow concurrency.
 const LOGS: u32 = 4;
-/// Making or dropping a few tables; each waits for its acknowledgement.
+/// Covers a few DDL statements, each of which waits for a semi-sync acknowledgement.
 pub(crate) const MAKING: Duration = Duration::from_mins(1);
 
-/// What is written to, each name as it stands in a statement.
+/// The names of the test tables, ready for use in SQL.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tables {
-    /// Rows that are inserted, each once.
+    /// The set table, which receives one row per insert.
     pub set: String,
-    /// Logs that are appended to; `None`: rows are inserted and nothing else.
+    /// The append logs, or `None` for an insert-only workload.
     pub logs: Option<Logs>,
 }
 
-/// Logs, each with a row that says where it ends.
+/// The tables that store the append logs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Logs {
-    /// One row per log; who appends locks it.
+    /// The table with each log's last position. An append locks its log's row.
     pub heads: String,
-    /// What was appended.
+    /// The table of appended entries.
     pub entries: String,
-    /// How many logs there are.
+    /// The number of logs.
     pub count: u32,
 }
 
-/// Where tables were made for one record alone.
+/// The location of the tables created for one history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Place {
     /// The schema.
     pub schema: String,
-    /// Whether it was made for them, and goes with them.
+    /// Whether the run created the schema and should drop it with the tables.
+    #[serde(rename = "made")]
     pub made: bool,
-    /// How their names begin.
-    #[serde(default = "ours")]
+    /// The table name prefix.
+    #[serde(default = "default_prefix")]
     pub prefix: String,
 }
 
-fn ours() -> String {
+fn default_prefix() -> String {
     OURS.to_owned()
 }
 
-/// What a row of a set has.
+/// The definition of the set table.
 pub(crate) const SET_COLUMNS: &str = "(id BIGINT UNSIGNED PRIMARY KEY, \
     client INT UNSIGNED NOT NULL, server_uuid CHAR(36) NOT NULL) ENGINE=InnoDB";
 const HEADS_COLUMNS: &str = "(log INT UNSIGNED PRIMARY KEY, \
@@ -69,17 +69,18 @@ const ENTRIES_COLUMNS: &str = "(log INT UNSIGNED NOT NULL, position BIGINT UNSIG
     client INT UNSIGNED NOT NULL, server_uuid CHAR(36) NOT NULL, \
     PRIMARY KEY (log, position)) ENGINE=InnoDB";
 
-/// Makes the table of a set where it is not there, as soon as the endpoint takes writes.
+/// Waits for a writable server and creates the set table if it does not exist.
 pub async fn make_set(endpoint: &Endpoint, set: &str, within: Duration) -> Result<(), AskError> {
     let mut session = endpoint.reach(Whom::Writable, within).await?;
     let statement = format!("CREATE TABLE IF NOT EXISTS {set} {SET_COLUMNS}");
     let making = session.connection.query_drop(statement);
-    endpoint.ask("making the table", MAKING, making).await
+    endpoint
+        .ask("create the test table on", MAKING, making)
+        .await
 }
 
-/// Makes the tables anew, as soon as the endpoint takes writes. Whatever is there under
-/// their names goes: only for who alone writes to a place, and may find there what a
-/// run of his left that was cut short.
+/// Waits for a writable server, then drops and recreates the tables. Existing data is lost, so the
+/// caller must own the location exclusively. This cleans up after an interrupted run.
 pub async fn make_anew(
     endpoint: &Endpoint,
     place: &Place,
@@ -92,18 +93,22 @@ pub async fn make_anew(
         place.claim(conn).await?;
         place.fill(conn).await
     };
-    endpoint.ask("making the tables", MAKING, making).await
+    endpoint
+        .ask("create the test tables on", MAKING, making)
+        .await
 }
 
-/// Removes the tables, as soon as the endpoint takes writes.
+/// Waits for a writable server and drops the tables.
 pub async fn remove(endpoint: &Endpoint, place: &Place, within: Duration) -> Result<(), AskError> {
     let mut session = endpoint.reach(Whom::Writable, within).await?;
     let clearing = place.clear(&mut session.connection);
-    endpoint.ask("removing the tables", MAKING, clearing).await
+    endpoint
+        .ask("drop the test tables on", MAKING, clearing)
+        .await
 }
 
 impl Place {
-    /// Makes the schema, unless it is there.
+    /// Creates the schema if it does not exist.
     pub(crate) async fn find(schema: &str, conn: &mut Conn) -> Result<Self, mysql_async::Error> {
         let made = match conn.query_drop(format!("CREATE DATABASE `{schema}`")).await {
             Ok(()) => true,
@@ -113,11 +118,11 @@ impl Place {
         Ok(Self {
             schema: schema.to_owned(),
             made,
-            prefix: ours(),
+            prefix: default_prefix(),
         })
     }
 
-    /// Their names.
+    /// Returns the qualified table names.
     pub fn tables(&self) -> Tables {
         Tables {
             set: self.name(SET),
@@ -134,15 +139,15 @@ impl Place {
         format!("`{schema}`.{prefix}_{table}")
     }
 
-    /// Makes the first table, after which the place is this run's. Another run's
-    /// table is an error: its rows would be taken for writes of this one.
+    /// Creates the set table, which reserves the location. Fails if the table exists, because
+    /// another run's rows would be mistaken for this run's.
     pub(crate) async fn claim(&self, conn: &mut Conn) -> Result<(), mysql_async::Error> {
         let set = self.name(SET);
         conn.query_drop(format!("CREATE TABLE {set} {SET_COLUMNS}"))
             .await
     }
 
-    /// Makes the others.
+    /// Creates the log tables and their head rows.
     pub(crate) async fn fill(&self, conn: &mut Conn) -> Result<(), mysql_async::Error> {
         let [heads, entries] = [HEADS, ENTRIES].map(|table| self.name(table));
         let rows: Vec<String> = (0..LOGS).map(|log| format!("({log}, 0, 0)")).collect();
@@ -156,8 +161,7 @@ impl Place {
         Ok(())
     }
 
-    /// Removes the tables, and the schema if it was made for them and holds
-    /// nothing else.
+    /// Drops the tables, and the schema if the run created it and it has no other tables.
     pub(crate) async fn clear(&self, conn: &mut Conn) -> Result<(), mysql_async::Error> {
         for table in [SET, HEADS, ENTRIES].map(|table| self.name(table)) {
             conn.query_drop(format!("DROP TABLE IF EXISTS {table}"))

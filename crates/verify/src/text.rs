@@ -1,16 +1,15 @@
-//! A report as people and programs read it. Never longer than a screen or two,
-//! however much was lost.
+//! Renders the report as text, truncating long lists of violations.
 
 use std::fmt::{self, Display, Formatter};
 
 use super::forks::Fork;
 use super::report::{Instance, LostWrite, Outcome, Report};
 
-/// As many of each kind are named; the counts are always whole.
+/// The maximum number of violations listed per kind. Counts are not truncated.
 const NAMED_MAX: usize = 20;
 
 impl Report {
-    /// The same, with no more writes named than a person reads.
+    /// Truncates each list of violations to a readable length.
     #[must_use]
     pub fn shortened(mut self) -> Self {
         self.lost_writes.truncate(NAMED_MAX);
@@ -24,15 +23,15 @@ impl Display for Report {
     fn fmt(&self, to: &mut Formatter<'_>) -> fmt::Result {
         writeln!(
             to,
-            "{} writes tried: {} ok, {} failed, {} unknown, of which {} are there",
+            "{} writes attempted: {} acknowledged, {} failed, {} unknown ({} of them committed)",
             self.attempted, self.ok, self.failed, self.unknown, self.recovered
         )?;
         if let Some(milliseconds) = self.longest_without_write_milliseconds {
             let (seconds, rest) = (milliseconds / 1000, milliseconds % 1000);
-            writeln!(to, "longest time without a write: {seconds}.{rest:03} s")?;
+            writeln!(to, "longest write downtime: {seconds}.{rest:03} s")?;
         }
         for one in &self.acknowledged_by {
-            writeln!(to, "answered OK by {} since {}", one.server, one.since)?;
+            writeln!(to, "acknowledged by {} since {}", one.server, one.since)?;
         }
         for instance in &self.instances {
             writeln!(to, "{instance}")?;
@@ -49,22 +48,24 @@ impl Report {
     fn broken_promises(&self, to: &mut Formatter<'_>) -> fmt::Result {
         list(to, "lost", self.lost, &self.lost_writes)?;
         let rows = &self.never_attempted_writes;
-        list(to, "never attempted", self.never_attempted, rows)?;
-        list(to, "forked", self.forked, &self.forks)
+        list(to, "unexpected row", self.never_attempted, rows)?;
+        list(to, "fork", self.forked, &self.forks)
     }
 
-    /// The last line.
+    /// Returns the last line of the report.
     fn sentence(&self) -> String {
         match self.outcome {
-            Outcome::Kept => format!("nothing is lost of {} writes answered OK", self.ok),
+            Outcome::Kept => format!("PASS: all {} acknowledged writes are present", self.ok),
             Outcome::Broken if self.lost + self.never_attempted + self.forked == 0 => {
-                "the instances differ: see above".to_owned()
+                "FAIL: the instances have diverged; see above".to_owned()
             }
             Outcome::Broken => format!(
-                "LOST: {} writes that were answered OK; {} rows that nobody wrote; {} forks",
+                "FAIL: {} lost writes, {} unexpected rows, {} forks",
                 self.lost, self.never_attempted, self.forked
             ),
-            Outcome::Unclear => "could not tell whether anything is lost: see above".to_owned(),
+            Outcome::Unclear => {
+                "INCONCLUSIVE: data loss could not be ruled out; see above".to_owned()
+            }
         }
     }
 }
@@ -86,14 +87,14 @@ impl Display for Instance {
             write!(to, " ({server})")?;
         }
         match (&self.not_compared, self.lacks) {
-            (Some(why), 0) => write!(to, ": could not tell: {why}"),
-            (Some(why), lacks) => write!(to, ": lacks {lacks}, could not tell why: {why}"),
-            (None, 0) => write!(to, ": has everything"),
-            (None, lacks) => write!(to, ": lacks {lacks}"),
+            (Some(why), 0) => write!(to, ": inconclusive: {why}"),
+            (Some(why), lacks) => write!(to, ": missing writes: {lacks}; inconclusive: {why}"),
+            (None, 0) => write!(to, ": no missing writes"),
+            (None, lacks) => write!(to, ": missing writes: {lacks}"),
         }?;
         match self.beyond {
             0 => Ok(()),
-            beyond => write!(to, ", and has {beyond} that the endpoint has not"),
+            beyond => write!(to, "; extra writes not on the endpoint: {beyond}"),
         }
     }
 }
@@ -102,14 +103,11 @@ impl Display for LostWrite {
     fn fmt(&self, to: &mut Formatter<'_>) -> fmt::Result {
         write!(to, "write {}", self.id)?;
         if let Some((log, position)) = self.place {
-            write!(to, " (log {log}, place {position})")?;
+            write!(to, " (log {log}, position {position})")?;
         }
         match &self.server {
-            Some(server) => write!(to, ", answered OK at {} by {server}", self.answered_at)?,
-            None => write!(
-                to,
-                ", not answered, but read by an append that was answered OK"
-            )?,
+            Some(server) => write!(to, ", acknowledged at {} by {server}", self.answered_at)?,
+            None => write!(to, ", not acknowledged, but read by an acknowledged append")?,
         }
         if let Some(gtid) = &self.gtid {
             write!(to, ", GTID {gtid}")?;
@@ -129,6 +127,11 @@ impl Display for Fork {
             position,
             writes,
         } = self;
-        write!(to, "log {log}, place {position}: writes {writes:?}")
+        let ids: Vec<String> = writes.iter().map(u64::to_string).collect();
+        write!(
+            to,
+            "log {log}, position {position}: writes {}",
+            ids.join(", ")
+        )
     }
 }

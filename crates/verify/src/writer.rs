@@ -1,7 +1,7 @@
-//! The writing clients and the probe. The probe is an open loop: every tick is
-//! an attempt of its own, on a new connection if all others are waiting, so that
-//! one hanging connection hides neither the end of an outage nor its length.
-//! Never writes anything twice under the same id.
+//! The write clients and the availability probe. Every write has a unique ID.
+//!
+//! The probe is open-loop: each tick starts an attempt, on a new connection if all others are
+//! blocked. A hung connection therefore cannot hide the end of an outage.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -16,31 +16,30 @@ use super::connect::{Endpoint, Session, answer_of};
 use super::record::{Answer, Attempt, Link, PROBE};
 use super::tables::Tables;
 
-/// A writer that cannot connect tries again after this.
 const RECONNECT_AFTER: Duration = Duration::from_millis(20);
 
-/// How to write.
+/// The configuration of a write workload.
 #[derive(Debug, Clone)]
 pub struct Work {
-    /// Where.
+    /// The endpoint to write to.
     pub endpoint: Endpoint,
-    /// To what.
+    /// The tables to write to.
     pub tables: Tables,
-    /// Clients that write one thing after another, beside the probe.
+    /// The number of clients, excluding the probe. Each writes sequentially.
     pub clients: u32,
-    /// Their pause between two writes.
+    /// The pause between a client's writes.
     pub pause: Duration,
-    /// One attempt to measure per tick.
+    /// The interval between probe writes.
     pub probe_every: Duration,
-    /// As many as can wait at once when nothing answers.
+    /// The maximum number of probes in flight.
     pub probes_at_once: usize,
-    /// The id of the first write.
+    /// The ID of the first write.
     pub first_id: u64,
-    /// Whether to ask for the GTID of what was acknowledged.
+    /// Whether to query the GTID of each acknowledged write.
     pub gtids: bool,
 }
 
-/// What all clients share.
+/// State shared by all clients.
 pub(crate) struct Shared {
     pub(crate) work: Work,
     insert: String,
@@ -51,7 +50,6 @@ pub(crate) struct Shared {
     idle: Mutex<Vec<Session>>,
 }
 
-/// A write that has begun.
 #[derive(Clone, Copy)]
 pub(crate) struct Begun {
     pub(crate) id: u64,
@@ -59,7 +57,7 @@ pub(crate) struct Begun {
     started_micros: u64,
 }
 
-/// Writes until told to stop; every answer goes to the record.
+/// Writes until `stopped` becomes true, sending each completed attempt to the channel.
 pub async fn write(
     work: Work,
     record: mpsc::UnboundedSender<Attempt>,
@@ -129,7 +127,7 @@ impl Shared {
         endpoint.connect(endpoint.patience.connect).await
     }
 
-    /// One probe: on the connection that worked last, or a new one.
+    /// Runs one probe on the most recently used idle connection, or on a new one.
     async fn probe(&self) {
         let idle = self.idle().pop();
         let started_micros = self.now_micros();
@@ -153,8 +151,8 @@ impl Shared {
         }
     }
 
-    /// In turns a row of the set and an append, if there is something to append to;
-    /// returns the connection if it can be used again.
+    /// Alternates between an insert and, if logs are configured, an append. Returns the connection
+    /// if it is reusable.
     async fn one_write(&self, client: u32, turn: u32, session: Session) -> Option<Session> {
         let begun = self.begin(client);
         match &self.work.tables.logs {
@@ -173,7 +171,7 @@ impl Shared {
         self.answered(begun, None, answer, session).await
     }
 
-    /// Writes down what came of a write that may have been done.
+    /// Records the result of a write that may have committed.
     pub(crate) async fn answered(
         &self,
         begun: Begun,
@@ -192,7 +190,7 @@ impl Shared {
             Ok(Err(error)) => (answer_of(&error), None),
             Err(_) => {
                 let patience = self.work.endpoint.patience.statement.as_millis();
-                let why = format!("no answer within {patience} ms");
+                let why = format!("timed out after {patience} ms");
                 (Answer::Unknown { why }, None)
             }
         };
@@ -200,9 +198,11 @@ impl Shared {
         session
     }
 
-    /// The driver does not ask the server to send GTIDs with its answers
-    /// (`session_track_gtids`), so it is asked where it remembers them. An account
-    /// that may not read there is not asked again: only a name is missing then.
+    /// Returns the session's last GTID and whether the connection is reusable.
+    ///
+    /// The driver does not request `session_track_gtids`, so this queries the Performance Schema. A
+    /// server error, such as a missing privilege, disables further queries; the report then only
+    /// lacks GTIDs.
     async fn gtid_of_last(&self, session: &mut Session) -> (Option<Gtid>, bool) {
         const LAST: &str = "SELECT gtid FROM performance_schema.events_transactions_history \
              WHERE thread_id = PS_CURRENT_THREAD_ID() AND state = 'COMMITTED' AND gtid LIKE '%:%' \
@@ -221,7 +221,7 @@ impl Shared {
         }
     }
 
-    /// Writes down what came of a write.
+    /// Records an attempt that completed just now.
     pub(crate) fn note(&self, begun: Begun, answer: Answer, link: Option<Link>) {
         self.note_at(begun, answer, link, self.now_micros());
     }
@@ -232,7 +232,7 @@ impl Shared {
             client,
             started_micros,
         } = begun;
-        // Fails only when the record could not be written, which its keeper reports.
+        // Sending fails only if the recorder has failed, and it reports its own error.
         let _ = self.record.send(Attempt {
             id,
             client,

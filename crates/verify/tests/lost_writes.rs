@@ -1,7 +1,7 @@
-//! `verify` and real failovers: one that loses writes on purpose, and two in a row
-//! that cannot. Needs mysqld; see the `mysqld` tier.
+//! Runs `verify` through real failovers: one that deliberately loses writes, and two consecutive
+//! lossless ones. Requires mysqld; see the `mysqld` tier.
 
-#![allow(clippy::unwrap_used, reason = "a step that is not done ends the test")]
+#![allow(clippy::unwrap_used, reason = "tests panic on failure")]
 
 mod stage;
 
@@ -22,25 +22,25 @@ async fn a_primary_that_dies_before_its_replica_received_loses_writes() {
     stage.follow(B, A, Switch::Off).await;
     let verifying = stage.verify(&[A, B], |options| {
         options.history = Some(record.clone());
-        // All of it is waited for: what is lost does not come.
+        // Keep this short: lost writes never arrive, so the full timeout elapses.
         options.settle_seconds = 5;
     });
     stage.more_appends(B, 16).await;
 
-    // From here on nobody but the primary has what is answered OK.
+    // From here on, acknowledged writes exist only on the primary.
     stage.tell(B, &[Statement::Receiver(Switch::Off)]).await;
     stage.more_appends(A, 16).await;
     stage.signal(A, Signal::Kill).await;
     stage.promote(B, None).await;
     stage.more_appends(B, 16).await;
-    // The old primary comes back by itself, with what it alone has.
+    // The old primary restarts standalone, with its unreplicated writes.
     stage.signal(A, Signal::Boot).await;
     stage.tell(A, &[Statement::Offline(Switch::Off)]).await;
     let (on_a, on_b) = (stage.written(A).await, stage.written(B).await);
     let report = verifying.end().await;
     println!("{report}");
 
-    // Counted without the checker: answered OK, on A and not on B.
+    // Compute the lost writes independently: acknowledged, on A and not on B.
     let history = read_record(&record).unwrap();
     let ok: BTreeSet<u64> = history.acknowledged().map(|(write, _)| write.id).collect();
     let only_on_a = on_a.difference(&on_b).copied().collect();
@@ -50,7 +50,10 @@ async fn a_primary_that_dies_before_its_replica_received_loses_writes() {
     assert!(gone.len() >= 16, "{}", gone.len());
     assert_eq!(report.outcome, Outcome::Broken);
     assert_eq!(report.never_attempted, 0);
-    assert!(report.forked > 0, "both appended behind the same entry");
+    assert!(
+        report.forked > 0,
+        "both primaries should have appended after the same entry"
+    );
 
     let a = stage.address(A).to_string();
     assert!(
@@ -60,8 +63,8 @@ async fn a_primary_that_dies_before_its_replica_received_loses_writes() {
             .all(|it| it.still_on == [a.clone()])
     );
     let named = report.lost_writes.iter().filter(|it| it.gtid.is_some());
-    assert!(named.count() > 0, "no GTID was told");
-    assert_eq!(stage.schemas(B).await, 0, "the schema is left");
+    assert!(named.count() > 0, "no lost write has a GTID");
+    assert_eq!(stage.schemas(B).await, 0, "the schema was not dropped");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -87,7 +90,7 @@ async fn semi_sync_keeps_every_promise_through_two_failovers() {
     assert_eq!(report.outcome, Outcome::Kept, "{report}");
     assert_eq!(report.acknowledged_by.len(), 2, "no failover was seen");
 
-    // Again, after one more: what only the second primary had would be gone now.
+    // Recheck after another failover, which would lose writes held only by the second primary.
     stage.signal(B, Signal::Kill).await;
     stage.promote(C, None).await;
     let again = stage
@@ -96,12 +99,12 @@ async fn semi_sync_keeps_every_promise_through_two_failovers() {
         .await;
     println!("{again}");
     assert_eq!((again.outcome, again.ok), (Outcome::Kept, report.ok));
-    assert_eq!(stage.schemas(C).await, 0, "the schema is left");
+    assert_eq!(stage.schemas(C).await, 0, "the schema was not dropped");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn who_alone_has_a_place_begins_anew_in_it_and_leaves_nothing() {
-    // One that the application's account has rights in.
+    // The application account has privileges on this schema.
     const SCHEMA: &str = "katazuke_verify";
     let mut stage = Stage::of(1).await;
     stage.tell(A, &[Statement::Open]).await;
@@ -112,7 +115,7 @@ async fn who_alone_has_a_place_begins_anew_in_it_and_leaves_nothing() {
         made: false,
         prefix: "katazuke_gameday".to_owned(),
     };
-    // The second finds what the first, which was cut short, has left.
+    // The second iteration finds the tables that the first left behind.
     for _ in 0..2 {
         make_anew(&endpoint, &place, patience).await.unwrap();
         assert_eq!(stage.tables(A, SCHEMA).await, 3);

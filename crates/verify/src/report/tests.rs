@@ -1,4 +1,4 @@
-//! The judgement against a server of a few lines that keeps or breaks its promises.
+//! Tests the report against a minimal server model that can lose writes.
 
 use proptest::prelude::*;
 
@@ -6,7 +6,6 @@ use super::super::read::Entry;
 use super::super::record::Link;
 use super::*;
 
-/// What becomes of a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fate {
     Ok,
@@ -22,7 +21,7 @@ const FATES: [Fate; 4] = [
     Fate::Refused,
 ];
 
-/// A server, and the record of those who write to it.
+/// A server's contents and its clients' history.
 #[derive(Debug, Clone, Default)]
 struct Model {
     attempts: Vec<Attempt>,
@@ -31,7 +30,7 @@ struct Model {
 }
 
 impl Model {
-    /// One write: to the set, or to a log.
+    /// Appends to `log`, or inserts into the set table if it is `None`.
     fn write(&mut self, log: Option<u32>, fate: Fate) -> u64 {
         let id = self.attempts.len() as u64 + 1;
         let link = log.map(|log| {
@@ -102,7 +101,7 @@ impl Model {
         )
     }
 
-    /// Whether an append that was answered OK had read it.
+    /// Whether an acknowledged append read this write.
     fn is_read(&self, id: u64) -> bool {
         let links = self.attempts.iter().filter(|it| it.is_acknowledged());
         links
@@ -116,8 +115,8 @@ fn lost(report: &Report) -> Vec<u64> {
 }
 
 proptest! {
-    /// Whatever is taken away: a promised write is missed, and named; one that nobody
-    /// was promised may be there or not.
+    /// Removing a write is reported exactly if it was acknowledged or read by an acknowledged
+    /// append.
     #[test]
     fn exactly_a_promised_write_is_missed(
         writes in proptest::collection::vec((0u32..4, 0usize..4), 1..40),
@@ -190,7 +189,7 @@ fn what_an_instance_lacks_is_lost_only_once_it_has_caught_up() {
     assert_eq!(report.lost_writes[0].still_on, ["endpoint"]);
 }
 
-/// Nobody was promised such a write, so it is not lost; yet the servers are not the same.
+/// The write was not acknowledged, so it is not lost, but the servers have diverged.
 #[test]
 fn a_write_that_an_instance_alone_has_is_told() {
     let mut server = Model::default();
@@ -208,10 +207,10 @@ fn a_write_that_an_instance_alone_has_is_told() {
     let report = judged(Ok([alone].into()));
     assert_eq!((report.outcome, report.lost), (Outcome::Broken, 0));
     let text = report.to_string();
-    let told = "replica (replica): has everything, and has 1 that the endpoint has not\n";
+    let told = "replica (replica): no missing writes; extra writes not on the endpoint: 1\n";
     assert!(text.contains(told), "{text}");
     assert!(
-        text.ends_with("the instances differ: see above\n"),
+        text.ends_with("FAIL: the instances have diverged; see above\n"),
         "{text}"
     );
 }
@@ -242,7 +241,7 @@ fn a_writer_that_was_killed_convicts_of_losses_and_of_nothing_else() {
         let report = judge(&history, &[server.copy("endpoint", Standing::Endpoint)]);
         (report.outcome, report.lost, report.never_attempted)
     };
-    // Its last write was answered, and nobody wrote that down.
+    // The last write committed but was not recorded.
     server.ids.insert(99);
     assert_eq!(judged(&server), (Outcome::Unclear, 0, 0));
     server.forget(id);

@@ -1,5 +1,5 @@
-//! Real servers, and one address that leads to whichever of them is primary, as a
-//! Service does. Never retries a step: a server that does not obey ends the test.
+//! Real MySQL servers behind a TCP proxy that routes to the primary, like a Service. A failed step
+//! fails the test without a retry.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,20 +24,20 @@ pub(crate) const C: Server = Server(2);
 
 pub(crate) struct Stage {
     lab: Lab,
-    /// The port that clients know.
+    /// The proxy's listening port.
     service: u16,
-    /// The port that it leads to.
+    /// The port that the proxy forwards to.
     primary: Arc<AtomicU16>,
 }
 
-/// `verify` at work.
+/// A running `verify` task.
 pub(crate) struct Verifying {
     stop: watch::Sender<bool>,
     task: JoinHandle<Result<Report, VerifyError>>,
 }
 
 impl Verifying {
-    /// As Ctrl-C.
+    /// Stops writing, like Ctrl-C, and waits for the report.
     pub(crate) async fn end(self) -> Report {
         self.stop.send(true).unwrap();
         self.task.await.unwrap().unwrap()
@@ -45,7 +45,7 @@ impl Verifying {
 }
 
 impl Stage {
-    /// Servers that are closed; the Service leads to the first.
+    /// Starts servers with client access disabled. The proxy routes to the first.
     pub(crate) async fn of(servers: u32) -> Self {
         let mut lab = Lab::new(servers).await.unwrap();
         let primary = Arc::new(AtomicU16::new(lab.port(A).unwrap()));
@@ -73,20 +73,20 @@ impl Stage {
         assert_eq!(self.lab.step(&step).await, Ok(Answer::Done), "{step:?}");
     }
 
-    /// Follows, and acknowledges if told so.
+    /// Starts replication, with or without semi-sync acknowledgements.
     pub(crate) async fn follow(&mut self, replica: Server, source: Server, acks: Switch) {
         let receive = [
             Statement::Acks(acks),
             Statement::Source(source),
             Statement::Applier(Switch::On),
             Statement::Receiver(Switch::On),
-            // Its account may be read with.
+            // Allow the application account to read.
             Statement::Offline(Switch::Off),
         ];
         self.tell(replica, &receive).await;
     }
 
-    /// All that it received is applied, then it is the one that takes writes.
+    /// Waits for the relay log to be applied, then makes the server the primary.
     pub(crate) async fn promote(&mut self, server: Server, semi_sync: Option<u32>) {
         let applied = self
             .ask(
@@ -95,7 +95,7 @@ impl Stage {
                  FROM performance_schema.replication_connection_status",
             )
             .await;
-        assert_eq!(applied, 0, "what was received is not applied");
+        assert_eq!(applied, 0, "the relay log was not applied in time");
         let promote = [
             Statement::Receiver(Switch::Off),
             Statement::Applier(Switch::Off),
@@ -149,7 +149,7 @@ impl Stage {
         }
     }
 
-    /// Past the Service, as `verify` logs in.
+    /// Returns a direct endpoint, with the account that `verify` uses.
     pub(crate) fn endpoint(&mut self, server: Server) -> Endpoint {
         let account = Account {
             user: "app".to_owned(),
@@ -163,7 +163,6 @@ impl Stage {
         let _nothing: Vec<u64> = self.rows(server, &make).await;
     }
 
-    /// How many tables a schema has.
     pub(crate) async fn tables(&mut self, server: Server, schema: &str) -> u64 {
         let count = format!(
             "SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = '{schema}'"
@@ -171,7 +170,7 @@ impl Stage {
         self.ask(server, &count).await
     }
 
-    /// What a server answers, asked past the Service.
+    /// Queries a server directly, bypassing the proxy.
     async fn rows<T>(&mut self, server: Server, question: &str) -> Vec<T>
     where
         T: FromRow + Send + 'static,
@@ -185,26 +184,25 @@ impl Stage {
         conn.query(question).await.unwrap()
     }
 
-    /// The first value of it.
+    /// Returns the first value of a query.
     pub(crate) async fn ask(&mut self, server: Server, question: &str) -> u64 {
         self.rows(server, question).await[0]
     }
 
-    /// Every write that a server has.
+    /// Returns the IDs of all writes on a server.
     pub(crate) async fn written(&mut self, server: Server) -> BTreeSet<u64> {
         let all = "SELECT id FROM katazuke_verify.katazuke_verify_set UNION ALL \
              SELECT id FROM katazuke_verify.katazuke_verify_entries";
         self.rows(server, all).await.into_iter().collect()
     }
 
-    /// How many schemas of `verify` a server has.
+    /// Counts the schemas named `katazuke_verify`.
     pub(crate) async fn schemas(&mut self, server: Server) -> u64 {
         let named = "SELECT COUNT(*) FROM information_schema.schemata \
              WHERE schema_name = 'katazuke_verify'";
         self.ask(server, named).await
     }
 
-    /// How many appends a server has.
     pub(crate) async fn appends(&mut self, server: Server) -> u64 {
         let there = "SELECT COUNT(*) FROM information_schema.tables \
              WHERE table_name = 'katazuke_verify_entries'";
@@ -215,7 +213,7 @@ impl Stage {
         self.ask(server, count).await
     }
 
-    /// Until a server has so many more than it has now.
+    /// Waits until the server has `more` additional appends.
     pub(crate) async fn more_appends(&mut self, server: Server, more: u64) {
         let wanted = self.appends(server).await + more;
         let deadline = Instant::now() + PATIENCE;
@@ -224,7 +222,10 @@ impl Stage {
             if there >= wanted {
                 return;
             }
-            assert!(Instant::now() < deadline, "{there} appends, not {wanted}");
+            assert!(
+                Instant::now() < deadline,
+                "expected {wanted} appends, got {there}"
+            );
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }
@@ -234,7 +235,7 @@ async fn serve(listener: TcpListener, primary: Arc<AtomicU16>) {
     while let Ok((mut client, _)) = listener.accept().await {
         let port = primary.load(Ordering::Relaxed);
         tokio::spawn(async move {
-            // Where nobody listens, the client is told so by a closed connection.
+            // If the server is down, the client sees a closed connection.
             if let Ok(mut server) = TcpStream::connect(("127.0.0.1", port)).await {
                 let _ended = copy_bidirectional(&mut client, &mut server).await;
             }
