@@ -1,4 +1,4 @@
-//! The command line. Words and flags are kubectl's where it has them.
+//! Command-line definition. Flag names follow kubectl's where an equivalent exists.
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
@@ -7,62 +7,62 @@ use manifests::OPERATOR_NAMESPACE;
 
 use crate::logs::since;
 
-/// See and steer MySQL clusters that Katazuke runs
+/// Inspect and operate MySQL clusters managed by Katazuke
 #[derive(Debug, Parser)]
 #[command(name = "kubectl-katazuke", bin_name = "kubectl katazuke", version)]
 pub struct Cli {
-    /// Context of the kubeconfig file
+    /// The kubeconfig context to use
     #[arg(long, global = true)]
     pub context: Option<String>,
-    /// Namespace of the cluster; else that of the context
+    /// Namespace of the cluster (default: the context's namespace)
     #[arg(long, short, global = true)]
     pub namespace: Option<String>,
-    /// How the answer is printed
+    /// Output format
     #[arg(long, short, global = true, value_enum, default_value_t = Output::Text)]
     pub output: Output,
-    /// What to do
+    /// The subcommand to run
     #[command(subcommand)]
     pub command: Command,
 }
 
-/// How the answer is printed.
+/// Output format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Output {
-    /// For people
+    /// Human-readable text
     Text,
-    /// For programs
+    /// Machine-readable JSON
     Json,
 }
 
-/// Everything that can be asked.
+/// Top-level subcommands.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// One screen: the situation, why, every instance, the last changes
+    /// Show a cluster's status, instances, and last failover and switchover
     Status {
         /// Name of the MySQLCluster
         cluster: String,
-        /// Namespace of the operator, which is asked for what is not in the status
+        /// Namespace of the operator, which reports replication lag and its next action
         #[arg(long, default_value = OPERATOR_NAMESPACE)]
         operator_namespace: String,
-        /// End with exit code 6 unless the cluster is Ready
+        /// Exit with code 6 if the cluster is not Ready
         #[arg(long)]
         check: bool,
     },
-    /// Transactions that were undone: archived on the volumes
-    #[command(subcommand)]
+    /// List, show or delete rolled-back transactions saved on the instances' volumes
+    #[command(subcommand, name = "rolled-back", visible_alias = "tail")]
     Tail(Tail),
-    /// Ask for a planned change of the primary
+    /// Request a planned change of primary
     Switchover {
         /// Name of the MySQLCluster
         cluster: String,
-        /// The instance that is to be primary; else the best replica
+        /// Instance to promote (default: the operator chooses a replica)
         #[arg(long)]
         to: Option<String>,
-        /// An id of your own: one that was carried out is not carried out again
+        /// Unique request ID, such as maintenance-1; each ID is processed only once
         #[arg(long)]
         id: String,
     },
-    /// What the operator sees of a cluster, what it makes of it, and what it does next
+    /// Show the operator's latest observation, diagnosis and next action for a cluster
     Explain {
         /// Name of the MySQLCluster
         cluster: String,
@@ -70,7 +70,7 @@ pub enum Command {
         #[arg(long, default_value = OPERATOR_NAMESPACE)]
         operator_namespace: String,
     },
-    /// Who replicates from whom, who acknowledges, how far behind each is
+    /// Show the replication tree, semi-sync replicas and replication lag
     Topology {
         /// Name of the MySQLCluster
         cluster: String,
@@ -78,104 +78,105 @@ pub enum Command {
         #[arg(long, default_value = OPERATOR_NAMESPACE)]
         operator_namespace: String,
     },
-    /// What was told of a cluster, in order: the story of a failover, for one
+    /// List events of a cluster, its Pods and its PVCs, oldest first
     Timeline {
         /// Name of the MySQLCluster
         cluster: String,
     },
-    /// What operators and instances wrote, in order of time
+    /// Print operator and instance logs, merged by timestamp
     Logs(Logs),
-    /// MySQL's client on an instance, as the application
+    /// Run the MySQL client on an instance, by default as the application user
     Mysql(Client),
-    /// How an application connects, with its password
+    /// Print the application's connection details, including its password
     Credential {
         /// Name of the MySQLCluster
         cluster: String,
-        /// The form
+        /// Credential format (default: a table)
         #[arg(long, value_enum)]
         format: Option<Form>,
     },
-    /// Put everything that whoever helps wants to see into one file
+    /// Collect a support bundle, with secrets redacted
     Report {
         /// Name of the MySQLCluster
         cluster: String,
-        /// The file; else <cluster>-report.tar.gz
+        /// Output file (default: CLUSTER-report.tar.gz)
         #[arg(long)]
         to: Option<String>,
         /// Namespace of the operator
         #[arg(long, default_value = OPERATOR_NAMESPACE)]
         operator_namespace: String,
     },
-    /// Ask for an instance to be made anew on another volume; its old one stays
+    /// Re-clone a replica onto a new PVC. Data that exists only on the old PVC is permanently lost
+    /// when its retention period expires
     Rebuild {
         /// Name of the MySQLCluster
         cluster: String,
         /// Name of the instance
         instance: String,
-        /// Ask for it; without this it is only said what would be done
+        /// Confirm the rebuild; without this flag, only print a preview
         #[arg(long)]
         yes: bool,
     },
-    /// Take an instance out of service: its mysqld stops, its Pod and its volume stay
+    /// Take an instance out of service: stop mysqld and keep the Pod and PVC
     Fence {
         /// Name of the MySQLCluster
         cluster: String,
         /// Name of the instance
         instance: String,
     },
-    /// Put a fenced instance back into service
+    /// Return a fenced instance to service
     Unfence {
         /// Name of the MySQLCluster
         cluster: String,
         /// Name of the instance
         instance: String,
     },
-    /// Stop acting on a cluster: only observe and report
+    /// Pause reconciliation of a cluster, including automatic failover
     Pause {
         /// Name of the MySQLCluster
         cluster: String,
     },
-    /// Act on a cluster again
+    /// Resume reconciliation of a paused cluster
     Resume {
         /// Name of the MySQLCluster
         cluster: String,
     },
-    /// Say what a deletion takes along and what it leaves; with --yes, delete
+    /// Delete a cluster. If spec.deletion.policy is Delete, this permanently deletes its data
     Delete {
         /// Name of the MySQLCluster
         cluster: String,
-        /// Only say it, and end with exit code 0
+        /// Print a preview and exit with code 0
         #[arg(long, conflicts_with = "yes")]
         dry_run: bool,
-        /// Delete it; without this it is only said what would go
+        /// Confirm the deletion; without this flag, only print a preview
         #[arg(long)]
         yes: bool,
     },
-    /// Break a cluster on purpose, and see what came of it
+    /// Run game days (fault injection exercises) and view their results
     #[command(subcommand, name = "gameday")]
     GameDay(GameDay),
-    /// Print a script that completes commands in a shell
+    /// Print a shell completion script
     Completion {
-        /// The shell
+        /// Shell to generate the script for
         shell: Shell,
     },
 }
 
-/// Whose logs.
+/// Arguments of `logs`.
 #[derive(Debug, Args)]
 pub struct Logs {
     /// Name of the MySQLCluster
     pub cluster: String,
-    /// Only of this instance
+    /// Only show logs of this instance
     #[arg(long)]
     pub instance: Option<String>,
-    /// Only of the operators
+    /// Only show operator logs
     #[arg(long)]
     pub operator: bool,
-    /// Only what is younger: 90s, 30m, 2h, 1d
+    /// Only show logs newer than a duration, such as 90s, 30m, 2h or 1d
     #[arg(long, value_parser = since)]
     pub since: Option<i64>,
-    /// Of the instances' containers that ran before
+    /// Show logs of the instances' previous containers
     #[arg(long)]
     pub previous: bool,
     /// Namespace of the operator
@@ -183,113 +184,113 @@ pub struct Logs {
     pub operator_namespace: String,
 }
 
-/// A session, or a statement.
+/// Arguments of `mysql`.
 #[derive(Debug, Args)]
 pub struct Client {
     /// Name of the MySQLCluster
     pub cluster: String,
-    /// Statements; else they are read from standard input, or typed
+    /// SQL statements to run (default: read standard input or start an interactive session)
     #[arg(long, short)]
     pub execute: Option<String>,
-    /// On a replica; else on the primary
+    /// Connect to a replica instead of the primary
     #[arg(long, conflicts_with = "instance")]
     pub replica: bool,
-    /// On this instance
+    /// Connect to this instance instead of the primary
     #[arg(long)]
     pub instance: Option<String>,
-    /// As the administrator: for another database, another account, or a repair
+    /// Connect as the administrator, who can delete any data and make a replica writable
     #[arg(long)]
     pub admin: bool,
-    /// Arguments for MySQL's client; they stand in the API server's audit log
+    /// Arguments for the MySQL client; they appear in the API server's audit log
     #[arg(last = true)]
     pub arguments: Vec<String>,
 }
 
-/// Forms of a credential.
+/// Output formats of `credential`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Form {
-    /// Variables for a shell
+    /// Shell variable assignments
     Env,
-    /// One URI
+    /// A connection URI
     Uri,
-    /// An option file of MySQL's programs
+    /// A MySQL option file
     #[value(name = "my.cnf")]
     MyCnf,
-    /// The certificates that the server's is signed with
+    /// The CA certificates for verifying the server
     Ca,
 }
 
-/// What is asked of archived tails.
+/// Subcommands of `rolled-back`.
 #[derive(Debug, Subcommand)]
 pub enum Tail {
-    /// Name them: the newest as in the status; of one instance all of them
+    /// List the newest archives of rolled-back transactions, or all archives of one instance
     List {
         /// Name of the MySQLCluster
         cluster: String,
-        /// Name of the instance: asks its agent, by exec in its Pod
+        /// List all archives of this instance (requires exec in its Pod)
         instance: Option<String>,
     },
-    /// Read one: what mysqlbinlog makes of it in the Pod, or the file itself
+    /// Decode an archive with mysqlbinlog in the Pod, or print the raw log file
     Show {
-        /// Which
+        /// The archive to show
         #[command(flatten)]
         which: Which,
-        /// The file as it is, for a mysqlbinlog of your own
+        /// Print the raw log file, for a local mysqlbinlog
         #[arg(long)]
         raw: bool,
-        /// Which file, where there are several
+        /// File to print, if the archive has several
         #[arg(long, requires = "raw")]
         file: Option<String>,
     },
-    /// Drop one for good
+    /// Permanently delete an archive, which is the only copy of its transactions
     Drop {
-        /// Which
+        /// The archive to delete
         #[command(flatten)]
         which: Which,
-        /// Drop it; without this it is only said what would go
+        /// Confirm the deletion; without this flag, only print a preview
         #[arg(long)]
         yes: bool,
     },
 }
 
-/// What is asked of game days.
+/// Subcommands of `gameday`.
 #[derive(Debug, Subcommand)]
 pub enum GameDay {
-    /// Run a GameDay now, whatever its schedule says
+    /// Run a GameDay now, regardless of its schedule. This injects real faults into the cluster
     Run {
         /// Name of the GameDay
         game_day: String,
-        /// Only this drill of it
+        /// Run only this drill
         #[arg(long)]
         drill: Option<String>,
-        /// Chooses among several replicas: that of another run hits the same ones
+        /// Random seed for choosing replicas; reuse a run's seed to target the same ones
         #[arg(long, allow_negative_numbers = true)]
         seed: Option<i64>,
     },
-    /// End what is under way: what is broken is undone, and the report is kept
+    /// Stop active runs, revert their faults and keep their reports
     Stop {
-        /// Name of a run, or of a GameDay; else everything in the namespace
+        /// Name of a GameDayRun or GameDay (default: all runs in the namespace)
         name: Option<String>,
     },
-    /// What came of a run, as Markdown
+    /// Print the results of a run as Markdown
     Report {
-        /// Name of the run, or of a GameDay, for its last one
+        /// Name of a GameDayRun, or of a GameDay to select its latest run
         name: String,
     },
-    /// Print the rights with which game days reach a cluster, for kubectl apply
+    /// Print the RBAC objects that allow game days on a cluster, for kubectl apply
     Allow {
         /// Name of the MySQLCluster
         cluster: String,
     },
 }
 
-/// One archive.
+/// Selects one archive of rolled-back transactions.
 #[derive(Debug, Args)]
 pub struct Which {
     /// Name of the MySQLCluster
     pub cluster: String,
-    /// Name of the instance; may be left out where there is one archive
+    /// Name of the instance; optional if the cluster has only one archive
     pub instance: Option<String>,
-    /// The archive's name, as tail list says it
+    /// Archive ID, as shown by rolled-back list
     pub id: Option<String>,
 }

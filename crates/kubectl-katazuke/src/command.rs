@@ -1,4 +1,4 @@
-//! The switchboard: one command, one file.
+//! Subcommand dispatch and output helpers.
 
 use clap::CommandFactory;
 use clap_complete::Shell;
@@ -15,14 +15,14 @@ use crate::{
     switchover, tail, timeline, topology,
 };
 
-/// A command, with what it does not say itself.
+/// A parsed command line with the settings resolved from the environment.
 #[derive(Debug)]
 pub struct Asked<'a> {
-    /// The command line.
+    /// The parsed command line.
     pub cli: &'a Cli,
-    /// The namespace that holds.
+    /// The namespace from `--namespace` or the kubeconfig context.
     pub namespace: String,
-    /// Whether to colour.
+    /// Whether to color the output.
     pub colour: Colour,
 }
 
@@ -39,7 +39,7 @@ impl Asked<'_> {
     }
 }
 
-/// Does what is asked; the answer goes to `out`.
+/// Runs the subcommand and writes its output to `out`.
 pub async fn run(
     asked: &Asked<'_>,
     world: &impl World,
@@ -134,12 +134,12 @@ pub(crate) async fn say_json(
     value: &impl Serialize,
 ) -> Result<(), Problem> {
     let text = serde_json::to_string_pretty(value)
-        .map_err(|error| Problem::failed(format!("encoding the answer: {error}")))?;
+        .map_err(|error| Problem::failed(format!("failed to encode JSON output: {error}")))?;
     say(out, &format!("{text}\n")).await
 }
 
 async fn write(out: &mut (dyn AsyncWrite + Unpin), bytes: &[u8]) -> Result<(), Problem> {
-    let failed = |error| Problem::failed(format!("writing the answer: {error}"));
+    let failed = |error| Problem::failed(format!("failed to write output: {error}"));
     out.write_all(bytes).await.map_err(failed)?;
     out.flush().await.map_err(failed)
 }

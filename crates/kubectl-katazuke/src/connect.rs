@@ -1,4 +1,4 @@
-//! The real world: the API server that the kubeconfig file names.
+//! The production `Backend`, which uses the API server from the kubeconfig.
 
 mod exec;
 mod http;
@@ -28,12 +28,12 @@ use crate::Problem;
 use crate::exit::Exit;
 use crate::world::{Container, Ended, Input, Kind, LogAsked, Named, World};
 
-/// Named in the resource's managedFields for what people change.
+/// The field manager recorded in `managedFields` for changes made with the plugin.
 const FIELD_MANAGER: &str = "kubectl-katazuke";
 
 pub(crate) struct Connected(Client);
 
-/// And the namespace of the context.
+/// Returns the backend and the context's default namespace.
 pub(crate) async fn connect(context: Option<&str>) -> Result<(Connected, String), Problem> {
     let options = KubeConfigOptions {
         context: context.map(str::to_owned),
@@ -45,23 +45,24 @@ pub(crate) async fn connect(context: Option<&str>) -> Result<(Connected, String)
             .map_err(|error| error.to_string()),
         None => Config::infer().await.map_err(|error| error.to_string()),
     };
-    let config = config.map_err(|error| Problem::failed(format!("no kubeconfig: {error}")))?;
+    let config =
+        config.map_err(|error| Problem::failed(format!("failed to load kubeconfig: {error}")))?;
     let namespace = config.default_namespace.clone();
     let client = Client::try_from(config)
-        .map_err(|error| Problem::failed(format!("the kubeconfig cannot be used: {error}")))?;
+        .map_err(|error| Problem::failed(format!("invalid kubeconfig: {error}")))?;
     Ok((Connected(client), namespace))
 }
 
 fn problem(doing: &str, of: Named<'_>, error: &kube::Error) -> Problem {
     let Named { namespace, name } = of;
-    let what = format!("{doing} {name} in {namespace}");
+    let what = format!("failed to {doing} {name} in namespace {namespace}");
     let answer = if let kube::Error::Api(status) = error {
         Some(status)
     } else {
         None
     };
     match answer {
-        Some(status) if status.code == 404 => Problem::not_there(format!("{what}: there is none")),
+        Some(status) if status.code == 404 => Problem::not_there(format!("{what}: not found")),
         Some(status) => Problem::failed(format!("{what}: {}", status.message)),
         None => Problem::failed(format!("{what}: {}", with_root_cause(error))),
     }
@@ -77,10 +78,10 @@ fn with_root_cause(error: &dyn std::error::Error) -> String {
     }
 }
 
-/// A list is there even if it is empty, unless nobody knows of what.
+/// A 404 response to a list request means that the CRD is not installed.
 fn no_game_days(what: &str, namespace: &str, error: &kube::Error) -> Problem {
     let problem = problem(
-        "listing",
+        "list",
         Named {
             namespace,
             name: what,
@@ -88,7 +89,7 @@ fn no_game_days(what: &str, namespace: &str, error: &kube::Error) -> Problem {
         error,
     );
     if problem.exit() == Exit::NotThere {
-        let why = "game days are not installed here: docs/game-days-install.md says how they are";
+        let why = "the game day CRDs are not installed; see docs/game-days-install.md";
         return Problem::not_there(why);
     }
     problem
@@ -98,14 +99,14 @@ impl World for Connected {
     async fn cluster(&self, of: Named<'_>) -> Result<MySQLCluster, Problem> {
         let api: Api<MySQLCluster> = Api::namespaced(self.0.clone(), of.namespace);
         let read = api.get(of.name).await;
-        read.map_err(|error| problem("reading MySQLCluster", of, &error))
+        read.map_err(|error| problem("get MySQLCluster", of, &error))
     }
 
     async fn claims(&self, of: Named<'_>) -> Result<Vec<PersistentVolumeClaim>, Problem> {
         let api: Api<PersistentVolumeClaim> = Api::namespaced(self.0.clone(), of.namespace);
         let ours = ListParams::default().labels(&format!("{CLUSTER}={}", of.name));
         let listed = api.list(&ours).await;
-        let listed = listed.map_err(|error| problem("listing the claims of", of, &error))?;
+        let listed = listed.map_err(|error| problem("list PVCs of", of, &error))?;
         let mut claims = listed.items;
         claims.sort_by(|a, b| a.metadata.name.cmp(&b.metadata.name));
         Ok(claims)
@@ -114,7 +115,7 @@ impl World for Connected {
     async fn events(&self, of: Named<'_>) -> Result<Vec<Event>, Problem> {
         let api: Api<Event> = Api::namespaced(self.0.clone(), of.namespace);
         let listed = api.list(&ListParams::default()).await;
-        let listed = listed.map_err(|error| problem("listing the events of", of, &error))?;
+        let listed = listed.map_err(|error| problem("list events of", of, &error))?;
         Ok(listed.items)
     }
 
@@ -133,7 +134,7 @@ impl World for Connected {
         let deleted = api.delete(&name, &params).await;
         deleted
             .map(drop)
-            .map_err(|error| problem("deleting MySQLCluster", of, &error))
+            .map_err(|error| problem("delete MySQLCluster", of, &error))
     }
 
     async fn patch(&self, of: Named<'_>, patch: &Value) -> Result<(), Problem> {
@@ -144,19 +145,19 @@ impl World for Connected {
         };
         match api.patch(of.name, &params, &Patch::Merge(patch)).await {
             Ok(_) => Ok(()),
-            Err(error) => Err(problem("changing MySQLCluster", of, &error)),
+            Err(error) => Err(problem("patch MySQLCluster", of, &error)),
         }
     }
 
     async fn leader(&self, lease: Named<'_>) -> Result<String, Problem> {
         let api: Api<Lease> = Api::namespaced(self.0.clone(), lease.namespace);
         let found = api.get(lease.name).await;
-        let found = found.map_err(|error| problem("reading Lease", lease, &error))?;
+        let found = found.map_err(|error| problem("get Lease", lease, &error))?;
         let holder = found.spec.and_then(|spec| spec.holder_identity);
         holder.filter(|holder| !holder.is_empty()).ok_or_else(|| {
             let Named { namespace, name } = lease;
             Problem::failed(format!(
-                "no operator leads: nobody holds the Lease {name} in {namespace}"
+                "no operator is the leader: Lease {name} in namespace {namespace} has no holder"
             ))
         })
     }
@@ -190,12 +191,12 @@ impl World for Connected {
     async fn secret(&self, of: Named<'_>) -> Result<BTreeMap<String, String>, Problem> {
         let api: Api<Secret> = Api::namespaced(self.0.clone(), of.namespace);
         let read = api.get(of.name).await;
-        let read = read.map_err(|error| problem("reading Secret", of, &error))?;
+        let read = read.map_err(|error| problem("get Secret", of, &error))?;
         let data = read.data.unwrap_or_default().into_iter();
         data.map(|(key, bytes)| match String::from_utf8(bytes.0) {
             Ok(text) => Ok((key, text)),
             Err(_) => Err(Problem::failed(format!(
-                "{key} in Secret {} is no text",
+                "key {key} in Secret {} is not valid UTF-8",
                 of.name
             ))),
         })
@@ -217,15 +218,15 @@ impl World for Connected {
             name: plural,
         };
         let listed = api.list(&ListParams::default().labels(selector)).await;
-        let listed = listed.map_err(|error| problem("listing", of, &error))?;
+        let listed = listed.map_err(|error| problem("list", of, &error))?;
         let values = listed.items.into_iter().map(|mut object| {
-            // The items of a list do not say what they are.
+            // List items lack `apiVersion` and `kind`.
             object.types = Some(kube::core::TypeMeta {
                 api_version: resource.api_version.clone(),
                 kind: resource.kind.clone(),
             });
             serde_json::to_value(object)
-                .map_err(|error| Problem::failed(format!("reading {plural}: {error}")))
+                .map_err(|error| Problem::failed(format!("failed to serialize {plural}: {error}")))
         });
         values.collect()
     }
@@ -246,7 +247,7 @@ impl World for Connected {
             ..LogParams::default()
         };
         let read = api.logs(container.pod, &params).await;
-        read.map_err(|error| problem("reading the log of Pod", container.in_pod(), &error))
+        read.map_err(|error| problem("get logs of Pod", container.in_pod(), &error))
     }
 
     async fn http(&self, pod: Named<'_>, port: u16, path: &str) -> Result<String, Problem> {
@@ -262,24 +263,24 @@ impl World for Connected {
         let written = opened.and_then(|mut file| file.write_all(bytes));
         written.map_err(|error| {
             if error.kind() == std::io::ErrorKind::AlreadyExists {
-                let why = format!("{path} is there already; name another file with --to");
+                let why = format!("{path} already exists; choose another file with --to");
                 return Problem::refused(why);
             }
-            Problem::failed(format!("writing {path}: {error}"))
+            Problem::failed(format!("failed to write {path}: {error}"))
         })
     }
 
     async fn game_days(&self, namespace: &str) -> Result<Vec<GameDay>, Problem> {
         let api: Api<GameDay> = Api::namespaced(self.0.clone(), namespace);
         let listed = api.list(&ListParams::default()).await;
-        let listed = listed.map_err(|error| no_game_days("the GameDays", namespace, &error))?;
+        let listed = listed.map_err(|error| no_game_days("GameDays", namespace, &error))?;
         Ok(listed.items)
     }
 
     async fn runs(&self, namespace: &str) -> Result<Vec<GameDayRun>, Problem> {
         let api: Api<GameDayRun> = Api::namespaced(self.0.clone(), namespace);
         let listed = api.list(&ListParams::default()).await;
-        let listed = listed.map_err(|error| no_game_days("the GameDayRuns", namespace, &error))?;
+        let listed = listed.map_err(|error| no_game_days("GameDayRuns", namespace, &error))?;
         let mut runs = listed.items;
         runs.sort_by_key(|run| (run.creation_timestamp(), run.name_any()));
         Ok(runs)
@@ -297,7 +298,7 @@ impl World for Connected {
             name: run.metadata.generate_name.as_deref().unwrap_or_default(),
         };
         let made = api.create(&params, run).await;
-        made.map_err(|error| problem("making GameDayRun", of, &error))
+        made.map_err(|error| problem("create GameDayRun", of, &error))
     }
 
     async fn stop(&self, run: &GameDayRun) -> Result<(), Problem> {
@@ -315,7 +316,7 @@ impl World for Connected {
         let stopped = api.patch(&name, &params, &patch).await;
         stopped
             .map(drop)
-            .map_err(|error| problem("stopping GameDayRun", of, &error))
+            .map_err(|error| problem("stop GameDayRun", of, &error))
     }
 
     fn now(&self) -> Timestamp {
@@ -325,7 +326,7 @@ impl World for Connected {
     async fn server_version(&self) -> Result<String, Problem> {
         let version = self.0.apiserver_version().await;
         let version = version.map_err(|error| {
-            Problem::failed(format!("asking the API server its version: {error}"))
+            Problem::failed(format!("failed to get the API server version: {error}"))
         })?;
         Ok(version.git_version)
     }

@@ -1,6 +1,5 @@
-//! `credential`: how an application connects, from its Secret, in the form that
-//! somebody needs it in. Prints a password, for it was asked for; reads the one
-//! Secret of the application and no other.
+//! `credential`: prints the connection details, including the password, from the application's
+//! Secret. It reads no other Secret.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +13,7 @@ use crate::exit::Exit;
 use crate::text::table;
 use crate::world::{Named, World};
 
-/// What is in the Secret, as the operator makes it.
+/// The contents of the application's Secret.
 #[derive(Debug, Serialize)]
 struct Credential {
     user: String,
@@ -23,7 +22,7 @@ struct Credential {
     port: String,
     database: String,
     uri: String,
-    /// The certificates that the server's is signed with.
+    /// The CA certificates for verifying the server.
     ca: String,
 }
 
@@ -35,12 +34,14 @@ pub(crate) async fn run(
 ) -> Result<Exit, Problem> {
     let of = asked.named(cluster);
     world.cluster(of).await?;
-    // As the operator names it (docs/deletion.md).
+    // Must match the name that the operator uses (docs/deletion.md).
     let name = format!("{cluster}-app");
     let named = Named { name: &name, ..of };
     let credential = read(&name, world.secret(named).await?)?;
     match (form, asked.is_json()) {
-        (Some(_), true) => Err(Problem::refused("either --format or --output json")),
+        (Some(_), true) => Err(Problem::refused(
+            "--format cannot be combined with --output json",
+        )),
         (None, true) => say_json(out, &credential).await,
         (None, false) => say(out, &text(&credential)).await,
         (Some(Form::Env), false) => say(out, &env(&credential)).await,
@@ -56,8 +57,9 @@ fn read(name: &str, mut data: BTreeMap<String, String>) -> Result<Credential, Pr
         let value = data.remove(key).filter(|value| !value.is_empty());
         value.ok_or_else(|| {
             Problem::not_there(format!(
-                "Secret {name} has no {key}. An operator that runs puts back what it knows, and names the rest in status.why; \
-                 deleted, the Secret is made anew, with a new password"
+                "Secret {name} has no {key}. A running operator restores the keys that it can \
+                 and lists the others in status.why. If you delete the Secret, the operator \
+                 recreates it with a new password."
             ))
         })
     };
@@ -83,7 +85,7 @@ fn text(credential: &Credential) -> String {
     table(&rows.map(|(key, value)| vec![key.to_owned(), value.clone()]))
 }
 
-/// For `source` in a shell.
+/// Formats variable assignments for a shell's `source` command.
 fn env(credential: &Credential) -> String {
     let quoted = |value: &str| format!("'{}'", value.replace('\'', r"'\''"));
     let lines = [
@@ -97,8 +99,8 @@ fn env(credential: &Credential) -> String {
     lines.concat()
 }
 
-/// An option file of MySQL's client. Between quotes `#` begins no comment, and a
-/// backslash escapes.
+/// Formats a MySQL option file. Inside quotes, `#` does not start a comment and a backslash is the
+/// escape character.
 fn my_cnf(credential: &Credential) -> String {
     let quoted = |value: &str| format!("\"{}\"", value.replace('\\', r"\\").replace('"', "\\\""));
     format!(
@@ -115,7 +117,6 @@ fn my_cnf(credential: &Credential) -> String {
 mod tests {
     use super::*;
 
-    /// A shell and an option file give back what was put in.
     #[test]
     fn a_password_keeps_its_quotes() {
         let keys = [

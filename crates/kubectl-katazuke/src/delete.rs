@@ -1,6 +1,6 @@
-//! `delete`: says what a deletion takes along and what it leaves, from live
-//! reads, and with `--yes` deletes the very resource that this was said of. Never
-//! deletes a claim: the policy of the resource decides what becomes of them.
+//! `delete`: previews what deleting a cluster removes and retains, based on live reads. With
+//! `--yes`, it deletes the previewed MySQLCluster by UID. It does not delete PVCs itself:
+//! `spec.deletion.policy` determines whether they are garbage collected.
 
 use std::fmt::Write;
 
@@ -19,14 +19,14 @@ use crate::game_day;
 use crate::text::table;
 use crate::world::World;
 
-/// What is wanted.
+/// The mode selected by `--dry-run` and `--yes`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Wanted {
-    /// To be told.
+    /// Print the preview.
     Told,
-    /// To be told, and a word that `--yes` is missing.
+    /// Print the preview, then fail because `--yes` is missing.
     Asked,
-    /// The deletion.
+    /// Print the preview and delete the cluster.
     Done,
 }
 
@@ -40,26 +40,33 @@ impl Wanted {
     }
 }
 
-/// One volume.
+/// The effect of the deletion on one PVC.
 #[derive(Debug, Serialize, PartialEq, Eq)]
 struct Volume {
+    #[serde(rename = "claim")]
     claim: String,
     size: String,
     role: String,
+    #[serde(rename = "stays")]
     stays: bool,
+    #[serde(rename = "why")]
     why: String,
 }
 
-/// What a deletion does.
+/// The effects of deleting a cluster.
 #[derive(Debug, Serialize, PartialEq, Eq)]
 struct Fate {
     cluster: String,
     namespace: String,
     protected: bool,
-    /// Claims that would go, and are protected though the cluster is not any more.
+    /// PVCs due for deletion that still have the protection label, although the cluster is no
+    /// longer protected.
     still_protected: Vec<String>,
+    #[serde(rename = "goes")]
     goes: Vec<String>,
-    /// With which game days reach it, if it allows any: whoever owns the namespace made them.
+    /// Game day RBAC objects, if the cluster allows game days. The namespace owner created them, so
+    /// they outlive the cluster.
+    #[serde(rename = "rights")]
     rights: Vec<String>,
     volumes: Vec<Volume>,
 }
@@ -82,6 +89,15 @@ pub(crate) async fn run(
         true => say_json(out, &fate).await?,
         false => say(out, &text(&fate)).await?,
     }
+    if fate.volumes.iter().any(|volume| !volume.stays) {
+        let warning = format!(
+            "Warning: deleting {cluster} permanently deletes the data on every PVC that is not retained."
+        );
+        match asked.is_json() {
+            true => world.warn(&warning),
+            false => say(out, &format!("{warning}\n")).await?,
+        }
+    }
     let namespace = &asked.namespace;
     match (wanted, fate.hindrance()) {
         (Wanted::Told, _) => Ok(Exit::Done),
@@ -89,7 +105,8 @@ pub(crate) async fn run(
             "nothing was deleted: {hindrance}"
         ))),
         (Wanted::Asked, None) => Err(Problem::refused(format!(
-            "nothing was deleted; to do it: kubectl katazuke delete {cluster} --namespace {namespace} --yes"
+            "nothing was deleted; to confirm, run: kubectl katazuke delete {cluster} \
+             --namespace {namespace} --yes"
         ))),
         (Wanted::Done, None) => {
             world.delete(&resource).await?;
@@ -102,22 +119,24 @@ pub(crate) async fn run(
 }
 
 impl Fate {
-    /// Why it is not to be deleted now, and what to do about it.
+    /// Explains why the cluster cannot be deleted now, and how to unblock it.
     fn hindrance(&self) -> Option<String> {
         let (cluster, namespace) = (&self.cluster, &self.namespace);
         if self.protected {
             return Some(format!(
-                "{cluster} is protected. To lift that: kubectl --namespace {namespace} patch \
-                 mysqlcluster {cluster} --type merge --patch '{{\"spec\":{{\"deletion\":{{\"protection\":false}}}}}}'"
+                "{cluster} is protected. To disable deletion protection, run: kubectl \
+                 --namespace {namespace} patch mysqlcluster {cluster} --type merge --patch \
+                 '{{\"spec\":{{\"deletion\":{{\"protection\":false}}}}}}'"
             ));
         }
         let claims = &self.still_protected;
-        // Without the cluster nobody would take the label off.
+        // The operator cannot remove the label once the cluster is deleted.
         (!claims.is_empty()).then(|| {
             format!(
-                "{} would stay for ever, and hold up the deletion of the namespace: the label {PROTECTED} is still there. \
-                 Katazuke takes it off in a moment, unless spec.paused is true or no operator runs; then do it yourself: \
-                 kubectl --namespace {namespace} label pvc {} {PROTECTED}-",
+                "the label {PROTECTED} is still set on {}, which would block PVC and namespace \
+                 deletion. The operator will remove it shortly. If the cluster is paused or no \
+                 operator is running, run: kubectl --namespace {namespace} label pvc {} \
+                 {PROTECTED}-",
                 claims.join(", "),
                 claims.join(" ")
             )
@@ -131,7 +150,7 @@ fn fate(resource: &MySQLCluster, rights: &[Value], claims: &[PersistentVolumeCla
         "all Pods",
         "Services",
         "ConfigMap",
-        "Secrets, the application's among them if Katazuke made it",
+        "Secrets (including the application's, if Katazuke created it)",
         "PodDisruptionBudget",
     ];
     let volumes: Vec<Volume> = claims
@@ -161,8 +180,8 @@ fn object(object: &Value) -> String {
     format!("{kind} {name}")
 }
 
-/// A claim goes with the resource that owns it; the operator makes that so, and
-/// a moment ago it may not have yet.
+/// Garbage collection follows the PVC's owner reference, which may be out of date shortly after a
+/// policy change.
 fn volume(resource: &MySQLCluster, policy: Policy, claim: &PersistentVolumeClaim) -> Volume {
     let label = |key: &str| claim.labels().get(key).cloned().unwrap_or_default();
     let uid = resource.uid().unwrap_or_default();
@@ -171,19 +190,21 @@ fn volume(resource: &MySQLCluster, policy: Policy, claim: &PersistentVolumeClaim
         .iter()
         .any(|owner| owner.uid == uid);
     let ours = label(labels::CLUSTER_UID) == uid;
-    let ends = "somebody deleted the claim: it goes with the last Pod that uses it";
+    let ends = "the PVC is terminating and is removed with the last Pod that uses it";
     let (stays, why) = match (ours, owned, policy) {
         _ if claim.metadata.deletion_timestamp.is_some() => (false, ends),
-        (false, false, _) => (true, "it is of another cluster of this name"),
+        (false, false, _) => (true, "belongs to another cluster with the same name"),
         (_, true, Policy::Delete) => (false, "spec.deletion.policy is Delete"),
         (_, true, Policy::Retain) => (
             false,
-            "it is still owned: spec.deletion.policy is Retain, and no operator has seen that yet",
+            "spec.deletion.policy is Retain, but the operator has not removed the owner \
+             reference yet",
         ),
         (true, false, Policy::Retain) => (true, "spec.deletion.policy is Retain"),
         (true, false, Policy::Delete) => (
             true,
-            "it is not owned: spec.deletion.policy is Delete, and no operator has seen that yet",
+            "spec.deletion.policy is Delete, but the operator has not added the owner reference \
+             yet",
         ),
     };
     let size = claim.spec.as_ref().and_then(|spec| {
@@ -209,27 +230,33 @@ fn text(fate: &Fate) -> String {
         rights,
         volumes,
     } = fate;
-    let mut text = format!("{cluster} in {namespace}: with it go {}\n", goes.join(", "));
+    let mut text = format!(
+        "Deleting {cluster} in {namespace} also deletes {}\n",
+        goes.join(", ")
+    );
     if *protected {
-        text.push_str("the API server refuses it: spec.deletion.protection is true\n");
+        text.push_str(
+            "The API server will reject the deletion: spec.deletion.protection is true\n",
+        );
     }
     if !rights.is_empty() {
         let rights = rights.join(", ");
         let _ = writeln!(
             text,
-            "the rights of game days stay, if they were given: {rights}; to take them back: \
-             kubectl katazuke gameday allow {cluster} --namespace {namespace} | kubectl delete --filename -"
+            "Game day RBAC objects remain, if applied: {rights}. To remove them, run: kubectl \
+             katazuke gameday allow {cluster} --namespace {namespace} | kubectl delete \
+             --filename -"
         );
     }
     if volumes.is_empty() {
-        text.push_str("there are no volumes\n");
+        text.push_str("The cluster has no PVCs\n");
         return text;
     }
-    let heads = ["VOLUME", "SIZE", "ROLE", "DATA", "WHY"]
+    let heads = ["PVC", "SIZE", "ROLE", "DATA", "REASON"]
         .map(str::to_owned)
         .to_vec();
     let rows = volumes.iter().map(|volume| {
-        let data = if volume.stays { "stays" } else { "is deleted" };
+        let data = if volume.stays { "retained" } else { "deleted" };
         let role = if volume.role.is_empty() {
             "–"
         } else {

@@ -1,17 +1,17 @@
-//! Exit codes, for scripts. Documented in docs/kubectl-plugin.md; never reused.
+//! Exit codes. They are documented in docs/kubectl-plugin.md and must not be reassigned.
 
 use std::process::ExitCode;
 
-/// How a command ended.
+/// The result of a subcommand.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Exit {
-    /// It was done, or there was nothing to do.
+    /// The command succeeded or had nothing to do.
     Done,
-    /// It failed: the API server, the Pod, the network.
+    /// An API request, an exec or an I/O operation failed.
     Failed,
-    /// Nothing was done, for it needs a `--yes` or something more exact.
+    /// Nothing changed: the request was rejected, was ambiguous or lacked `--yes`.
     Refused,
-    /// There is no such cluster, instance or archive.
+    /// The cluster, instance or archive does not exist.
     NotThere,
     /// The Pod's image has no mysqlbinlog.
     NoMysqlbinlog,
@@ -22,7 +22,7 @@ pub enum Exit {
 }
 
 impl Exit {
-    /// 2 is clap's, for a usage that it does not know.
+    /// Returns the process exit code. clap uses 2 for usage errors.
     pub fn code(self) -> u8 {
         match self {
             Self::Done => 0,

@@ -1,6 +1,6 @@
-//! `explain`: what the operator that leads sees of a cluster, what it makes of it,
-//! and what it does next or waits for: a scenario file, as the core's tests have
-//! them. Asked by exec in the operator's Pod, for it may quote data.
+//! `explain`: prints the leading operator's observation, diagnosis and next action for a cluster,
+//! in the format of core's scenario files. The output may contain user data, so it is only
+//! available through exec in the operator's Pod.
 
 use std::time::Duration;
 
@@ -13,24 +13,25 @@ use crate::exit::Exit;
 use crate::picture::LINE;
 use crate::world::{Container, Input, Named, World};
 
-/// The operator's Lease and its container, as `deploy/` has them.
+/// The operator's Lease, container and binary path must match `deploy/`.
 const LEASE: &str = "katazuke-operator";
 pub(crate) const CONTAINER: &str = "operator";
 const PROGRAM: &str = "/usr/bin/katazuke";
-/// An operator that does not answer by then keeps nobody's screen waiting.
+/// Keeps an unresponsive operator from blocking `status` and `topology`.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// What the operator said.
+/// The output of `katazuke explain`.
 #[derive(Debug)]
 pub(crate) struct Told {
-    /// The Pod of the operator that leads.
+    /// The name of the leading operator's Pod.
     pub(crate) leader: String,
-    /// A picture, a line, and the outcome.
+    /// The snapshot, a separator line and the outcome.
     pub(crate) text: String,
 }
 
 #[derive(Debug, serde::Serialize)]
 struct Explained<'a> {
+    #[serde(rename = "picture")]
     picture: &'a str,
     outcome: &'a str,
 }
@@ -42,7 +43,7 @@ pub(crate) async fn run(
     (cluster, operator_namespace): (&str, &str),
 ) -> Result<Exit, Problem> {
     let of = asked.named(cluster);
-    // Whoever has mistaken the name hears so, and not the operator's sentence.
+    // Report a mistyped name as "not found" instead of as an operator error.
     world.cluster(of).await?;
     let Told { leader: _, text } = ask(world, of, operator_namespace).await?;
     if asked.is_json() {
@@ -54,7 +55,7 @@ pub(crate) async fn run(
     Ok(Exit::Done)
 }
 
-/// Asks the operator that leads.
+/// Runs `katazuke explain` in the leading operator's Pod, with a timeout.
 pub(crate) async fn ask(
     world: &impl World,
     of: Named<'_>,
@@ -67,7 +68,7 @@ pub(crate) async fn ask(
     match timeout(PATIENCE, ask_leader(world, of, lease)).await {
         Ok(told) => told,
         Err(_) => Err(Problem::failed(format!(
-            "the operator in {operator_namespace} did not answer within {} s",
+            "the operator in namespace {operator_namespace} did not respond within {} s",
             PATIENCE.as_secs()
         ))),
     }
@@ -86,7 +87,7 @@ async fn ask_leader(world: &impl World, of: Named<'_>, lease: Named<'_>) -> Resu
         .exec(container, &command, Input::Nothing, &mut answer)
         .await?;
     if ended.code != 0 {
-        let why = format!("the operator {leader}: {}", ended.stderr);
+        let why = format!("operator Pod {leader}: {}", ended.stderr);
         return Err(Problem::failed(why));
     }
     let text = String::from_utf8_lossy(&answer).into_owned();

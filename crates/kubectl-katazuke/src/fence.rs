@@ -1,6 +1,6 @@
-//! `fence` and `unfence`: one name more or less in the annotation that keeps
-//! instances out of service; the names of others stay. When an instance may leave is
-//! the operator's to say, and it says it in the status.
+//! `fence` and `unfence`: add an instance to the fence annotation or remove it, keeping other
+//! entries. The operator decides when it is safe to stop the instance and reports progress in the
+//! status.
 
 use api::MySQLCluster;
 use kube::ResourceExt;
@@ -14,12 +14,12 @@ use crate::exit::Exit;
 use crate::instance::instance_of;
 use crate::world::World;
 
-/// What is wanted of the instance.
+/// The desired state of the instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Wanted {
-    /// Its mysqld is stopped, and all else stays.
+    /// mysqld is stopped; the Pod and PVC are kept.
     Fenced,
-    /// It is as any other.
+    /// The instance runs normally.
     Serving,
 }
 
@@ -34,7 +34,7 @@ pub(crate) async fn run(
     let resource = world.cluster(of).await?;
     let mut names = fenced(&resource);
     let sentence = match (wanted, names.contains(&instance)) {
-        (Wanted::Fenced, true) => format!("{instance} was fenced already\n"),
+        (Wanted::Fenced, true) => format!("{instance} is already fenced\n"),
         (Wanted::Fenced, false) => {
             may_be_fenced(&resource, instance)?;
             names.push(instance);
@@ -44,18 +44,18 @@ pub(crate) async fn run(
         (Wanted::Serving, true) => {
             names.retain(|name| *name != instance);
             world.patch(of, &patch(&resource, &names)).await?;
-            format!("{instance} is fenced no more, and comes back as one that was away\n")
+            format!("{instance} is unfenced and will rejoin the cluster\n")
         }
         (Wanted::Serving, false) => {
             instance_of(&resource, instance)?;
-            format!("{instance} was not fenced\n")
+            format!("{instance} is not fenced\n")
         }
     };
     say(out, &sentence).await?;
     Ok(Exit::Done)
 }
 
-/// The instances that a person keeps out of service.
+/// Returns the names of the manually fenced instances.
 pub(crate) fn fenced(resource: &MySQLCluster) -> Vec<&str> {
     let text = resource.annotations().get(FENCED);
     text.into_iter()
@@ -64,7 +64,7 @@ pub(crate) fn fenced(resource: &MySQLCluster) -> Vec<&str> {
         .collect()
 }
 
-/// Of the very resource that was read: who changed the names meanwhile is not undone.
+/// Includes `resourceVersion`, so a concurrent change to the annotation is not overwritten.
 fn patch(resource: &MySQLCluster, names: &[&str]) -> serde_json::Value {
     let value = (!names.is_empty()).then(|| names.join(","));
     json!({"metadata": {
@@ -73,14 +73,14 @@ fn patch(resource: &MySQLCluster, names: &[&str]) -> serde_json::Value {
     }})
 }
 
-/// What would never be done is said at once.
+/// Rejects a request that the operator could never carry out.
 fn may_be_fenced(resource: &MySQLCluster, instance: &str) -> Result<(), Problem> {
     instance_of(resource, instance)?;
     if resource.spec.replicas != 1 {
         return Ok(());
     }
     Err(Problem::refused(format!(
-        "{instance} is the only instance of {}, so nobody could take over; spec.offline stops it",
+        "cannot fence {instance}: it is the only instance of {}; set spec.offline to stop it",
         resource.name_any()
     )))
 }
@@ -90,13 +90,17 @@ fn asked_for(resource: &MySQLCluster, instance: &str, namespace: &str) -> String
     let status = resource.status.as_ref();
     let is_primary = status.and_then(|status| status.primary.as_deref()) == Some(instance);
     let when = match resource.spec.paused {
-        true => format!("asked for, and done when {cluster} is paused no more"),
-        false => "asked for".to_owned(),
+        true => format!("Fencing requested, deferred until {cluster} is resumed"),
+        false => "Fencing requested".to_owned(),
     };
-    let first = if is_primary { "hands over and " } else { "" };
+    let first = if is_primary {
+        " after a switchover"
+    } else {
+        ""
+    };
     format!(
-        "{when}: {instance} {first}is taken out of service; its Pod and its volume stay. \
-         To put it back: kubectl katazuke unfence {cluster} {instance} --namespace {namespace}\n\
-         What becomes of it: kubectl katazuke status {cluster} --namespace {namespace}\n"
+        "{when}: {instance} will be taken out of service{first}. Its Pod and PVC are kept.\n\
+         To undo: kubectl katazuke unfence {cluster} {instance} --namespace {namespace}\n\
+         Check progress: kubectl katazuke status {cluster} --namespace {namespace}\n"
     )
 }

@@ -1,6 +1,5 @@
-//! `gameday`: runs of game days. Makes one, ends it, and prints what came of it. Never
-//! breaks anything itself, and never allows it: a controller does the one, and the
-//! owners of cluster and namespace do the other.
+//! `gameday`: creates, stops and reports on game day runs. The game day controller injects the
+//! faults, and only if both the cluster and its namespace have opted in.
 
 mod allow;
 mod report;
@@ -37,12 +36,12 @@ pub(crate) async fn run(
     }
 }
 
-/// A run for programs, without what the API server keeps beside it.
+/// Returns a run's name, spec and status, without the other metadata.
 fn told(run: &GameDayRun) -> Value {
     json!({"name": run.name_any(), "spec": run.spec, "status": run.status})
 }
 
-/// Whether it is this run, or one of this GameDay.
+/// Whether `name` identifies this run or its GameDay.
 fn is_meant(run: &GameDayRun, name: &str) -> bool {
     run.name_any() == name || run.spec.game_day.as_deref() == Some(name)
 }

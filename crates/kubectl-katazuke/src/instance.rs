@@ -1,12 +1,11 @@
-//! An instance that a person names: what the status says of it, or a sentence that says
-//! which there are. Never looks for its Pod.
+//! Instance lookup in the cluster status.
 
 use api::{InstanceStatus, MySQLCluster};
 use kube::ResourceExt;
 
 use crate::problem::Problem;
 
-/// The one with this name.
+/// Returns the status of the named instance, or an error that lists the existing ones.
 pub(crate) fn instance_of<'a>(
     resource: &'a MySQLCluster,
     instance: &str,
@@ -21,7 +20,7 @@ pub(crate) fn instance_of<'a>(
             false => names.join(", "),
         };
         Problem::not_there(format!(
-            "{} has no instance {instance}; it has {names}",
+            "{} has no instance {instance}; available: {names}",
             resource.name_any()
         ))
     })

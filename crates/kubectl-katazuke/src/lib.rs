@@ -1,12 +1,11 @@
-//! The kubectl plugin: what a person asks of a cluster, and the few things that
-//! they may tell it. Reads and changes the resource through the API server, and
-//! reads archives and explanations, and speaks to MySQL, by exec in a Pod, so nobody
-//! needs more rights than Kubernetes gives them. Never dials anything but the API
-//! server, never writes `status`, and drops nothing without `--yes`.
+//! The kubectl plugin for inspecting and operating MySQL clusters.
 //!
-//! Everything that is printed is made by functions of values ([`text`]); what is
-//! outside is behind [`world::World`], so that the transcripts in
-//! docs/kubectl-plugin.md are tests.
+//! It connects only to the API server and reaches agents, the operator and MySQL through exec, so
+//! Kubernetes RBAC governs all access. It does not write `status`, and subcommands that delete data
+//! require `--yes`.
+//!
+//! Formatting is pure ([`text`]) and I/O goes through the `Backend` trait, which lets the
+//! transcripts in docs/kubectl-plugin.md run as tests.
 
 pub mod cli;
 mod command;
@@ -44,9 +43,9 @@ pub use problem::Problem;
 use cli::Cli;
 use exit::Exit;
 
-/// The program.
+/// Runs the plugin with the process's arguments.
 pub fn main() -> ExitCode {
-    // kube asks for the process's provider; set twice is the same one.
+    // kube needs a process-wide crypto provider. An error means that it is already installed.
     let _same = rustls::crypto::ring::default_provider().install_default();
     let cli = Cli::parse();
     let done = match tokio::runtime::Builder::new_current_thread()
@@ -55,11 +54,13 @@ pub fn main() -> ExitCode {
     {
         Ok(runtime) => {
             let done = runtime.block_on(connected(&cli));
-            // Whoever waits for a key on standard input is not waited for.
+            // Do not wait for a thread that is blocked reading standard input.
             runtime.shutdown_background();
             done
         }
-        Err(error) => Err(Problem::failed(format!("no runtime: {error}"))),
+        Err(error) => Err(Problem::failed(format!(
+            "failed to start the async runtime: {error}"
+        ))),
     };
     match done {
         Ok(exit) => exit.into(),

@@ -1,6 +1,5 @@
-//! `logs`: what the operators wrote about a cluster and what its instances wrote,
-//! agent and mysqld, as one story in order of time. Reads logs by the API server,
-//! and says whose it could not read.
+//! `logs`: merges a cluster's operator, agent and mysqld logs by timestamp, and reports any logs
+//! that could not be read.
 
 pub(crate) mod line;
 
@@ -18,15 +17,15 @@ use crate::text::{Hue, table};
 use crate::world::{Container, Kind, LogAsked, World};
 use line::Line;
 
-/// The operator's Pods, as `deploy/` labels them.
+/// Selects the operator's Pods. Must match the labels in `deploy/`.
 pub(crate) const OPERATORS: &str =
     "app.kubernetes.io/name=katazuke,app.kubernetes.io/component=operator";
-/// Of each container.
+/// The limit per container.
 pub(crate) const LINES_MAX: i64 = 10_000;
-/// The container of an instance that writes.
+/// The container that runs the agent and mysqld.
 pub(crate) const MYSQLD: &str = "mysqld";
 
-/// A log that is to be read.
+/// A container whose log is read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Source {
     pub(crate) namespace: String,
@@ -66,7 +65,7 @@ pub(crate) async fn run(
     match unread.is_empty() {
         true => Ok(Exit::Done),
         false => Err(Problem::failed(format!(
-            "not everything was read: {}",
+            "the logs are incomplete: {}",
             unread.join("; ")
         ))),
     }
@@ -82,7 +81,7 @@ impl Source {
     }
 }
 
-/// Whoever is asked for; all when nobody is.
+/// Returns the containers selected by `--instance` and `--operator`, or all of them by default.
 async fn sources(
     asked: &Asked<'_>,
     world: &impl World,
@@ -117,7 +116,7 @@ async fn sources(
     sources
 }
 
-/// By name, in order.
+/// Returns the sorted names of the matching Pods.
 async fn pods(world: &impl World, namespace: &str, selector: &str) -> Result<Vec<String>, Problem> {
     let pods = world.objects(Kind::Pod, namespace, selector).await?;
     let mut names: Vec<String> = pods.iter().map(name).collect();
@@ -125,7 +124,7 @@ async fn pods(world: &impl World, namespace: &str, selector: &str) -> Result<Vec
     Ok(names)
 }
 
-/// An object's name.
+/// Returns `metadata.name`.
 pub(crate) fn name(object: &Value) -> String {
     let name = object.pointer("/metadata/name").and_then(Value::as_str);
     name.unwrap_or_default().to_owned()
@@ -141,7 +140,7 @@ fn read(asked: &Asked<'_>, cluster: &str, source: &Source, text: &str) -> Vec<Li
 
 fn text(asked: &Asked<'_>, lines: &[Line]) -> String {
     if lines.is_empty() {
-        return "nothing was written\n".to_owned();
+        return "No log entries found\n".to_owned();
     }
     let rows = lines.iter().map(|line| {
         let at = line.at.map_or("–".to_owned(), |at| format!("{at:.3}"));
@@ -161,11 +160,12 @@ fn text(asked: &Asked<'_>, lines: &[Line]) -> String {
     painted.collect()
 }
 
-/// `90s`, `30m`, `2h`, `1d`, in seconds.
+/// Parses a duration such as `90s`, `30m`, `2h` or `1d` into seconds.
 pub(crate) fn since(text: &str) -> Result<i64, String> {
     let seconds = api::period_seconds(text).and_then(|seconds| i64::try_from(seconds).ok());
     let seconds = seconds.filter(|seconds| *seconds > 0);
-    seconds.ok_or_else(|| format!("`{text}` is no duration: 90s, 30m, 2h, 1d"))
+    seconds
+        .ok_or_else(|| format!("invalid duration `{text}`; use a value such as 90s, 30m, 2h or 1d"))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! `kubectl katazuke`: see the library. No logic.
+//! Entry point of `kubectl katazuke`.
 
 use std::process::ExitCode;
 

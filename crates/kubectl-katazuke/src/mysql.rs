@@ -1,7 +1,7 @@
-//! `mysql`: MySQL's client as the application, or as the administrator, in the Pod of an
-//! instance, by exec of the agent's program. Statements go by standard input: what is an
-//! argument of an exec stands in the API server's audit log. The password never leaves the
-//! Pod.
+//! `mysql`: runs the MySQL client in an instance's Pod through the agent binary.
+//!
+//! Statements are sent on standard input, because exec arguments appear in the API server's audit
+//! log. The password never leaves the Pod.
 
 mod rows;
 
@@ -17,7 +17,7 @@ use crate::instance::instance_of;
 use crate::tail::mysqld;
 use crate::world::{Ended, Input, World};
 
-/// The client takes a password so, and it would stand in the audit log.
+/// Client options that supply a password, which would appear in the audit log.
 const REFUSED: [&str; 3] = ["-p", "--pass", "--login-path"];
 
 pub(crate) async fn run(
@@ -35,14 +35,14 @@ pub(crate) async fn run(
     if let Some(argument) = arguments.iter().find(|argument| is_refused(argument)) {
         let name = argument.split('=').next().unwrap_or_default();
         return Err(Problem::refused(format!(
-            "{name} is not handed on: what is an argument here stands in the audit log; \
-             the application's password is known in the Pod"
+            "{name} is not allowed because client arguments appear in the API server's audit \
+             log; the password is supplied automatically in the Pod"
         )));
     }
     let interactive = execute.is_none() && world.has_terminal();
     if interactive && asked.is_json() {
         return Err(Problem::refused(
-            "rows are printed as JSON of a statement: --execute, or standard input",
+            "--output json requires --execute or statements on standard input",
         ));
     }
     let resource = world.cluster(asked.named(cluster)).await?;
@@ -59,7 +59,10 @@ pub(crate) async fn run(
     command.extend(arguments.iter().map(String::as_str));
     let container = mysqld(asked, &instance);
     if interactive {
-        eprintln!("{instance} of {cluster} in {}", asked.namespace);
+        eprintln!(
+            "Connecting to {instance} of cluster {cluster} in namespace {}",
+            asked.namespace
+        );
         let ended = world.exec_on_terminal(container, &command).await?;
         return ended_as(&instance, ended);
     }
@@ -74,8 +77,9 @@ pub(crate) async fn run(
     let mut answer = Vec::new();
     let ended = world.exec(container, &command, input, &mut answer).await?;
     let exit = ended_as(&instance, ended)?;
-    let results = rows::read(&String::from_utf8_lossy(&answer))
-        .ok_or_else(|| Problem::failed(format!("{instance} answered something that is no rows")))?;
+    let results = rows::read(&String::from_utf8_lossy(&answer)).ok_or_else(|| {
+        Problem::failed(format!("failed to parse the result set from {instance}"))
+    })?;
     say_json(out, &results).await?;
     Ok(exit)
 }
@@ -84,7 +88,7 @@ fn is_refused(argument: &str) -> bool {
     REFUSED.iter().any(|refused| argument.starts_with(refused))
 }
 
-/// The primary, unless something else is asked for.
+/// Selects the primary, unless `--instance` or `--replica` is given.
 fn choose(resource: &MySQLCluster, asks: &Client) -> Result<String, Problem> {
     let Client {
         cluster,
@@ -102,24 +106,24 @@ fn choose(resource: &MySQLCluster, asks: &Client) -> Result<String, Problem> {
         let found = instances.find(|instance| instance.role == Some(Role::Replica));
         return found.map(|instance| instance.name).ok_or_else(|| {
             Problem::not_there(format!(
-                "{cluster} has no replica that serves reads; name one with --instance"
+                "{cluster} has no replica that serves reads; select one with --instance"
             ))
         });
     }
     status.primary.ok_or_else(|| {
         let why = status.why.unwrap_or_default();
         Problem::not_there(format!(
-            "{cluster} has no primary ({why}); name an instance with --instance"
+            "{cluster} has no primary ({why}); select an instance with --instance"
         ))
     })
 }
 
-/// The client's own exit code, with what it said.
+/// Passes on the client's exit code and standard error.
 fn ended_as(instance: &str, Ended { code, stderr }: Ended) -> Result<Exit, Problem> {
     let said = match (code, stderr.contains("unrecognized subcommand")) {
         (2, true) => format!(
-            "the agent of {instance} is older than this command; it is there after the \
-             next restart of the Pod"
+            "the agent on {instance} is too old for this command; it is upgraded the next time \
+             the Pod restarts"
         ),
         (_, _) => stderr,
     };

@@ -1,4 +1,4 @@
-//! `pause` and `resume`: `spec.paused`, and nothing else.
+//! `pause` and `resume`: set `spec.paused`.
 
 use serde_json::json;
 use tokio::io::AsyncWrite;
@@ -8,12 +8,12 @@ use crate::command::{Asked, say};
 use crate::exit::Exit;
 use crate::world::World;
 
-/// What is wanted of the operator.
+/// The desired reconciliation state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Wanted {
-    /// It observes and reports.
+    /// The operator observes the cluster and reports its status.
     Paused,
-    /// It acts.
+    /// The operator reconciles the cluster.
     Acting,
 }
 
@@ -33,13 +33,13 @@ pub(crate) async fn run(
     }
     let sentence = match (wanted, is_paused) {
         (Wanted::Paused, false) => format!(
-            "{cluster} is paused: nothing is done to it, no failover either, until: \
-             kubectl katazuke resume {cluster} --namespace {}\n",
+            "{cluster} is paused: reconciliation and automatic failover are disabled. To \
+             resume: kubectl katazuke resume {cluster} --namespace {}\n",
             asked.namespace
         ),
-        (Wanted::Paused, true) => format!("{cluster} was paused already\n"),
-        (Wanted::Acting, true) => format!("{cluster} is acted on again\n"),
-        (Wanted::Acting, false) => format!("{cluster} was not paused\n"),
+        (Wanted::Paused, true) => format!("{cluster} is already paused\n"),
+        (Wanted::Acting, true) => format!("{cluster} is resumed\n"),
+        (Wanted::Acting, false) => format!("{cluster} is not paused\n"),
     };
     say(out, &sentence).await?;
     Ok(Exit::Done)

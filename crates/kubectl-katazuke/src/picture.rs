@@ -1,35 +1,35 @@
-//! What the operator explains, read again: the words of the picture above the line
-//! (`core::notation`), and what is made of it below. Words that are not known here
-//! are passed over, for the operator may be newer. Pure; never decides anything.
+//! Parses the output of `katazuke explain`: the observed state (`core::notation`) above the
+//! separator and the outcome below it. Unknown tokens are ignored, because the operator may be
+//! newer than the plugin.
 
-/// Between what is seen and what is made of it.
+/// Separates the observed state from the outcome.
 pub(crate) const LINE: &str = "---\n";
 
-/// The answer of `explain`, taken apart.
+/// The parsed output of `explain`.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Picture<'a> {
-    /// When it was seen, as it stands there.
+    /// The observation time, unparsed.
     pub(crate) at: Option<&'a str>,
-    /// The durable record.
+    /// The HA record.
     pub(crate) record: Words<'a>,
-    /// Each instance by its name, in order.
+    /// The name and state of each instance, in order.
     pub(crate) instances: Vec<(&'a str, Words<'a>)>,
-    /// The situation in one word.
+    /// The name of the situation.
     pub(crate) situation: &'a str,
-    /// What is done next, or what forbids it.
+    /// The operator's next action, or the reason it is waiting.
     pub(crate) next: &'a str,
 }
 
-/// The words of one line.
+/// The tokens of one line.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Words<'a> {
     words: Vec<&'a str>,
-    /// What stands behind a `#`.
+    /// The comment after `#`.
     pub(crate) remark: Option<&'a str>,
 }
 
 impl<'a> Words<'a> {
-    /// A quoted sentence is one word, whatever is in it.
+    /// Splits at whitespace outside double quotes.
     fn read(text: &'a str) -> Self {
         let mut words = Vec::new();
         let mut rest = text.trim();
@@ -61,7 +61,7 @@ impl<'a> Words<'a> {
         self.words.contains(&word)
     }
 
-    /// Of `key=value`, the value.
+    /// Returns the value of a `key=value` token.
     pub(crate) fn value(&self, key: &str) -> Option<&'a str> {
         let mut words = self.words.iter();
         words.find_map(|word| word.strip_prefix(key)?.strip_prefix('='))
@@ -73,7 +73,7 @@ impl<'a> Words<'a> {
 }
 
 impl<'a> Picture<'a> {
-    /// Reads what the operator said; nothing of it is required to be there.
+    /// Parses the operator's output. Every part is optional.
     pub(crate) fn read(text: &'a str) -> Self {
         let (above, below) = text.split_once(LINE).unwrap_or((text, ""));
         let (judged, next) = below.split_once('\n').unwrap_or((below, ""));
@@ -103,7 +103,7 @@ impl<'a> Picture<'a> {
         picture
     }
 
-    /// The instances that the record names, as (ordinal, server): `0/c/i4`.
+    /// Returns the (ordinal, server UUID) of each HA record member, written as in `0/c/i4`.
     pub(crate) fn members(&self) -> Vec<(&'a str, &'a str)> {
         let named = [self.record.value("primary"), self.record.value("ackers")];
         let members = named.into_iter().flatten().flat_map(|list| list.split(','));
@@ -116,7 +116,7 @@ impl<'a> Picture<'a> {
     }
 }
 
-/// `<cluster>-<ordinal>`; the other lines begin with one plain word.
+/// Matches `<cluster>-<ordinal>`. Other lines start with a keyword.
 fn is_instance(name: &str) -> bool {
     name.rsplit_once('-').is_some_and(|(_, ordinal)| {
         !ordinal.is_empty() && ordinal.chars().all(|c| c.is_ascii_digit())

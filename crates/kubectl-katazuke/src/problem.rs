@@ -1,27 +1,27 @@
-//! What kept a command from being done, as a sentence that says what to do.
+//! The plugin's error type.
 
 use crate::exit::Exit;
 
-/// Nothing was done, or not all of it.
+/// A user-facing error message with its exit code.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{sentence}")]
+#[error("{message}")]
 pub struct Problem {
     exit: Exit,
-    sentence: String,
+    message: String,
 }
 
 impl Problem {
-    /// Something did not work.
+    /// An operation failed.
     pub fn failed(sentence: impl Into<String>) -> Self {
         Self::new(Exit::Failed, sentence)
     }
 
-    /// Nobody has, or has to have, what was named.
+    /// The named object does not exist.
     pub fn not_there(sentence: impl Into<String>) -> Self {
         Self::new(Exit::NotThere, sentence)
     }
 
-    /// It has to be said more exactly.
+    /// The request is invalid, ambiguous or unconfirmed.
     pub fn refused(sentence: impl Into<String>) -> Self {
         Self::new(Exit::Refused, sentence)
     }
@@ -29,11 +29,11 @@ impl Problem {
     pub(crate) fn new(exit: Exit, sentence: impl Into<String>) -> Self {
         Self {
             exit,
-            sentence: sentence.into(),
+            message: sentence.into(),
         }
     }
 
-    /// The exit code that says so.
+    /// Returns the exit status for this error.
     pub fn exit(&self) -> Exit {
         self.exit
     }

@@ -1,6 +1,5 @@
-//! `rebuild`: the consent by which an instance is made anew on another volume,
-//! with the uid of the volume that it gives up, so that nobody has to look it up.
-//! Whether it may be done now is the operator's to say.
+//! `rebuild`: sets the annotation that approves re-cloning an instance onto a new PVC, filling in
+//! the UID of the current PVC. The operator decides when it is safe to proceed.
 
 use kube::ResourceExt;
 use serde_json::json;
@@ -12,7 +11,7 @@ use crate::exit::Exit;
 use crate::instance::instance_of;
 use crate::world::World;
 
-/// As the operator reads it.
+/// Must match the annotation that the operator reads.
 const ANNOTATION: &str = "mysql.katazuke.dev/rebuild";
 
 pub(crate) async fn run(
@@ -27,7 +26,8 @@ pub(crate) async fn run(
     let found = instance_of(&resource, instance)?;
     if status.and_then(|status| status.primary.as_deref()) == Some(instance) {
         return Err(Problem::refused(format!(
-            "{instance} is the primary; first hand over: kubectl katazuke switchover {cluster} --id <an id of your own> --namespace {}",
+            "cannot rebuild {instance} while it is the primary; first run: kubectl katazuke \
+             switchover {cluster} --id <unique-id> --namespace {}",
             of.namespace
         )));
     }
@@ -36,28 +36,30 @@ pub(crate) async fn run(
         .iter()
         .find(|claim| Some(claim.name_any()) == found.volume);
     let Some(uid) = claim.and_then(ResourceExt::uid) else {
-        let volume = found.volume.as_deref().unwrap_or("not known");
+        let volume = found.volume.as_deref().unwrap_or("name unknown");
         return Err(Problem::not_there(format!(
-            "{instance} has no volume to give up: its claim is {volume}"
+            "cannot rebuild {instance}: its PVC ({volume}) was not found"
         )));
     };
     let volume = found.volume.as_deref().unwrap_or_default();
     let how_long = match resource.spec.rebuild.old_volume_kept_for_seconds() {
-        None => "stays, and is yours to delete",
+        None => "is retained until you delete it",
         Some(_) => {
-            "is kept for as long as spec.rebuild.keepOldVolumeFor and keepArchiveFor both say"
+            "is deleted after the longer of spec.rebuild.keepOldVolumeFor and keepArchiveFor"
         }
     };
     say(
         out,
         &format!(
-            "{instance} is made anew on another volume, cloned from the others; its claim {volume} {how_long}\n"
+            "Rebuilding re-clones {instance} onto a new PVC. The old PVC {volume} {how_long}.\n\
+             Warning: data that exists only on {volume} is permanently lost when it is deleted.\n"
         ),
     )
     .await?;
     if !yes {
         return Err(Problem::refused(format!(
-            "nothing was asked for; to do it: kubectl katazuke rebuild {cluster} {instance} --namespace {} --yes",
+            "no rebuild was requested; to confirm, run: kubectl katazuke rebuild {cluster} \
+             {instance} --namespace {} --yes",
             of.namespace
         )));
     }
@@ -67,7 +69,8 @@ pub(crate) async fn run(
     say(
         out,
         &format!(
-            "asked for. What becomes of it: kubectl katazuke status {cluster} --namespace {}\n",
+            "Rebuild requested. Check progress: kubectl katazuke status {cluster} --namespace \
+             {}\n",
             of.namespace
         ),
     )

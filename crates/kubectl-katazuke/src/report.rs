@@ -1,6 +1,5 @@
-//! `report`: everything that somebody who is asked for help wants to see of a
-//! cluster, in one file. Says what is in it, what could not be had, and why. Holds no
-//! value of a Secret: none is read, and what is read goes through `redact`.
+//! `report`: writes a support bundle and lists its contents and any collection errors. It reads no
+//! Secrets, and collected data passes through `redact`.
 
 mod gather;
 mod redact;
@@ -19,22 +18,23 @@ use crate::text::{size, table};
 use crate::world::{Kind, World};
 
 const BEWARE: &str = "\
-No Secret was read. Left out are the values of environments, annotations of others, arguments of\n\
-others' containers, and what looks like a password, key or token. Sentences of MySQL may quote\n\
-data: look through it before you send it.\n";
+No Secrets were read. Environment values, third-party annotations and container arguments, and\n\
+anything resembling a password, key or token were redacted. MySQL messages may contain data:\n\
+review the bundle before sharing it.\n";
 
-/// Files, and what is not among them.
+/// The collected files and collection errors.
 #[derive(Debug, Default)]
 pub(crate) struct Bundle {
-    /// Name and text.
+    /// File names and contents.
     files: Vec<(String, String)>,
-    /// Name, and why it could not be had.
+    /// File names and the errors that prevented collecting them.
     missing: Vec<(String, String)>,
 }
 
 #[derive(Debug, Serialize)]
 struct Told<'a> {
     file: &'a str,
+    #[serde(rename = "holds")]
     holds: Vec<Held<'a>>,
     missing: Vec<Missing<'a>>,
 }
@@ -58,7 +58,7 @@ pub(crate) async fn run(
     (cluster, to, operator_namespace): (&str, Option<&str>, &str),
 ) -> Result<Exit, Problem> {
     let of = asked.named(cluster);
-    // As it is: one that we cannot read is worth a report, too.
+    // Read untyped, so that a resource that fails to deserialize can still be reported.
     let resources = world.objects(Kind::Cluster, of.namespace, "").await?;
     if !resources
         .iter()
@@ -66,7 +66,7 @@ pub(crate) async fn run(
     {
         let namespace = of.namespace;
         return Err(Problem::not_there(format!(
-            "there is no MySQLCluster {cluster} in {namespace}"
+            "MySQLCluster {cluster} not found in namespace {namespace}"
         )));
     }
     let mut bundle = gather::all(asked, world, (cluster, operator_namespace)).await;
@@ -77,7 +77,7 @@ pub(crate) async fn run(
     let folder = format!("{cluster}-report");
     let file = to.map_or_else(|| format!("{folder}.tar.gz"), str::to_owned);
     let packed = pack(&folder, &bundle.files)
-        .map_err(|error| Problem::failed(format!("packing {file}: {error}")))?;
+        .map_err(|error| Problem::failed(format!("failed to create {file}: {error}")))?;
     world.write_new(&file, &packed)?;
     if asked.is_json() {
         say_json(out, &told(&file, &bundle)).await?;
@@ -116,7 +116,7 @@ fn text(bundle: &Bundle) -> String {
     );
     let mut text = table(&rows);
     if !missing.is_empty() {
-        text.push_str("\ncould not be had\n");
+        text.push_str("\nNot collected:\n");
         let rows: Vec<Vec<String>> = missing
             .iter()
             .map(|(name, why)| row(name, why.clone()))
@@ -128,7 +128,7 @@ fn text(bundle: &Bundle) -> String {
     text
 }
 
-/// A folder, so that unpacking does not litter.
+/// Builds a gzipped tar archive with all files in one top-level directory.
 fn pack(folder: &str, files: &[(String, String)]) -> std::io::Result<Vec<u8>> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH);
     let now = now.map_or(0, |since| since.as_secs());

@@ -1,7 +1,7 @@
-//! `status`: one screen from the resource, made by a function of it. What it
-//! says is as old as the last change of the status. What changes with every
-//! transaction is not in that: the operator that leads is asked for lag and the next
-//! step, and where it does not answer, that is said and nothing is missing but these.
+//! `status`: summarizes the MySQLCluster's status.
+//!
+//! Replication lag and the next action change too often to be stored there, so they come from the
+//! leading operator. If it is unreachable, only these two are reported as unavailable.
 
 use api::{Change, HaRecord, InstanceStatus, MySQLCluster, MySQLClusterStatus, RetainedVolume};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
@@ -36,7 +36,7 @@ pub(crate) async fn run(
     })
 }
 
-/// As kstatus reads it: also about this very spec.
+/// Like kstatus, requires the status to describe the current generation.
 fn is_ready(resource: &MySQLCluster) -> bool {
     let Some(status) = &resource.status else {
         return false;
@@ -53,7 +53,7 @@ fn screen(resource: &MySQLCluster, told: &Result<Told, Problem>, colour: Colour)
     );
     let Some(status) = &resource.status else {
         return format!(
-            "{name} in {namespace}: no operator has said anything about it yet; is one running? \
+            "{name} in {namespace} has no status yet. Check that the operator is running: \
              kubectl get deployment --all-namespaces -l app.kubernetes.io/name=katazuke\n"
         );
     };
@@ -69,7 +69,7 @@ fn screen(resource: &MySQLCluster, told: &Result<Told, Problem>, colour: Colour)
     line("why", &or_dash(status.why.as_deref()));
     line("primary", &or_dash(status.primary.as_deref()));
     if let Some(record) = &status.ha {
-        line("record", &record_words(&name, record));
+        line("HA record", &record_words(&name, record));
     }
     for (what, change) in [
         ("failover", &status.last_failover),
@@ -85,10 +85,7 @@ fn screen(resource: &MySQLCluster, told: &Result<Told, Problem>, colour: Colour)
     let picture = told.as_ref().map(|told| Picture::read(&told.text));
     match &picture {
         Ok(picture) => line("next", &or_dash(Some(&picture.next.replace('\n', "; ")))),
-        Err(why) => line(
-            "lag",
-            &format!("not known, and what is next neither: {why}"),
-        ),
+        Err(why) => line("lag", &format!("unavailable, as is the next action: {why}")),
     }
     text.push('\n');
     text.push_str(&table(&instances(&status.instances, picture.as_ref().ok())));
@@ -98,7 +95,7 @@ fn screen(resource: &MySQLCluster, told: &Result<Told, Problem>, colour: Colour)
     text
 }
 
-/// They cost money, and nothing else on this screen shows them.
+/// Lists retained PVCs, which cost money and appear nowhere else in the output.
 fn kept(volumes: &[RetainedVolume]) -> String {
     let lines = volumes.iter().map(|volume| {
         let RetainedVolume {
@@ -108,10 +105,10 @@ fn kept(volumes: &[RetainedVolume]) -> String {
             delete_after,
         } = volume;
         let until = delete_after.as_ref().map_or_else(
-            || "until somebody deletes it".to_owned(),
+            || "until you delete it".to_owned(),
             |at| format!("until {}", at.0),
         );
-        format!("{name} is kept {until}: {reason}\n")
+        format!("PVC {name} is retained {until}: {reason}\n")
     });
     let lines: String = lines.collect();
     match lines.is_empty() {
@@ -133,7 +130,7 @@ fn hue(resource: &MySQLCluster) -> Hue {
     }
 }
 
-/// A status that is about another spec than the one that is asked for.
+/// Returns a note if the status does not describe the current generation.
 fn staleness(resource: &MySQLCluster, status: &MySQLClusterStatus) -> String {
     let (Some(wanted), seen) = (resource.metadata.generation, status.observed_generation) else {
         return String::new();
@@ -141,9 +138,12 @@ fn staleness(resource: &MySQLCluster, status: &MySQLClusterStatus) -> String {
     match seen {
         Some(seen) if seen == wanted => String::new(),
         Some(seen) => {
-            format!(" (of generation {seen}; the spec is {wanted}: not seen by an operator yet)")
+            format!(
+                " (observed generation {seen}; the operator has not processed generation \
+                 {wanted} yet)"
+            )
         }
-        None => " (of no generation of the spec yet)".to_owned(),
+        None => " (the operator has not processed the spec yet)".to_owned(),
     }
 }
 
@@ -157,7 +157,7 @@ fn record_words(cluster: &str, record: &HaRecord) -> String {
         .transition
         .as_ref()
         .map_or_else(String::new, |change| {
-            format!("; {} {} is at {}", change.kind, change.id, change.step)
+            format!("; {} {} is at step {}", change.kind, change.id, change.step)
         });
     let HaRecord {
         epoch, version, k, ..
@@ -169,7 +169,7 @@ fn change_words(change: &Change) -> String {
     let gap = change
         .write_gap_milliseconds
         .map_or_else(String::new, |gap| {
-            format!(", writes away for {}.{:02} s", gap / 1000, gap % 1000 / 10)
+            format!(", write downtime {}.{:02} s", gap / 1000, gap % 1000 / 10)
         });
     let Change {
         at,
@@ -182,7 +182,7 @@ fn change_words(change: &Change) -> String {
 }
 
 fn instances(all: &[InstanceStatus], picture: Option<&Picture<'_>>) -> Vec<Vec<String>> {
-    let head = ["INSTANCE", "ROLE", "SITUATION", "LAG", "VOLUME", "ARCHIVES"];
+    let head = ["INSTANCE", "ROLE", "SITUATION", "LAG", "PVC", "ROLLBACKS"];
     let lag = |name: &str| {
         let mut seen = picture.into_iter().flat_map(|picture| &picture.instances);
         let (_, words) = seen.find(|(seen, _)| *seen == name)?;
@@ -212,7 +212,7 @@ fn messages(all: &[InstanceStatus]) -> String {
     told.collect()
 }
 
-/// Conditions that are not as they are when all is well.
+/// Lists the conditions whose status differs from that of a healthy cluster.
 fn not_as_wanted(conditions: &[Condition]) -> String {
     let bad = conditions.iter().filter(|condition| {
         let wanted = match api::is_wanted_false(&condition.type_) {

@@ -1,5 +1,5 @@
-//! `switchover`: the annotation by which a planned change of the primary is
-//! asked for. What becomes of it is said by status and events.
+//! `switchover`: sets the annotation that requests a planned change of primary. The operator
+//! reports the result in the status and events.
 
 use api::MySQLCluster;
 use kube::ResourceExt;
@@ -31,15 +31,15 @@ pub(crate) async fn run(
     world.patch(of, &patch).await?;
     let to = to.unwrap_or("the best replica");
     let sentence = format!(
-        "asked for: request {id}, the primary of {cluster} is to be {to}. What becomes of it: \
-         kubectl katazuke status {cluster} --namespace {}\n",
+        "Switchover {id} of {cluster} to {to} requested. Check progress: kubectl katazuke \
+         status {cluster} --namespace {}\n",
         asked.namespace
     );
     say(out, &sentence).await?;
     Ok(Exit::Done)
 }
 
-/// What would be refused, or never be done, is said at once.
+/// Rejects a request that the operator would refuse or ignore.
 fn may_be_asked(
     resource: &MySQLCluster,
     (to, id): (Option<&str>, &str),
@@ -48,29 +48,32 @@ fn may_be_asked(
     let name = resource.name_any();
     let is_word = !id.chars().any(|c| c.is_whitespace() || c == '=');
     if id.is_empty() || !is_word {
-        let why = "an id is one word without =, such as maintenance-1; where the primary is to go is said by --to";
+        let why = "--id must be one word without '=', such as maintenance-1; select the new primary \
+             with --to";
         return Err(Problem::refused(why));
     }
     let status = resource.status.as_ref();
     let record = status.and_then(|status| status.ha.as_ref());
     let mut handled = record.iter().flat_map(|ha| &ha.handled_requests);
     if handled.any(|handled| handled.split(' ').next() == Some(id)) {
-        let why = format!("request {id} was dealt with before; take another --id");
+        let why = format!("request {id} was already processed; use a different --id");
         return Err(Problem::refused(why));
     }
     if resource.spec.paused {
         return Err(Problem::refused(format!(
-            "{name} is paused; first: kubectl katazuke resume {name} --namespace {namespace}"
+            "{name} is paused; first run: kubectl katazuke resume {name} --namespace \
+             {namespace}"
         )));
     }
     let Some(to) = to else { return Ok(()) };
     instance_of(resource, to)?;
     if status.and_then(|status| status.primary.as_deref()) == Some(to) {
-        return Err(Problem::refused(format!("{to} is the primary already")));
+        return Err(Problem::refused(format!("{to} is already the primary")));
     }
     if fenced(resource).contains(&to) {
         return Err(Problem::refused(format!(
-            "{to} is fenced; first: kubectl katazuke unfence {name} {to} --namespace {namespace}"
+            "{to} is fenced; first run: kubectl katazuke unfence {name} {to} --namespace \
+             {namespace}"
         )));
     }
     Ok(())

@@ -1,5 +1,5 @@
-//! `tail`: transactions that were undone and are archived. Which there are is in
-//! the status; what is in one is read by exec of the agent's program in the Pod.
+//! `rolled-back` (alias `tail`): manages archives of rolled-back transactions. The status lists the
+//! newest ones; their contents are read by running the agent binary in the Pod.
 
 mod drop;
 mod list;
@@ -37,14 +37,14 @@ pub(crate) async fn run(
     }
 }
 
-/// One archive of one instance.
+/// Identifies an archive on an instance.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Chosen {
     instance: String,
     id: String,
 }
 
-/// The one that is meant; where that is not said whole, the only one there is.
+/// Resolves the selector. A partial selector must match exactly one archive.
 fn choose(asked: &Asked<'_>, resource: &MySQLCluster, which: &Which) -> Result<Chosen, Problem> {
     let status = resource.status.as_ref();
     let Which {
@@ -55,7 +55,7 @@ fn choose(asked: &Asked<'_>, resource: &MySQLCluster, which: &Which) -> Result<C
     if let Some(instance) = instance {
         instance_of(resource, instance)?;
         if let Some(id) = id {
-            // It may be older than those that the status lists.
+            // Do not validate the ID: the status omits older archives.
             let (instance, id) = (instance.clone(), id.clone());
             return Ok(Chosen { instance, id });
         }
@@ -70,21 +70,23 @@ fn choose(asked: &Asked<'_>, resource: &MySQLCluster, which: &Which) -> Result<C
     match (listed.as_slice(), there_are) {
         ([], 0) => {
             let whose = instance.as_deref().unwrap_or(cluster);
-            Err(Problem::not_there(format!("{whose} has no archived tails")))
+            Err(Problem::not_there(format!(
+                "{whose} has no rolled-back transactions"
+            )))
         }
         ([(of, only)], 1) => Ok(Chosen {
             instance: (*of).to_owned(),
             id: only.name.clone(),
         }),
         (_, count) => Err(Problem::refused(format!(
-            "there are {count} archived tails: name instance and id, as listed by \
-             kubectl katazuke tail list {cluster} --namespace {}",
+            "found {count} archives of rolled-back transactions; specify an instance and ID \
+             from: kubectl katazuke rolled-back list {cluster} --namespace {}",
             asked.namespace
         ))),
     }
 }
 
-/// The archives in the status, with their instances.
+/// Returns the archives listed in the status, each with its instance name.
 fn listed(status: Option<&MySQLClusterStatus>) -> impl Iterator<Item = (&str, &Archive)> {
     let instances = status.into_iter().flat_map(|status| &status.instances);
     instances.flat_map(|instance| {
@@ -98,7 +100,7 @@ fn listed(status: Option<&MySQLClusterStatus>) -> impl Iterator<Item = (&str, &A
     })
 }
 
-/// How many each instance has.
+/// Returns the total number of archives per instance.
 fn counts(status: Option<&MySQLClusterStatus>) -> impl Iterator<Item = (&str, u32)> {
     let instances = status.into_iter().flat_map(|status| &status.instances);
     instances.filter_map(|instance| {
@@ -107,14 +109,14 @@ fn counts(status: Option<&MySQLClusterStatus>) -> impl Iterator<Item = (&str, u3
     })
 }
 
-/// The agent's program in the Pod.
+/// Builds a `katazuke agent archive` command line.
 fn program<'a>(asked: &[&'a str]) -> Vec<&'a str> {
     let mut command = vec![layout::AGENT_BIN, "agent", "archive"];
     command.extend(asked);
     command
 }
 
-/// All archives of an instance, from its volume.
+/// Lists all archives on an instance's volume.
 async fn on_volume(
     asked: &Asked<'_>,
     world: &impl World,
@@ -131,7 +133,7 @@ async fn on_volume(
         .await?;
     done(instance, &ended)?;
     serde_json::from_slice(&answer).map_err(|error| {
-        let why = format!("{instance} answered something that is no list of archives: {error}");
+        let why = format!("failed to parse the archive list from {instance}: {error}");
         Problem::failed(why)
     })
 }
@@ -147,7 +149,7 @@ fn done(instance: &str, ended: &Ended) -> Result<(), Problem> {
     Err(Problem::new(exit, format!("{instance}: {stderr}")))
 }
 
-/// Where the agent's program is.
+/// Returns the container that has the agent binary.
 pub(crate) fn mysqld<'a>(asked: &'a Asked<'_>, instance: &'a str) -> Container<'a> {
     Container {
         namespace: &asked.namespace,

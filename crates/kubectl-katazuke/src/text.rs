@@ -1,20 +1,20 @@
-//! Tables, sizes and colours. Pure.
+//! Formatting of tables, sizes and colors.
 
 use std::ffi::OsStr;
 
 use api::Role;
 
-/// Whether to colour.
+/// Whether to color the output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Colour {
-    /// For a terminal.
+    /// Use ANSI colors.
     Yes,
-    /// For a file, a pipe, or somebody who does not want it.
+    /// Print plain text.
     No,
 }
 
 impl Colour {
-    /// `NO_COLOR`, set and not empty, forbids it (no-color.org).
+    /// Enables color on a terminal, unless `NO_COLOR` is set and not empty (no-color.org).
     pub fn of(is_terminal: bool, no_color: Option<&OsStr>) -> Self {
         match (is_terminal, no_color) {
             (true, Some(forbids)) if !forbids.is_empty() => Self::No,
@@ -36,7 +36,7 @@ impl Colour {
     }
 }
 
-/// What a colour means.
+/// Determines the color of highlighted text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Hue {
     Good,
@@ -44,7 +44,7 @@ pub(crate) enum Hue {
     Bad,
 }
 
-/// The role of an instance, in the words of Services and labels.
+/// Returns the role as it is spelled in labels and Service names.
 pub(crate) fn role(role: Role) -> &'static str {
     match role {
         Role::Primary => "primary",
@@ -52,16 +52,19 @@ pub(crate) fn role(role: Role) -> &'static str {
     }
 }
 
-/// What of the durable record everybody wants to know.
+/// Summarizes the HA record.
 pub(crate) fn record(epoch: u64, version: u64, k: u32, ackers: &[String]) -> String {
     let whose = match ackers.is_empty() {
-        true => "nobody".to_owned(),
+        true => "none".to_owned(),
         false => ackers.join(", "),
     };
-    format!("epoch {epoch}, version {version}; a commit waits for {k} of {whose}")
+    format!(
+        "epoch {epoch}, version {version}; required acknowledgements: {k}; semi-sync replicas: \
+         {whose}"
+    )
 }
 
-/// Columns as wide as their widest cell, two blanks between them.
+/// Formats left-aligned columns separated by two spaces.
 pub(crate) fn table(rows: &[Vec<String>]) -> String {
     let columns = rows.iter().map(Vec::len).max().unwrap_or_default();
     let width = |column: usize| {
@@ -81,7 +84,7 @@ pub(crate) fn table(rows: &[Vec<String>]) -> String {
     text
 }
 
-/// `845 B`, `12.4 KiB`.
+/// Formats a byte count, such as `845 B` or `12.4 KiB`.
 pub(crate) fn size(bytes: u64) -> String {
     const UNITS: [&str; 4] = ["KiB", "MiB", "GiB", "TiB"];
     if bytes < 1024 {
@@ -96,7 +99,7 @@ pub(crate) fn size(bytes: u64) -> String {
     format!("{}.{} {}", tenths / 10, tenths % 10, UNITS[unit])
 }
 
-/// A dash where there is nothing.
+/// Replaces a missing or empty value with a dash.
 pub(crate) fn or_dash(text: Option<&str>) -> String {
     text.filter(|text| !text.is_empty())
         .unwrap_or("–")

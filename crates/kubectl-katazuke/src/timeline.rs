@@ -1,6 +1,5 @@
-//! `timeline`: what was told of a cluster, its Pods and its claims, in the order in
-//! which it began. Reads events only, and Kubernetes keeps those for an hour
-//! (kube-apiserver --event-ttl).
+//! `timeline`: lists the events of a cluster, its Pods and its PVCs by first occurrence. Kubernetes
+//! keeps events for an hour by default (`kube-apiserver --event-ttl`).
 
 use k8s_openapi::api::events::v1::Event;
 use k8s_openapi::jiff::Timestamp;
@@ -13,12 +12,12 @@ use crate::exit::Exit;
 use crate::text::{Colour, Hue, table};
 use crate::world::World;
 
-/// One event, however often it was repeated.
+/// An event or a series of repeated events.
 #[derive(Debug, Serialize, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 struct Told {
     at: Option<Timestamp>,
-    /// Where it was repeated: when it was told last.
+    /// The last occurrence of a repeated event.
     last: Option<Timestamp>,
     times: i32,
     object: String,
@@ -34,7 +33,7 @@ pub(crate) async fn run(
     cluster: &str,
 ) -> Result<Exit, Problem> {
     let of = asked.named(cluster);
-    // One that is gone has a story, too.
+    // Do not require the cluster to exist: its events outlive it.
     let told = read_all(&world.events(of).await?, cluster);
     if asked.is_json() {
         say_json(out, &told).await?;
@@ -42,7 +41,7 @@ pub(crate) async fn run(
         let namespace = of.namespace;
         say(
             out,
-            &format!("nothing was told of {cluster} in {namespace} lately\n"),
+            &format!("No recent events for {cluster} in namespace {namespace}\n"),
         )
         .await?;
     } else {
@@ -51,7 +50,7 @@ pub(crate) async fn run(
     Ok(Exit::Done)
 }
 
-/// In the order in which it began.
+/// Returns the cluster's events, sorted by first occurrence.
 fn read_all(events: &[Event], cluster: &str) -> Vec<Told> {
     let about = events.iter().filter(|event| is_about(event, cluster));
     let mut told: Vec<Told> = about.map(read).collect();
@@ -59,12 +58,12 @@ fn read_all(events: &[Event], cluster: &str) -> Vec<Told> {
     told
 }
 
-/// For a report.
+/// Renders the timeline without color, for a support bundle.
 pub(crate) fn story(events: &[Event], cluster: &str) -> String {
     text(Colour::No, &read_all(events, cluster))
 }
 
-/// The resource, one of its instances, or a volume of one.
+/// Whether the event concerns the MySQLCluster or one of its Pods or PVCs.
 pub(crate) fn is_about(event: &Event, cluster: &str) -> bool {
     let Some(object) = &event.regarding else {
         return false;
@@ -111,26 +110,26 @@ fn read(event: &Event) -> Told {
 }
 
 fn text(colour: Colour, told: &[Told]) -> String {
-    let head = ["TIME", "OBJECT", "REASON", "WHAT"];
+    let head = ["TIME", "OBJECT", "REASON", "MESSAGE"];
     let mut rows = vec![head.map(str::to_owned).to_vec()];
-    rows.extend(told.iter().map(|told| {
-        let at = told.at.map_or("–".to_owned(), milliseconds);
-        let again = match (told.times, told.last) {
+    rows.extend(told.iter().map(|entry| {
+        let at = entry.at.map_or("–".to_owned(), milliseconds);
+        let again = match (entry.times, entry.last) {
             (1, _) | (_, None) => String::new(),
             (times, Some(last)) => format!(" ({times} times, last {})", milliseconds(last)),
         };
         vec![
             at,
-            told.object.clone(),
-            told.reason.clone(),
-            format!("{}{again}", told.note),
+            entry.object.clone(),
+            entry.reason.clone(),
+            format!("{}{again}", entry.note),
         ]
     }));
     let lines = table(&rows);
-    // Whole lines: a colour inside a cell would count as its width.
+    // Color whole lines: escape codes inside a cell would count towards its width.
     let mut painted = lines.lines();
     let head = painted.next().unwrap_or_default().to_owned();
-    let rest = painted.zip(told).map(|(line, told)| match told.warning {
+    let rest = painted.zip(told).map(|(line, entry)| match entry.warning {
         true => colour.paint(line, Hue::Worrying),
         false => line.to_owned(),
     });
@@ -138,7 +137,7 @@ fn text(colour: Colour, told: &[Told]) -> String {
     format!("{}\n", all.join("\n"))
 }
 
-/// A failover is over within a second.
+/// Uses millisecond precision, because a failover can take less than a second.
 fn milliseconds(time: Timestamp) -> String {
     format!("{time:.3}")
 }

@@ -1,6 +1,6 @@
-//! `topology`: who replicates from whom, who acknowledges, and how far behind each
-//! is, as a tree. From what the operator that leads saw last; where it does not
-//! answer, what the status says, and why it is no more. Never guesses a source.
+//! `topology`: shows the replication tree with semi-sync replicas and lag, as last observed by the
+//! leading operator. If the operator is unreachable, it falls back to the status, which has no
+//! replication sources or lag.
 
 use api::MySQLCluster;
 use kube::ResourceExt;
@@ -15,8 +15,7 @@ use crate::picture::{Picture, Words};
 use crate::text::{self, or_dash, table};
 use crate::world::World;
 
-/// Words of the picture that say what a server does, or what keeps it from that.
-/// The rest (positions, versions) is `explain`'s.
+/// The snapshot keywords shown in the STATE column. Positions and versions are left to `explain`.
 const TOLD: [&str; 29] = [
     "writes",
     "reads",
@@ -49,21 +48,22 @@ const TOLD: [&str; 29] = [
     "scarce",
 ];
 
-/// The whole answer.
+/// The output of the command.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Topology {
     cluster: String,
     namespace: String,
     situation: String,
-    /// The operator that saw it; none if it is from the status.
+    /// The reporting operator Pod, or `None` if the data comes from the status.
     operator: Option<String>,
     seen_at: Option<String>,
-    /// Why no operator said it.
+    /// The error from querying the operator.
+    #[serde(rename = "unheard")]
     unheard: Option<String>,
     epoch: Option<u64>,
     version: Option<u64>,
-    /// How many acknowledgements a commit waits for.
+    /// The number of acknowledgements that a commit requires.
     k: Option<u32>,
     ackers: Vec<String>,
     next: Option<String>,
@@ -76,10 +76,10 @@ struct Topology {
 struct Node {
     name: String,
     role: Option<String>,
-    /// The instance that it replicates from; a server that is none of the cluster's
-    /// by its uuid.
+    /// The replication source: an instance name, or the UUID of a server outside the cluster.
     source: Option<String>,
     lag_seconds: Option<u64>,
+    #[serde(rename = "does")]
     does: String,
     executed: Option<String>,
 }
@@ -103,7 +103,6 @@ pub(crate) async fn run(
     Ok(Exit::Done)
 }
 
-/// From the operator's picture.
 fn seen(resource: &MySQLCluster, Told { leader, text }: &Told) -> Topology {
     let picture = Picture::read(text);
     let cluster = resource.name_any();
@@ -166,7 +165,7 @@ fn does(words: &Words<'_>) -> String {
     told.join(" ")
 }
 
-/// From the status: no sources, no lag.
+/// Builds the fallback topology, without sources or lag.
 fn written(resource: &MySQLCluster, why: &str) -> Topology {
     let status = resource.status.clone().unwrap_or_default();
     let cluster = resource.name_any();
@@ -218,31 +217,31 @@ fn screen(topology: &Topology) -> String {
     } = topology;
     let whence = match operator {
         Some(operator) => format!(
-            "as the operator {operator} saw it at {}",
+            "observed by operator Pod {operator} at {}",
             or_dash(seen_at.as_deref())
         ),
-        None => "as the status says".to_owned(),
+        None => "according to its status".to_owned(),
     };
     let mut lines = vec![format!("{cluster} in {namespace}: {situation}, {whence}")];
     if let (Some(epoch), Some(version), Some(k)) = (epoch, version, k) {
         let record = text::record(*epoch, *version, *k, ackers);
-        lines.push(format!("  record  {record}"));
+        lines.push(format!("  HA record  {record}"));
     }
     for (number, line) in next.iter().flat_map(|next| next.lines().enumerate()) {
         let what = if number == 0 { "next" } else { "" };
-        lines.push(format!("  {what:<6}  {line}"));
+        lines.push(format!("  {what:<9}  {line}"));
     }
     lines.push(format!("\n{}", rows(instances, ackers)));
     if let Some(why) = unheard {
         lines.push(format!(
-            "who replicates from whom, and how far behind, is not in the status, and no operator said it: {why}\n"
+            "Replication sources and lag are unavailable: {why}\n"
         ));
     }
     lines.join("\n")
 }
 
 fn rows(instances: &[Node], ackers: &[String]) -> String {
-    let head = ["INSTANCE", "ROLE", "ACKER", "LAG", "DOES", "EXECUTED"];
+    let head = ["INSTANCE", "ROLE", "SEMI-SYNC", "LAG", "STATE", "EXECUTED"];
     let mut rows = vec![head.map(str::to_owned).to_vec()];
     rows.extend(tree(instances).iter().map(|(branch, node)| {
         let acker = if ackers.contains(&node.name) {
@@ -263,8 +262,8 @@ fn rows(instances: &[Node], ackers: &[String]) -> String {
     table(&rows)
 }
 
-/// Each below its source; whoever has none that is here stands on the left, and
-/// so does one of a circle.
+/// Places each instance below its source. The roots are instances without a source in the cluster,
+/// and one member of each replication cycle.
 fn tree(nodes: &[Node]) -> Vec<(String, &Node)> {
     let is_here = |name: &str| nodes.iter().any(|node| node.name == name);
     let has_source = |node: &Node| node.source.as_deref().is_some_and(is_here);
@@ -278,7 +277,7 @@ fn tree(nodes: &[Node]) -> Vec<(String, &Node)> {
     lines
 }
 
-/// A source outside of the cluster is worth a word.
+/// Returns a prefix that names the source if it is outside the cluster.
 fn foreign(node: &Node, is_here: &impl Fn(&str) -> bool) -> String {
     match node.source.as_deref() {
         Some(source) if !is_here(source) => format!("({source}) ─ "),

@@ -1,4 +1,4 @@
-//! What a command asks of the outside. The tests have one of their own.
+//! The I/O interface of the subcommands. Tests substitute an implementation backed by fixtures.
 
 use std::collections::BTreeMap;
 
@@ -11,37 +11,37 @@ use tokio::io::AsyncWrite;
 
 use crate::Problem;
 
-/// How a program in a Pod ended.
+/// The result of a command run in a container.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ended {
-    /// Its exit code.
+    /// The exit code.
     pub code: u8,
-    /// What it said on standard error.
+    /// The standard error output.
     pub stderr: String,
 }
 
-/// An object by name.
+/// A reference to a namespaced object.
 #[derive(Debug, Clone, Copy)]
 pub struct Named<'a> {
-    /// Its namespace.
+    /// The object's namespace.
     pub namespace: &'a str,
-    /// Its name.
+    /// The object's name.
     pub name: &'a str,
 }
 
-/// A container of a Pod.
+/// A reference to a container in a Pod.
 #[derive(Debug, Clone, Copy)]
 pub struct Container<'a> {
     /// The Pod's namespace.
     pub namespace: &'a str,
-    /// The Pod.
+    /// The Pod's name.
     pub pod: &'a str,
-    /// The container.
+    /// The container's name.
     pub name: &'a str,
 }
 
 impl<'a> Container<'a> {
-    /// Its Pod.
+    /// Returns a reference to the container's Pod.
     pub fn in_pod(&self) -> Named<'a> {
         Named {
             namespace: self.namespace,
@@ -50,51 +50,51 @@ impl<'a> Container<'a> {
     }
 }
 
-/// What a program in a container reads on its standard input.
+/// The standard input of a command run in a container.
 #[derive(Debug, Clone, Copy)]
 pub enum Input<'a> {
-    /// It has none.
+    /// Standard input is not attached.
     Nothing,
-    /// This.
+    /// The given bytes.
     Bytes(&'a [u8]),
-    /// Ours, to its end.
+    /// The plugin's own standard input, until end of file.
     Ours,
 }
 
-/// What of a container's log is wanted.
+/// Selects part of a container's log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LogAsked {
-    /// Of the container that ran before, and not of the one that runs.
+    /// Read the log of the previous container.
     pub previous: bool,
-    /// So far back, by the node's clock; all of it without.
+    /// The maximum age by the node's clock, or `None` for no limit.
     pub since_seconds: Option<i64>,
-    /// So many lines from its end.
+    /// The maximum number of lines, counted from the end.
     pub lines_max: i64,
 }
 
-/// The kinds of objects that a report holds. No Secret is among them.
+/// The object kinds in a support bundle. Secret is deliberately absent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
-    /// The resource.
+    /// MySQLClusters.
     Cluster,
     /// Pods.
     Pod,
-    /// Volume claims.
+    /// PVCs.
     Claim,
     /// Services.
     Service,
-    /// Settings.
+    /// ConfigMaps.
     ConfigMap,
-    /// Disruption budgets.
+    /// Pod disruption budgets.
     Budget,
-    /// The operator's.
+    /// The operator's Deployment.
     Deployment,
-    /// Who leads.
+    /// Leader election Leases.
     Lease,
 }
 
 impl Kind {
-    /// Group, version, kind, and plural as the API server has it in paths.
+    /// Returns the group, version, kind and plural resource name.
     pub fn words(self) -> (&'static str, &'static str, &'static str, &'static str) {
         match self {
             Self::Cluster => (api::GROUP, api::VERSION, api::KIND, "mysqlclusters"),
@@ -114,30 +114,30 @@ impl Kind {
     }
 }
 
-/// A Kubernetes cluster.
+/// Access to Kubernetes, the terminal, local files and the clock.
 pub trait World {
-    /// The resource, as it is now.
+    /// Gets a MySQLCluster.
     fn cluster(&self, of: Named<'_>) -> impl Future<Output = Result<MySQLCluster, Problem>>;
 
-    /// The volume claims with the labels of a cluster of this name, in order.
+    /// Lists the PVCs labeled with this cluster name, sorted by name.
     fn claims(
         &self,
         of: Named<'_>,
     ) -> impl Future<Output = Result<Vec<PersistentVolumeClaim>, Problem>>;
 
-    /// The events of a namespace.
+    /// Lists all events in the cluster's namespace.
     fn events(&self, of: Named<'_>) -> impl Future<Output = Result<Vec<Event>, Problem>>;
 
-    /// Deletes the very resource that was read.
+    /// Deletes a MySQLCluster, with its UID as a precondition.
     fn delete(&self, resource: &MySQLCluster) -> impl Future<Output = Result<(), Problem>>;
 
-    /// Changes the resource by a merge patch.
+    /// Applies a merge patch to a MySQLCluster.
     fn patch(&self, of: Named<'_>, patch: &Value) -> impl Future<Output = Result<(), Problem>>;
 
-    /// Who holds a Lease.
+    /// Returns the holder of a Lease.
     fn leader(&self, lease: Named<'_>) -> impl Future<Output = Result<String, Problem>>;
 
-    /// Runs a program in a container.
+    /// Runs a command in a container.
     fn exec(
         &self,
         container: Container<'_>,
@@ -146,27 +146,26 @@ pub trait World {
         stdout: &mut (dyn AsyncWrite + Unpin),
     ) -> impl Future<Output = Result<Ended, Problem>>;
 
-    /// Whether people type on our standard input and read our standard output.
+    /// Whether both standard input and standard output are terminals.
     fn has_terminal(&self) -> bool;
 
-    /// Says something beside the answer, on standard error.
+    /// Prints a message to standard error.
     fn warn(&self, sentence: &str);
 
-    /// Runs a program in a container on our terminal, for people.
+    /// Runs a command in a container, attached to the local terminal.
     fn exec_on_terminal(
         &self,
         container: Container<'_>,
         command: &[&str],
     ) -> impl Future<Output = Result<Ended, Problem>>;
 
-    /// What is in a Secret, as text.
+    /// Gets a Secret's data, decoded as UTF-8.
     fn secret(
         &self,
         of: Named<'_>,
     ) -> impl Future<Output = Result<BTreeMap<String, String>, Problem>>;
 
-    /// Objects of one kind in a namespace, as they are, by a selector of labels; an
-    /// empty one takes all.
+    /// Lists untyped objects by label selector. An empty selector matches all objects.
     fn objects(
         &self,
         kind: Kind,
@@ -174,14 +173,14 @@ pub trait World {
         selector: &str,
     ) -> impl Future<Output = Result<Vec<Value>, Problem>>;
 
-    /// A container's log, each line with the node's time before it.
+    /// Gets a container's log, with the node's timestamp at the start of each line.
     fn log(
         &self,
         container: Container<'_>,
         asked: LogAsked,
     ) -> impl Future<Output = Result<String, Problem>>;
 
-    /// What a Pod answers to a plain HTTP GET, through the API server.
+    /// Sends an HTTP GET to a Pod through the API server and returns the response body.
     fn http(
         &self,
         pod: Named<'_>,
@@ -189,24 +188,24 @@ pub trait World {
         path: &str,
     ) -> impl Future<Output = Result<String, Problem>>;
 
-    /// Writes a file that was not there, for its owner alone.
+    /// Creates a file that only its owner can access. Fails if the file exists.
     fn write_new(&self, path: &str, bytes: &[u8]) -> Result<(), Problem>;
 
-    /// The GameDays of a namespace.
+    /// Lists the GameDays in a namespace.
     fn game_days(&self, namespace: &str) -> impl Future<Output = Result<Vec<GameDay>, Problem>>;
 
-    /// Their runs, the oldest first.
+    /// Lists the GameDayRuns in a namespace, oldest first.
     fn runs(&self, namespace: &str) -> impl Future<Output = Result<Vec<GameDayRun>, Problem>>;
 
-    /// Makes a run; as it is then.
+    /// Creates a run and returns the stored object.
     fn make(&self, run: &GameDayRun) -> impl Future<Output = Result<GameDayRun, Problem>>;
 
-    /// Ends the very run that was read.
+    /// Sets `spec.stop` on a run, with its UID as a precondition.
     fn stop(&self, run: &GameDayRun) -> impl Future<Output = Result<(), Problem>>;
 
-    /// The clock.
+    /// Returns the current time.
     fn now(&self) -> Timestamp;
 
-    /// What the API server says of its own version.
+    /// Gets the API server's version.
     fn server_version(&self) -> impl Future<Output = Result<String, Problem>>;
 }

@@ -1,12 +1,7 @@
-//! The transcripts of docs/kubectl-plugin.md: each command is run on the
-//! clusters in `fixtures/`, and must print what stands there.
-//! `KATAZUKE_UPDATE_TRANSCRIPTS=1` writes the page anew; read the difference.
+//! Runs each command in docs/kubectl-plugin.md against `fixtures/` and compares the output with the
+//! page. `KATAZUKE_UPDATE_TRANSCRIPTS=1` regenerates the page; review the diff.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    reason = "a failed step ends the test"
-)]
+#![allow(clippy::unwrap_used, clippy::panic, reason = "tests panic on failure")]
 
 mod baseline;
 mod world;
@@ -22,7 +17,7 @@ use kubectl_katazuke::{Asked, run};
 use serde_json::Value;
 use world::Fixtures;
 
-/// As a shell takes them apart, with `'` alone as a quote.
+/// Splits a command line like a shell, supporting only single quotes.
 fn words(command: &str) -> Vec<String> {
     let mut words = Vec::new();
     for (number, part) in command.split('\'').enumerate() {
@@ -34,7 +29,7 @@ fn words(command: &str) -> Vec<String> {
     words
 }
 
-/// What stands on the terminal after a command, and its exit code.
+/// Runs a command. Returns its standard output followed by standard error, and its exit code.
 async fn terminal(world: &Fixtures, command: &str) -> (String, u8) {
     let cli = Cli::try_parse_from(words(command).iter().skip(1)).expect(command);
     let asked = Asked {
@@ -83,14 +78,14 @@ async fn the_page_says_what_the_program_says() {
         commands += 1;
         written.push_str(&text);
     }
-    assert!(commands > 10, "{commands} commands are shown");
+    assert!(commands > 10, "the page has only {commands} commands");
     if std::env::var_os("KATAZUKE_UPDATE_TRANSCRIPTS").is_some() {
         std::fs::write(&path, &written).unwrap();
         return;
     }
     assert_eq!(
         written, page,
-        "KATAZUKE_UPDATE_TRANSCRIPTS=1 writes it anew"
+        "set KATAZUKE_UPDATE_TRANSCRIPTS=1 to regenerate the page"
     );
 }
 
@@ -141,14 +136,46 @@ async fn what_is_changed_is_what_was_asked_for_and_nothing_else() {
     }
 }
 
-/// Whoever deletes a cluster takes its rights back afterwards.
+#[tokio::test]
+async fn tail_is_an_alias_of_rolled_back() {
+    for (arguments, exit_code) in [
+        ("list shop", 0),
+        ("list shop shop-0 -o json", 0),
+        ("show till", 5),
+        ("drop till", 3),
+        ("drop till --yes", 0),
+    ] {
+        let command = format!("kubectl katazuke rolled-back {arguments} -n db");
+        let expected = terminal(&Fixtures::default(), &command).await;
+        assert_eq!(expected.1, exit_code, "{command}");
+        let alias = format!("kubectl katazuke tail {arguments} -n db");
+        assert_eq!(terminal(&Fixtures::default(), &alias).await, expected);
+    }
+}
+
+#[tokio::test]
+async fn warns_when_data_can_be_lost() {
+    for (arguments, warns) in [
+        ("rolled-back drop till --yes", true),
+        ("rebuild shop shop-0 --yes", true),
+        ("delete till --dry-run", true),
+        ("delete till --dry-run -o json", true),
+        ("delete shop --yes", false),
+    ] {
+        let command = format!("kubectl katazuke {arguments} -n db");
+        let (output, _) = terminal(&Fixtures::default(), &command).await;
+        assert_eq!(output.contains("\nWarning: "), warns, "{command}: {output}");
+    }
+}
+
+/// Users need the output to remove the RBAC objects after deleting the cluster.
 #[tokio::test]
 async fn the_rights_of_game_days_are_printed_without_their_cluster_too() {
     let world = Fixtures::default();
     let allow = "kubectl katazuke gameday allow shop -n db";
     let (with, _) = terminal(&world, allow).await;
     let (without, code) = terminal(&world, &allow.replace("shop", "gone")).await;
-    let word = "no cluster gone: these are its rights all the same, to apply or to delete\n";
+    let word = "no cluster gone; printing its RBAC objects anyway\n";
     assert_eq!((without, code), (with.replace("shop", "gone") + word, 0));
 }
 
@@ -169,14 +196,17 @@ async fn nothing_is_changed_by_what_is_refused_or_needs_nothing() {
             4,
         ),
         ("kubectl katazuke resume shop -n db", 0),
-        ("kubectl katazuke tail drop shop -n db --yes", 3),
-        ("kubectl katazuke tail drop till -n db", 3),
+        ("kubectl katazuke rolled-back drop shop -n db --yes", 3),
+        ("kubectl katazuke rolled-back drop till -n db", 3),
         (
-            "kubectl katazuke tail drop shop shop-0 nothing-1 -n db --yes",
+            "kubectl katazuke rolled-back drop shop shop-0 nothing-1 -n db --yes",
             4,
         ),
-        ("kubectl katazuke tail list shop shop-9 -n db", 4),
-        ("kubectl katazuke tail show shop shop-0 nothing-1 -n db", 4),
+        ("kubectl katazuke rolled-back list shop shop-9 -n db", 4),
+        (
+            "kubectl katazuke rolled-back show shop shop-0 nothing-1 -n db",
+            4,
+        ),
         ("kubectl katazuke status none -n db", 4),
         ("kubectl katazuke rebuild shop shop-0 -n db", 3),
         ("kubectl katazuke rebuild shop shop-1 -n db --yes", 3),
@@ -201,7 +231,7 @@ async fn nothing_is_changed_by_what_is_refused_or_needs_nothing() {
     let (text, code) = terminal(&world, "kubectl katazuke delete shop -n db --yes").await;
     assert_eq!(code, 0, "{text}");
     assert_eq!(*world.deleted.borrow(), ["shop"]);
-    let (text, code) = terminal(&world, "kubectl katazuke tail drop till -n db --yes").await;
+    let (text, code) = terminal(&world, "kubectl katazuke rolled-back drop till -n db --yes").await;
     assert_eq!((code, world.dropped.borrow().len()), (0, 1), "{text}");
 }
 
@@ -232,7 +262,7 @@ async fn a_statement_goes_by_standard_input_to_the_instance_that_is_meant() {
     assert_eq!(world.statements.borrow().len(), 3);
 }
 
-/// The fixtures have `PLANTED` wherever somebody may put a secret.
+/// The fixtures contain `PLANTED` wherever a secret could appear.
 #[tokio::test]
 async fn no_secret_is_in_a_report() {
     let indiscreet = serde_json::json!({
@@ -248,7 +278,7 @@ async fn no_secret_is_in_a_report() {
     assert_eq!(code, 0, "{text}");
     let files = world.files.borrow();
     let [(name, bytes)] = files.as_slice() else {
-        panic!("{} files are written", files.len())
+        panic!("expected one file, got {}", files.len())
     };
     assert_eq!(name, "here.tar.gz");
     let mut archive = tar::Archive::new(flate2::read::GzDecoder::new(bytes.as_slice()));
@@ -260,13 +290,13 @@ async fn no_secret_is_in_a_report() {
         let mut text = String::new();
         entry.read_to_string(&mut text).unwrap();
         assert!(!text.contains("PLANTED"), "{name}: {text}");
-        // The fixture's Secret of the application, which nobody may read here.
+        // The password in the application's Secret, which `report` must not read.
         assert!(!text.contains("open sesame"), "{name}: {text}");
-        left_out += text.matches("(left out)").count();
+        left_out += text.matches("(redacted)").count();
         names.push(name);
     }
-    // Three of a log, of three logs; those of the objects; that of the event, twice.
-    assert!(left_out >= 15, "{left_out} places were left out");
+    // Three in each of three logs, those in the objects, and the event's in two files.
+    assert!(left_out >= 15, "only {left_out} values were redacted");
     for wanted in [
         "README.txt",
         "cluster.json",
@@ -274,6 +304,9 @@ async fn no_secret_is_in_a_report() {
         "metrics/shop-1.txt",
     ] {
         let wanted = format!("shop-report/{wanted}");
-        assert!(names.contains(&wanted), "{wanted} of {names:?}");
+        assert!(
+            names.contains(&wanted),
+            "{wanted} is missing from {names:?}"
+        );
     }
 }

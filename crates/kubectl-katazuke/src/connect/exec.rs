@@ -1,4 +1,4 @@
-//! A program in a container, with streams. Its exit code comes as a status.
+//! Non-interactive exec in a container.
 
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Status;
@@ -18,7 +18,7 @@ pub(super) async fn run(
     stdout: &mut (dyn AsyncWrite + Unpin),
 ) -> Result<Ended, Problem> {
     let pod = container.in_pod();
-    let failed = |why: &str| Problem::failed(format!("exec in Pod {}: {why}", pod.name));
+    let failed = |why: &str| Problem::failed(format!("failed to exec in Pod {}: {why}", pod.name));
     let api: Api<Pod> = Api::namespaced(client.clone(), pod.namespace);
     let params = AttachParams::default()
         .container(container.name)
@@ -33,10 +33,10 @@ pub(super) async fn run(
     let (Some(mut out), Some(mut err), Some(ended)) =
         (process.stdout(), process.stderr(), process.take_status())
     else {
-        return Err(failed("no streams"));
+        return Err(failed("the I/O streams were not attached"));
     };
-    // All at once: a stream that nobody reads stops the others. A program may end
-    // before it has read everything; its exit code says what that means.
+    // Drive all streams concurrently, because an unread stream blocks the others. Write errors are
+    // ignored: the process may exit before reading all input, and its exit code decides.
     let fed = async {
         if let Some(mut input) = input {
             let _read_to_the_end = match stdin {
@@ -69,14 +69,14 @@ pub(super) async fn run(
     let status = ended.await;
     process.abort();
     let code = exit_code(status.as_ref())
-        .ok_or_else(|| failed("the connection ended before the command did"))?;
+        .ok_or_else(|| failed("the connection closed before the command exited"))?;
     Ok(Ended {
         code,
         stderr: stderr.trim().to_owned(),
     })
 }
 
-/// The API server tells an exit code as the cause of a failure.
+/// The API server reports a non-zero exit code as a cause in a failure status.
 pub(super) fn exit_code(status: Option<&Status>) -> Option<u8> {
     let status = status?;
     if status.status.as_deref() == Some("Success") {

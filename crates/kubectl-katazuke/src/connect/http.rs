@@ -1,5 +1,5 @@
-//! A plain HTTP GET of a port of a Pod, by port-forward: the caller's rights are
-//! those on `pods/portforward`, and no address of a Pod is dialled from here.
+//! HTTP GET to a Pod through a port-forward. This needs permission on `pods/portforward` but no
+//! network route to the Pod.
 
 use std::time::Duration;
 
@@ -12,9 +12,9 @@ use super::problem;
 use crate::Problem;
 use crate::world::Named;
 
-/// Metrics are made in milliseconds.
+/// Generous, since rendering metrics takes milliseconds.
 const BOUND: Duration = Duration::from_secs(10);
-/// More than any of our Pods says.
+/// Larger than any response from an agent or operator.
 const BYTES_MAX: u64 = 16 << 20;
 
 pub(super) async fn get(
@@ -23,25 +23,27 @@ pub(super) async fn get(
     port: u16,
     path: &str,
 ) -> Result<String, Problem> {
-    let failed = |why: String| Problem::failed(format!("asking {}:{port}{path}: {why}", pod.name));
+    let failed =
+        |why: String| Problem::failed(format!("GET {}:{port}{path} failed: {why}", pod.name));
     let answered = timeout(BOUND, ask(client, pod, port, path)).await;
     let answer =
-        answered.map_err(|_| failed(format!("no answer within {} s", BOUND.as_secs())))??;
+        answered.map_err(|_| failed(format!("timed out after {} s", BOUND.as_secs())))??;
     body(&answer).map_err(failed)
 }
 
 async fn ask(client: &Client, pod: Named<'_>, port: u16, path: &str) -> Result<String, Problem> {
     let failed = |error: std::io::Error| {
-        Problem::failed(format!("asking {}:{port}{path}: {error}", pod.name))
+        Problem::failed(format!("GET {}:{port}{path} failed: {error}", pod.name))
     };
     let api: Api<Pod> = Api::namespaced(client.clone(), pod.namespace);
     let forwarded = api.portforward(pod.name, &[port]).await;
-    let mut forwarded =
-        forwarded.map_err(|error| problem("forwarding a port of Pod", pod, &error))?;
+    let mut forwarded = forwarded.map_err(|error| problem("port-forward to Pod", pod, &error))?;
     let Some(mut stream) = forwarded.take_stream(port) else {
-        return Err(failed(std::io::Error::other("no stream")));
+        return Err(failed(std::io::Error::other(
+            "the port-forward has no stream",
+        )));
     };
-    // 1.0: the answer is not in chunks, and ends with the connection.
+    // With HTTP/1.0 the response is not chunked and ends when the connection closes.
     let request = format!("GET {path} HTTP/1.0\r\nHost: {}\r\n\r\n", pod.name);
     stream.write_all(request.as_bytes()).await.map_err(failed)?;
     let mut answer = Vec::new();
@@ -50,7 +52,7 @@ async fn ask(client: &Client, pod: Named<'_>, port: u16, path: &str) -> Result<S
     Ok(String::from_utf8_lossy(&answer).into_owned())
 }
 
-/// Of an answer with 200; of another one what it said first.
+/// Returns the body of a 200 response, or the status line as an error.
 fn body(answer: &str) -> Result<String, String> {
     let (head, body) = answer.split_once("\r\n\r\n").unwrap_or((answer, ""));
     let first = head.lines().next().unwrap_or_default();

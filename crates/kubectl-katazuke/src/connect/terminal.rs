@@ -1,6 +1,5 @@
-//! A program in a container on this terminal: keys go to it as they are typed, and
-//! it draws as wide as the window is. The terminal is given back as it was, however
-//! the program ends.
+//! Interactive exec in a container. Forwards keystrokes and window size changes, and restores the
+//! terminal settings however the process exits.
 
 use std::io::IsTerminal;
 
@@ -20,7 +19,7 @@ pub(super) fn is_there() -> bool {
     std::io::stdin().is_terminal() && std::io::stdout().is_terminal()
 }
 
-/// Keys one by one, until it is dropped.
+/// Keeps the terminal in raw mode until dropped.
 struct Raw(Termios);
 
 impl Raw {
@@ -35,7 +34,7 @@ impl Raw {
 
 impl Drop for Raw {
     fn drop(&mut self) {
-        // Nothing is left that could be done about it.
+        // There is no way to recover from a failure here.
         let _given_back = tcsetattr(std::io::stdin(), OptionalActions::Now, &self.0);
     }
 }
@@ -54,7 +53,7 @@ pub(super) async fn run(
     command: &[&str],
 ) -> Result<Ended, Problem> {
     let pod = container.in_pod();
-    let failed = |why: &str| Problem::failed(format!("exec in Pod {}: {why}", pod.name));
+    let failed = |why: &str| Problem::failed(format!("failed to exec in Pod {}: {why}", pod.name));
     let api: Api<Pod> = Api::namespaced(client.clone(), pod.namespace);
     let params = AttachParams::interactive_tty().container(container.name);
     let mut process = api
@@ -67,11 +66,12 @@ pub(super) async fn run(
         process.take_status(),
         process.terminal_size(),
     ) else {
-        return Err(failed("no streams"));
+        return Err(failed("the I/O streams were not attached"));
     };
     let mut resized = signal(SignalKind::window_change())
-        .map_err(|error| failed(&format!("no signal of the window: {error}")))?;
-    let raw = Raw::begin().map_err(|error| failed(&format!("no terminal: {error}")))?;
+        .map_err(|error| failed(&format!("cannot handle SIGWINCH: {error}")))?;
+    let raw = Raw::begin()
+        .map_err(|error| failed(&format!("cannot set the terminal to raw mode: {error}")))?;
     let typed = async {
         let _until_it_ends = copy(&mut tokio::io::stdin(), &mut input).await;
         std::future::pending::<()>().await;
@@ -79,7 +79,7 @@ pub(super) async fn run(
     let drawn = async {
         loop {
             if let Some(size) = size() {
-                // One that is not taken is followed by the next.
+                // A dropped update is corrected by the next resize.
                 let _sent = sizes.try_send(size);
             }
             resized.recv().await;
@@ -95,7 +95,7 @@ pub(super) async fn run(
     process.abort();
     copied.map_err(|error| failed(&error.to_string()))?;
     let code = exit_code(status.as_ref())
-        .ok_or_else(|| failed("the connection ended before the command did"))?;
+        .ok_or_else(|| failed("the connection closed before the command exited"))?;
     let stderr = String::new();
     Ok(Ended { code, stderr })
 }

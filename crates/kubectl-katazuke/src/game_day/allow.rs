@@ -1,6 +1,7 @@
-//! `gameday allow`: prints what the owner of a namespace applies to let game days reach a
-//! cluster in it. Changes nothing, and holds no Namespace: whoever deletes what was
-//! applied must not delete that. Needs no cluster: its rights outlive it.
+//! `gameday allow`: prints the RBAC objects that give game days access to a cluster.
+//!
+//! The output omits the Namespace, so it is safe to pipe into `kubectl delete`. The cluster need
+//! not exist, because these objects outlive it.
 
 use manifests::labels::{GAME_DAYS, GAME_DAYS_ALLOWED};
 use serde_json::{Value, json};
@@ -11,14 +12,16 @@ use crate::command::{Asked, say, say_json};
 use crate::exit::Exit;
 use crate::world::{Named, World};
 
-/// The objects, of which none goes with the cluster.
+/// Returns the RBAC objects. They are not garbage collected with the cluster.
 pub(crate) fn rights(of: Named<'_>) -> Result<Vec<Value>, Problem> {
     let objects = manifests::game_days::allow(of.namespace, of.name);
     objects.map_err(|error| unwritten(&error))
 }
 
 fn unwritten(error: &dyn std::fmt::Display) -> Problem {
-    Problem::failed(format!("writing the rights of game days: {error}"))
+    Problem::failed(format!(
+        "failed to serialize the game day RBAC objects: {error}"
+    ))
 }
 
 pub(super) async fn run(
@@ -28,11 +31,9 @@ pub(super) async fn run(
     cluster: &str,
 ) -> Result<Exit, Problem> {
     let of = asked.named(cluster);
-    // Its name may be mistyped.
+    // Warn in case the name is mistyped.
     if let Err(problem) = world.cluster(of).await {
-        world.warn(&format!(
-            "{problem}: these are its rights all the same, to apply or to delete"
-        ));
+        world.warn(&format!("{problem}; printing its RBAC objects anyway"));
     }
     let namespace = of.namespace;
     let objects = rights(of)?;
@@ -42,7 +43,7 @@ pub(super) async fn run(
         return Ok(Exit::Done);
     }
     let mut text = format!(
-        "# The rights with which game days reach {cluster}: apply them, and two more have to agree:\n\
+        "# RBAC for game days on {cluster}. Apply it, then opt in the namespace and the cluster:\n\
          #   kubectl label namespace {namespace} {GAME_DAYS}={GAME_DAYS_ALLOWED}\n\
          #   kubectl --namespace {namespace} patch mysqlcluster {cluster} --type merge --patch '{{\"spec\":{{\"gameDays\":{{\"blastClassMax\":3}}}}}}'\n"
     );

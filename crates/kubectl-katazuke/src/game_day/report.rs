@@ -1,4 +1,4 @@
-//! `gameday report`: the page of a run, made of its status.
+//! `gameday report`: renders a run's status as Markdown.
 
 use kube::ResourceExt;
 use tokio::io::AsyncWrite;
@@ -20,7 +20,8 @@ pub(super) async fn run(
     let last = all.iter().rfind(|run| is_meant(run, name));
     let Some(run) = last else {
         return Err(Problem::not_there(format!(
-            "there is no run {name} in {namespace}, and none of a GameDay of that name"
+            "no GameDayRun in namespace {namespace} is named {name} or belongs to GameDay \
+             {name}"
         )));
     };
     let (name, status) = (run.name_any(), run.status.clone().unwrap_or_default());

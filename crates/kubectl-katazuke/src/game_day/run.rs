@@ -1,5 +1,5 @@
-//! `gameday run`: makes a run of a GameDay, or of one drill of it. Whether anything is
-//! broken then is the controller's to say, in the run.
+//! `gameday run`: creates a GameDayRun for a GameDay or one of its drills. The controller decides
+//! whether the run may inject faults and reports that in the run's status.
 
 use api::{GameDay, GameDayRun};
 use gameday::calendar::WOULD_BE_REFUSED;
@@ -35,9 +35,9 @@ pub(super) async fn run(
         ..ObjectMeta::default()
     };
     let made = world.make(&run).await?;
-    // What it lacked may be there by now: the run itself asks again.
+    // Only warn: the condition may be stale, and the run checks its preconditions again.
     if let Some(why) = refusal(game_day) {
-        world.warn(&format!("GameDay {name} says: {why}"));
+        world.warn(&format!("Warning: GameDay {name} is not ready: {why}"));
     }
     if asked.is_json() {
         say_json(out, &told(&made)).await?;
@@ -48,17 +48,18 @@ pub(super) async fn run(
     let drills: Vec<&str> = drills.collect();
     let steady_for = &made.spec.run.steady_for;
     let sentence = format!(
-        "{run} breaks {cluster} as soon as it may: {}; seed {seed}\n\
-         Each drill waits until {cluster} has been steady for {steady_for}\n\
-         What becomes of it: kubectl katazuke gameday report {run} --namespace {namespace}\n\
-         To end it: kubectl katazuke gameday stop {run} --namespace {namespace}\n",
+        "Created run {run}. It injects faults into {cluster} once its safety checks pass \
+         (drills: {}; seed {seed}).\n\
+         Each drill waits until {cluster} has been stable for {steady_for}.\n\
+         Check progress: kubectl katazuke gameday report {run} --namespace {namespace}\n\
+         To stop: kubectl katazuke gameday stop {run} --namespace {namespace}\n",
         drills.join(", ")
     );
     say(out, &sentence).await?;
     Ok(Exit::Done)
 }
 
-/// Why a run would break nothing, as far as the controller has told of it.
+/// Returns the reason why the controller would refuse a run, if it has reported one.
 fn refusal(game_day: &GameDay) -> Option<&str> {
     let conditions = &game_day.status.as_ref()?.conditions;
     let refused = |one: &&Condition| one.status == "False" && one.reason == WOULD_BE_REFUSED;
@@ -69,10 +70,10 @@ fn refusal(game_day: &GameDay) -> Option<&str> {
 fn none(name: &str, namespace: &str, game_days: &[GameDay]) -> Problem {
     let names: Vec<String> = game_days.iter().map(ResourceExt::name_any).collect();
     let there_are = match names.is_empty() {
-        true => "nor any other".to_owned(),
-        false => format!("there is {}", names.join(", ")),
+        true => "the namespace has no GameDays".to_owned(),
+        false => format!("available: {}", names.join(", ")),
     };
     Problem::not_there(format!(
-        "there is no GameDay {name} in {namespace}; {there_are}"
+        "GameDay {name} not found in namespace {namespace}; {there_are}"
     ))
 }

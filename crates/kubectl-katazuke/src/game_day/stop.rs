@@ -1,5 +1,4 @@
-//! `gameday stop`: `spec.stop` of runs that are under way. For whoever is in a hurry: it
-//! needs no name.
+//! `gameday stop`: sets `spec.stop` on active runs. The name is optional for use in emergencies.
 
 use kube::ResourceExt;
 use tokio::io::AsyncWrite;
@@ -24,14 +23,17 @@ pub(super) async fn run(
     let (under_way, over): (Vec<_>, Vec<_>) = meant.partition(|run| is_under_way(run));
     if let (Some(name), true, true) = (name, under_way.is_empty(), over.is_empty()) {
         return Err(Problem::not_there(format!(
-            "there is no run {name} in {namespace}, and none of a GameDay of that name"
+            "no GameDayRun in namespace {namespace} is named {name} or belongs to GameDay \
+             {name}"
         )));
     }
     if under_way.is_empty() {
-        let whose = name.map(|name| format!(" of {name}")).unwrap_or_default();
+        let whose = name
+            .map(|name| format!(" matching {name}"))
+            .unwrap_or_default();
         say(
             out,
-            &format!("nothing{whose} is under way in {namespace}\n"),
+            &format!("No active runs{whose} in namespace {namespace}\n"),
         )
         .await?;
     }
@@ -41,8 +43,8 @@ pub(super) async fn run(
         }
         let (name, cluster) = (run.name_any(), &run.spec.run.cluster);
         let sentence = format!(
-            "{name} is told to end: what it broke in {cluster} is undone, and its report is kept: \
-             kubectl katazuke gameday report {name} --namespace {namespace}\n"
+            "Stop requested for {name}: its faults in {cluster} will be reverted. View the \
+             report: kubectl katazuke gameday report {name} --namespace {namespace}\n"
         );
         say(out, &sentence).await?;
     }

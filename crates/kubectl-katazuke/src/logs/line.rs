@@ -1,12 +1,12 @@
-//! One line of a log: the node's time and a JSON line of ours, or somebody else's
-//! words. Nothing is dropped for its form. Pure.
+//! Parses a container log line: the node's timestamp, followed by Katazuke's JSON or arbitrary
+//! text. Unrecognized lines are kept as they are.
 
 use k8s_openapi::jiff::Timestamp;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-/// Fields that are told in a place of their own, or are the pass's and not the
-/// line's (docs/logs.md).
+/// Fields omitted from the `key=value` list because they have their own column or describe the
+/// reconciliation pass (docs/logs.md).
 const ELSEWHERE: [&str; 11] = [
     "timestamp",
     "level",
@@ -21,23 +21,23 @@ const ELSEWHERE: [&str; 11] = [
     "version",
 ];
 
-/// A line with its place in the order of all.
+/// A parsed log line.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(crate) struct Line {
-    /// By its writer's clock; else by that of the node; none for neither.
+    /// The logger's timestamp, falling back to the node's.
     pub(crate) at: Option<Timestamp>,
-    /// The Pod.
+    /// The Pod name.
     pub(crate) pod: String,
-    /// INFO, WARN, ERROR; empty where nobody said.
+    /// The log level, or empty if the line has none.
     pub(crate) level: String,
-    /// For people.
+    /// The human-readable rendering.
     pub(crate) text: String,
-    /// The line as it is, where it is JSON.
+    /// The original fields, if the line is JSON.
     pub(crate) fields: Option<Map<String, Value>>,
 }
 
 impl Line {
-    /// `2026-11-30T21:04:07.900000000Z {"timestamp":…}`
+    /// Parses a line such as `2026-11-30T21:04:07.900000000Z {"timestamp":…}`.
     pub(crate) fn read(pod: &str, text: &str) -> Self {
         let (node, rest) = match text.split_once(' ') {
             Some((time, rest)) => match time.parse::<Timestamp>() {
@@ -66,7 +66,7 @@ impl Line {
         }
     }
 
-    /// Whether an operator's line is about this cluster, or about none by name.
+    /// Whether an operator log line names this cluster or no cluster at all.
     pub(crate) fn is_about(&self, namespace: &str, cluster: &str) -> bool {
         let Some(fields) = &self.fields else {
             return true;
@@ -79,7 +79,7 @@ impl Line {
     }
 }
 
-/// `InnoDB MY-012345: text` of mysqld; `message key=value` of ours.
+/// Formats mysqld lines as `mysqld InnoDB MY-012345: text` and others as `message key=value`.
 fn words(fields: &Map<String, Value>) -> String {
     let word = |key: &str| fields.get(key).and_then(Value::as_str);
     let message = word("message").unwrap_or_default();
@@ -120,13 +120,13 @@ mod tests {
         };
         let some = |at: &str| Some(at.to_owned());
         let node = "2026-11-30T21:04:07.9Z";
-        let json = r#"{"timestamp":"2026-11-30T21:04:07.850Z","level":"INFO","message":"told","note":"a b","n":3,"target":"x","pass":"a1b2c3-1"}"#;
+        let json = r#"{"timestamp":"2026-11-30T21:04:07.850Z","level":"INFO","message":"event","note":"a b","n":3,"target":"x","pass":"a1b2c3-1"}"#;
         assert_eq!(
             of(&format!("{node} {json}")),
             (
                 some("2026-11-30T21:04:07.85Z"),
                 "INFO".into(),
-                "told n=3 note=\"a b\"".into()
+                "event n=3 note=\"a b\"".into()
             )
         );
         let mysqld = r#"{"timestamp":"2026-11-30T21:04:07.850Z","level":"ERROR","message":"no","code":"MY-1","subsystem":"InnoDB","target":"mysqld"}"#;
@@ -147,7 +147,7 @@ mod tests {
     fn a_line_of_another_cluster_is_not_of_this() {
         let about = |json: &str| Line::read("o", json).is_about("db", "shop");
         assert!(about(r#"{"namespace":"db","cluster":"shop"}"#));
-        assert!(about(r#"{"message":"leads"}"#));
+        assert!(about(r#"{"message":"became leader"}"#));
         assert!(about("thread panicked"));
         assert!(!about(r#"{"namespace":"db","cluster":"shop-2"}"#));
         assert!(!about(r#"{"namespace":"web","cluster":"shop"}"#));

@@ -1,17 +1,17 @@
-//! Rows as `mysql --xml` prints them, which alone of its forms tells NULL from the
-//! text 'NULL'. Reads that form and no other XML. Pure.
+//! Parses the output of `mysql --xml`, the only client format that distinguishes NULL from the
+//! string 'NULL'. This is not a general XML parser.
 
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-/// What one statement gave.
+/// The result of one statement.
 #[derive(Debug, Serialize, PartialEq)]
 pub(super) struct Rows {
     statement: String,
     rows: Vec<Map<String, Value>>,
 }
 
-/// All of them in order; none where the text is something else.
+/// Returns the result sets in order, or `None` if the text is malformed.
 pub(super) fn read(text: &str) -> Option<Vec<Rows>> {
     let mut all: Vec<Rows> = Vec::new();
     let mut rest = text;
@@ -42,7 +42,7 @@ pub(super) fn read(text: &str) -> Option<Vec<Rows>> {
     Some(all)
 }
 
-/// A tag and what follows it; in quotes a `>` is none.
+/// Splits at the first unquoted `>` into the tag and the remaining text.
 fn until_the_end(text: &str) -> Option<(&str, &str)> {
     let mut quoted = false;
     let end = text.find(|c: char| {

@@ -1,6 +1,5 @@
-//! What goes into a report, read one by one; what could not be had is a sentence.
-//! Reads no Secret: which there are is known from the Pods that mount them. All that
-//! is kept has gone through `redact`.
+//! Collects and redacts the files of a support bundle. A failed read is recorded and collection
+//! continues. Secret names come from Pod volumes; the Secrets themselves are not read.
 
 use k8s_openapi::api::events::v1::Event;
 use serde_json::{Value, json};
@@ -16,10 +15,10 @@ use crate::tail::mysqld;
 use crate::timeline;
 use crate::world::{Container, Kind, LogAsked, Named, World};
 
-/// Of each container's log.
+/// The limit per container log.
 const LINES_MAX: i64 = 5_000;
 
-/// Everything about one cluster and its operator.
+/// Collects the bundle for one cluster and its operator.
 pub(super) async fn all(
     asked: &Asked<'_>,
     world: &impl World,
@@ -49,7 +48,7 @@ async fn versions(world: &impl World, bundle: &mut Bundle) {
     bundle.keep("versions.json", &versions);
 }
 
-/// The resource and what was made of it; the Pods for later.
+/// Collects the MySQLCluster and its dependent objects. Returns the instance Pods.
 async fn objects(world: &impl World, bundle: &mut Bundle, of: Named<'_>) -> Vec<Value> {
     let ours = format!("{}={}", manifests::labels::CLUSTER, of.name);
     let instances = manifests::labels::pods_of(of.name);
@@ -79,7 +78,7 @@ async fn objects(world: &impl World, bundle: &mut Bundle, of: Named<'_>) -> Vec<
     pods
 }
 
-/// The operator's objects; the Pods for later.
+/// Collects the operator's objects. Returns its Pods.
 async fn operators(world: &impl World, bundle: &mut Bundle, namespace: &str) -> Vec<Value> {
     let mut pods = Vec::new();
     for (file, kind, selector) in [
@@ -99,7 +98,7 @@ async fn operators(world: &impl World, bundle: &mut Bundle, namespace: &str) -> 
     pods
 }
 
-/// Events as they are, and as the timeline has them.
+/// Collects events, both raw and as a timeline.
 async fn told(world: &impl World, bundle: &mut Bundle, of: Named<'_>) {
     let Some(events) = bundle.heard("events.json", world.events(of).await) else {
         return;
@@ -123,7 +122,7 @@ async fn explained(
     }
 }
 
-/// Which Secrets the Pods mount, and which of their keys, where that is said.
+/// Lists the Secrets that the Pods mount, with their keys if the volume specifies them.
 fn secrets(pods: &[Value]) -> Value {
     let volumes = pods.iter().flat_map(|pod| {
         let volumes = pod.pointer("/spec/volumes").and_then(Value::as_array);
@@ -145,7 +144,7 @@ fn secrets(pods: &[Value]) -> Value {
     Value::Array(named)
 }
 
-/// Of the container that runs, and of the one before if there was one.
+/// Collects the current container's log, and the previous one's after a restart.
 async fn logs(
     world: &impl World,
     bundle: &mut Bundle,
@@ -199,7 +198,7 @@ async fn metrics(
     }
 }
 
-/// Of what they know, what is about this cluster or about none.
+/// Collects operator logs and metrics, excluding those of other clusters.
 async fn of_operators(
     world: &impl World,
     bundle: &mut Bundle,
@@ -228,7 +227,7 @@ async fn of_operators(
 }
 
 impl Bundle {
-    /// Keeps why something could not be had.
+    /// Returns the value, or records the error and marks `file` as missing.
     fn heard<T>(&mut self, file: &str, answer: Result<T, Problem>) -> Option<T> {
         match answer {
             Ok(value) => Some(value),

@@ -1,14 +1,13 @@
-//! What of an object, and of somebody's sentences, goes into a report: never a value
-//! that may be a secret. By structure first (environments, annotations of others,
-//! arguments of others' containers), then by the look of the text. Rather leaves out
-//! too much. Pure.
+//! Removes possible secrets from a support bundle, first by structure (environment values,
+//! third-party annotations and container arguments) and then by text patterns. It errs on the side
+//! of removing too much.
 
 use serde_json::{Map, Value};
 
-/// What stands in the place of a value.
-pub(crate) const LEFT_OUT: &str = "(left out)";
+/// The placeholder for a redacted value.
+pub(crate) const LEFT_OUT: &str = "(redacted)";
 
-/// Keys, and words before `=` or `:`, that name a secret.
+/// Substrings that mark an object key, or a word before `=` or `:`, as sensitive.
 const SECRET_WORDS: [&str; 9] = [
     "password",
     "passwd",
@@ -20,7 +19,7 @@ const SECRET_WORDS: [&str; 9] = [
     "apikey",
     "authorization",
 ];
-/// From here to the end of the sentence.
+/// The rest of the line after one of these phrases is redacted.
 const STATEMENTS: [&str; 5] = [
     "identified",
     "set password",
@@ -28,10 +27,10 @@ const STATEMENTS: [&str; 5] = [
     "private key",
     "bearer ",
 ];
-/// Containers whose arguments we wrote.
+/// Containers whose arguments Katazuke generates.
 const OURS: [&str; 3] = ["mysqld", "agent", "operator"];
 
-/// An object of the API server.
+/// Redacts a Kubernetes object recursively.
 pub(crate) fn object(value: Value) -> Value {
     match value {
         Value::Object(fields) => Value::Object(fields_of(fields)),
@@ -63,7 +62,7 @@ fn fields_of(fields: Map<String, Value>) -> Map<String, Value> {
     .collect()
 }
 
-/// The keys stay, and how many there are.
+/// Redacts all values, preserving object keys and array lengths.
 fn left_out(value: Value) -> Value {
     match value {
         Value::Object(fields) => {
@@ -75,8 +74,8 @@ fn left_out(value: Value) -> Value {
     }
 }
 
-/// Those of Kubernetes and ours say how things are; anybody may put anything into
-/// the others, and `kubectl apply` a whole object into its own.
+/// Keeps Kubernetes and Katazuke annotations. Others may contain anything, and `kubectl apply`
+/// stores a whole object in its annotation.
 fn annotations(map: Map<String, Value>) -> Map<String, Value> {
     let is_known = |key: &str| {
         let domain = key.split_once('/').map_or("", |(domain, _)| domain);
@@ -91,7 +90,7 @@ fn annotations(map: Map<String, Value>) -> Map<String, Value> {
         .collect()
 }
 
-/// `valueFrom` names where it is, and may stay.
+/// Redacts `value` and keeps `valueFrom`, which is only a reference.
 fn variable(item: Value) -> Value {
     let mut item = object(item);
     if let Some(value) = item.get_mut("value") {
@@ -100,13 +99,13 @@ fn variable(item: Value) -> Value {
     item
 }
 
-/// `secretName` names an object.
+/// Keys such as `secretName` are references and not sensitive.
 fn names_a_secret(key: &str) -> bool {
     let key = key.to_ascii_lowercase().replace(['-', '_'], "");
     !key.ends_with("name") && SECRET_WORDS.iter().any(|word| key.contains(word))
 }
 
-/// Lines of a log: where they are JSON, each sentence by itself.
+/// Redacts a log. JSON lines are redacted per field, so they remain valid JSON.
 pub(crate) fn log(text: &str) -> String {
     let lines = text.lines().map(|line| {
         let (time, rest) = match line.split_once(' ') {
@@ -121,7 +120,7 @@ pub(crate) fn log(text: &str) -> String {
     lines.collect()
 }
 
-/// Somebody's words, line by line; a private key goes on over lines.
+/// Redacts free text line by line, including multi-line PEM private keys.
 pub(crate) fn text(text: &str) -> String {
     let mut written = String::new();
     let mut inside_a_key = false;
@@ -142,7 +141,7 @@ pub(crate) fn text(text: &str) -> String {
     written
 }
 
-/// `CREATE USER u IDENTIFIED BY …`
+/// Redacts statements such as `CREATE USER u IDENTIFIED BY …`.
 fn statements(line: &str) -> String {
     let lower = line.to_ascii_lowercase();
     let found = STATEMENTS.iter().filter_map(|word| {
@@ -155,7 +154,7 @@ fn statements(line: &str) -> String {
     }
 }
 
-/// JSON Web Tokens, which begin alike.
+/// Redacts JSON Web Tokens, which start with `eyJ`.
 fn tokens(line: &str) -> String {
     let Some(at) = line.find("eyJ") else {
         return line.to_owned();
@@ -169,7 +168,7 @@ fn tokens(line: &str) -> String {
     }
 }
 
-/// `mysql://user:password@host`: the password may hold an `@` of its own.
+/// Redacts the password in `mysql://user:password@host`, which may itself contain `@`.
 fn logins(line: &str) -> String {
     let Some((before, after)) = line.split_once("://") else {
         return line.to_owned();
@@ -186,7 +185,7 @@ fn logins(line: &str) -> String {
     format!("{before}://{address}{}", logins(rest))
 }
 
-/// `password=…`, `"token": "…"`, `SOURCE_PASSWORD='…'`.
+/// Redacts assignments such as `password=…`, `"token": "…"` and `SOURCE_PASSWORD='…'`.
 fn values(line: &str) -> String {
     let lower = line.to_ascii_lowercase();
     let first = SECRET_WORDS
@@ -242,7 +241,7 @@ mod tests {
             assert!(left.contains(LEFT_OUT), "{said}: {left}");
         }
         let token = format!("sent eyJ{} to", "PLANTED".repeat(10));
-        assert_eq!(text(&token), "sent (left out) to");
+        assert_eq!(text(&token), "sent (redacted) to");
     }
 
     #[test]
@@ -284,7 +283,7 @@ mod tests {
                     {"name": "mysqld", "image": "i", "args": ["run"], "env": [{"name": "A", "value": LEFT_OUT}, {"name": "B", "valueFrom": {"secretKeyRef": {"name": "s", "key": "k"}}}]},
                     {"name": "sidecar", "image": "i", "args": [LEFT_OUT], "command": [LEFT_OUT]}],
                 "volumes": [{"secret": {"secretName": "shop-app"}}],
-                "config": {"my_password": LEFT_OUT, "init_connect": "SET PASSWORD (left out)"}}});
+                "config": {"my_password": LEFT_OUT, "init_connect": "SET PASSWORD (redacted)"}}});
         assert_eq!(left, wanted);
         let secret =
             json!({"kind": "Secret", "data": {"a": "PLANTED"}, "stringData": {"b": "PLANTED"}});
@@ -298,7 +297,7 @@ mod tests {
     #[test]
     fn a_line_of_json_stays_one() {
         let line = "2026-11-30T21:04:07Z {\"message\":\"IDENTIFIED BY 'PLANTED'\",\"n\":1}\n";
-        let left = "2026-11-30T21:04:07Z {\"message\":\"IDENTIFIED (left out)\",\"n\":1}\n";
+        let left = "2026-11-30T21:04:07Z {\"message\":\"IDENTIFIED (redacted)\",\"n\":1}\n";
         assert_eq!(log(line), left);
     }
 }

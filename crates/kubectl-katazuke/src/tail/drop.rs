@@ -1,5 +1,5 @@
-//! `tail drop`: says exactly what goes, and with `--yes` drops that and nothing
-//! else: the agent's program compares the transactions that are named.
+//! `rolled-back drop`: previews an archive and deletes it with `--yes`. The agent checks that the
+//! archive still has the previewed GTIDs.
 
 use tokio::io::AsyncWrite;
 use wire::{Archive, ArchiveListing};
@@ -30,11 +30,14 @@ pub(super) async fn run(
         )));
     };
     say(out, &what(&chosen.instance, &archive, &files)).await?;
+    let warning = "Warning: this is the only copy of these transactions. \
+                   Dropping it deletes them permanently.\n";
+    say(out, warning).await?;
     if !yes {
         let (cluster, namespace) = (&which.cluster, &asked.namespace);
         return Err(Problem::refused(format!(
-            "nothing was dropped. It is the only copy of these transactions; to drop it for good: \
-             kubectl katazuke tail drop {cluster} {} {} --namespace {namespace} --yes",
+            "nothing was deleted; to confirm, run: kubectl katazuke rolled-back drop {cluster} \
+             {} {} --namespace {namespace} --yes",
             chosen.instance, chosen.id
         )));
     }
@@ -45,7 +48,7 @@ pub(super) async fn run(
         .exec(container, &command, Input::Nothing, &mut tokio::io::sink())
         .await?;
     done(&chosen.instance, &ended)?;
-    say(out, "dropped\n").await?;
+    say(out, "Archive deleted\n").await?;
     Ok(Exit::Done)
 }
 

@@ -1,4 +1,4 @@
-//! `tail list`: from the status, or of one instance from its volume.
+//! `rolled-back list`: lists archives from the status or from one instance's volume.
 
 use api::MySQLCluster;
 use k8s_openapi::jiff::Timestamp;
@@ -14,7 +14,7 @@ use crate::problem::Problem;
 use crate::text::{or_dash, size, table};
 use crate::world::{Named, World};
 
-/// One archive, as it is listed.
+/// One archive in the output.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 struct Row {
     instance: String,
@@ -54,7 +54,7 @@ pub(super) async fn run(
     Ok(Exit::Done)
 }
 
-/// And of which instances the status does not name all.
+/// Returns the archives in the status, and the number that it omits per instance.
 fn from_status(resource: &MySQLCluster) -> (Vec<Row>, Vec<(String, u32)>) {
     let status = resource.status.as_ref();
     let rows: Vec<Row> = listed(status)
@@ -99,9 +99,16 @@ fn text(of: Named<'_>, rows: &[Row], unlisted: &[(String, u32)], keep: &str) -> 
         name: cluster,
     } = of;
     if rows.is_empty() {
-        return format!("{cluster} has no archived tails\n");
+        return format!("{cluster} has no rolled-back transactions\n");
     }
-    let head = ["INSTANCE", "ID", "ARCHIVED", "HOW", "SIZE", "TRANSACTIONS"];
+    let head = [
+        "INSTANCE",
+        "ID",
+        "ARCHIVED",
+        "METHOD",
+        "SIZE",
+        "TRANSACTIONS",
+    ];
     let mut cells = vec![head.map(str::to_owned).to_vec()];
     cells.extend(rows.iter().map(|row| {
         vec![
@@ -116,7 +123,8 @@ fn text(of: Named<'_>, rows: &[Row], unlisted: &[(String, u32)], keep: &str) -> 
     let mut text = table(&cells);
     text.extend(unlisted.iter().map(|(instance, more)| {
         format!(
-            "{more} older of {instance}: kubectl katazuke tail list {cluster} {instance} --namespace {namespace}\n"
+            "{instance} has {more} more; to list all, run: kubectl katazuke rolled-back list \
+             {cluster} {instance} --namespace {namespace}\n"
         )
     }));
     text.extend([how_long(keep)]);
@@ -126,7 +134,7 @@ fn text(of: Named<'_>, rows: &[Row], unlisted: &[(String, u32)], keep: &str) -> 
 fn how_long(keep: &str) -> String {
     let number = keep.trim_end_matches(|unit: char| unit.is_ascii_alphabetic());
     match number.bytes().all(|digit| digit == b'0') {
-        true => "kept for ever (spec.rebuild.keepArchiveFor)\n".to_owned(),
-        false => format!("each is dropped after {keep} (spec.rebuild.keepArchiveFor)\n"),
+        true => "Archives are kept indefinitely (spec.rebuild.keepArchiveFor)\n".to_owned(),
+        false => format!("Archives are deleted after {keep} (spec.rebuild.keepArchiveFor)\n"),
     }
 }

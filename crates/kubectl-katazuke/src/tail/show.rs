@@ -1,4 +1,4 @@
-//! `tail show`: mysqlbinlog's text from the Pod, or a file as it is.
+//! `rolled-back show`: prints an archive, decoded or raw.
 
 use tokio::io::AsyncWrite;
 
@@ -9,12 +9,11 @@ use crate::exit::Exit;
 use crate::problem::Problem;
 use crate::world::{Input, World};
 
-/// How it is read.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum As<'a> {
-    /// By mysqlbinlog.
+    /// Decoded by mysqlbinlog in the Pod.
     Text,
-    /// As it is: the file of this name, or the only one.
+    /// The raw bytes of the named file, or of the archive's only file.
     Raw(Option<&'a str>),
 }
 
@@ -45,7 +44,7 @@ pub(super) async fn run(
         Err(problem) if problem.exit() == Exit::NoMysqlbinlog => Err(Problem::new(
             Exit::NoMysqlbinlog,
             format!(
-                "{problem}; with one of your own: kubectl katazuke tail show {} {} {} \
+                "{problem}; to decode locally, run: kubectl katazuke rolled-back show {} {} {} \
                  --namespace {} --raw | mysqlbinlog --base64-output=decode-rows -vv -",
                 which.cluster, chosen.instance, chosen.id, asked.namespace
             ),

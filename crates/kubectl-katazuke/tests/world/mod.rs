@@ -1,4 +1,4 @@
-//! A world made of the files in `fixtures/`; what was changed is kept.
+//! A fake backend that serves the files in `fixtures/` and records all changes.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -17,13 +17,12 @@ use serde_json::Value;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 use wire::{ArchiveListing, archive_exit};
 
-/// Lines of a log, one of ours and others, with secrets.
+/// JSON and plain-text log lines that contain secrets.
 const INDISCREET: &str = r#"2026-11-30T21:09:00Z {"level":"ERROR","message":"Statement 'ALTER USER a IDENTIFIED BY 'PLANTED'' failed","target":"mysqld"}
 2026-11-30T21:09:00Z {"level":"WARN","message":"the watch broke","error":"GET wss://a:PLANTED@api.example/: 401"}
 2026-11-30T21:09:00Z connecting with password=PLANTED
 "#;
 
-/// The agent's program.
 const AGENT: &str = "/katazuke/bin/katazuke";
 
 fn fixture(name: &str) -> PathBuf {
@@ -32,23 +31,20 @@ fn fixture(name: &str) -> PathBuf {
         .join(name)
 }
 
-/// Clusters and volumes from files; what was changed is kept.
 #[derive(Default)]
 pub(crate) struct Fixtures {
     pub(crate) patches: RefCell<Vec<Value>>,
     pub(crate) dropped: RefCell<Vec<String>>,
     pub(crate) deleted: RefCell<Vec<String>>,
-    /// Runs of game days that were made.
     pub(crate) made: RefCell<Vec<GameDayRun>>,
-    /// Those that were told to end.
     pub(crate) stopped: RefCell<Vec<String>>,
-    /// What stands on standard error.
+    /// Messages printed to standard error.
     pub(crate) warned: RefCell<Vec<String>>,
-    /// Command and statement.
+    /// The Pod and client arguments, and the SQL statement, of each `mysql` call.
     pub(crate) statements: RefCell<Vec<(String, String)>>,
-    /// Name and bytes.
+    /// The name and contents of each file written.
     pub(crate) files: RefCell<Vec<(String, Vec<u8>)>>,
-    /// An event with a secret in its note; with it the logs hold secrets, too.
+    /// An event with a secret in its note. If set, the logs also contain secrets.
     pub(crate) indiscreet: Option<Event>,
 }
 
@@ -136,7 +132,7 @@ impl World for Fixtures {
                 assert_eq!(container.name, "mysqld");
                 self.archive(container.pod, asked)
             }
-            other => panic!("{other:?} is not asked for here"),
+            other => panic!("unexpected exec: {other:?}"),
         };
         stdout.write_all(&rows).await.unwrap();
         Ok(ended)
@@ -155,14 +151,15 @@ impl World for Fixtures {
         container: Container<'_>,
         _command: &[&str],
     ) -> Result<Ended, Problem> {
-        panic!("a session on {} with no terminal", container.pod)
+        panic!("unexpected interactive exec in {}", container.pod)
     }
 
     async fn secret(&self, of: Named<'_>) -> Result<BTreeMap<String, String>, Problem> {
         let Ok(text) = std::fs::read_to_string(fixture(&format!("{}.yaml", of.name))) else {
             let Named { namespace, name } = of;
             return Err(Problem::failed(format!(
-                "reading Secret {name} in {namespace}: secrets \"{name}\" is forbidden"
+                "failed to get Secret {name} in namespace {namespace}: secrets \"{name}\" is \
+                 forbidden"
             )));
         };
         Ok(serde_yaml_ng::from_str(&text).unwrap())
@@ -182,7 +179,8 @@ impl World for Fixtures {
         let (_, _, name, plural) = kind.words();
         if namespace == "katazuke-system" && kind == Kind::Deployment {
             return Err(Problem::failed(format!(
-                "listing {plural} in {namespace}: deployments.apps is forbidden"
+                "failed to list {plural} in namespace {namespace}: deployments.apps is \
+                 forbidden"
             )));
         }
         all.retain(|object| {
@@ -200,7 +198,8 @@ impl World for Fixtures {
         let file = fixture(&format!("{}{previous}.log", container.pod));
         let Ok(text) = std::fs::read_to_string(file) else {
             return Err(Problem::failed(format!(
-                "reading the log of Pod {} in {}: the container is waiting to start",
+                "failed to get logs of Pod {} in namespace {}: the container is waiting to \
+                 start",
                 container.pod, container.namespace
             )));
         };
@@ -215,7 +214,7 @@ impl World for Fixtures {
         let file = fixture(&format!("{}-metrics.txt", pod.name));
         std::fs::read_to_string(file).map_err(|_| {
             Problem::failed(format!(
-                "asking {}:{port}{path}: the port is closed",
+                "GET {}:{port}{path} failed: the port is closed",
                 pod.name
             ))
         })
@@ -264,7 +263,7 @@ impl World for Fixtures {
     }
 }
 
-/// The objects of a file that are in a namespace.
+/// Loads the objects of one namespace from a fixture file.
 fn all<K: DeserializeOwned + ResourceExt>(file: &str, namespace: &str) -> Vec<K> {
     let text = std::fs::read_to_string(fixture(file)).unwrap();
     let documents = serde_yaml_ng::Deserializer::from_str(&text);
@@ -273,7 +272,7 @@ fn all<K: DeserializeOwned + ResourceExt>(file: &str, namespace: &str) -> Vec<K>
         .collect()
 }
 
-/// What a program in a Pod answers.
+/// The standard output and result of an exec.
 type Answer = (Vec<u8>, Ended);
 
 fn done(rows: impl Into<Vec<u8>>) -> Answer {
@@ -291,7 +290,7 @@ fn explained(cluster: &str) -> Answer {
         Ok(told) => done(told),
         Err(_) => failed(
             1,
-            format!("no MySQLCluster db/{cluster} was looked at since this replica leads"),
+            format!("MySQLCluster db/{cluster} has not been reconciled by this leader yet"),
         ),
     }
 }
@@ -304,13 +303,13 @@ impl Fixtures {
         match asked {
             ["list"] => done(volume),
             ["show", id] if named(id).is_none() => {
-                failed(archive_exit::NOT_THERE, format!("there is no archive {id}"))
+                failed(archive_exit::NOT_THERE, format!("archive {id} not found"))
             }
             ["show", _] => match std::fs::read(fixture(&format!("{pod}.txt"))) {
                 Ok(text) => done(text),
                 Err(_) => failed(
                     archive_exit::NO_MYSQLBINLOG,
-                    "the image of mysqld has no mysqlbinlog",
+                    "the MySQL image has no mysqlbinlog",
                 ),
             },
             ["drop", id, "--gtids", gtids] => {
@@ -319,12 +318,12 @@ impl Fixtures {
                 self.dropped.borrow_mut().push((*id).to_owned());
                 done("")
             }
-            other => panic!("{other:?} is not asked for here"),
+            other => panic!("unexpected archive command: {other:?}"),
         }
     }
 }
 
-/// Two statements are known here, and one form each.
+/// Returns canned MySQL client output.
 fn in_place_of_mysql(statement: &str, arguments: &[&str]) -> Answer {
     match (statement, arguments) {
         ("SELECT @@hostname, NULL", []) => done("@@hostname\tNULL\nshop-1\tNULL\n"),
@@ -335,6 +334,6 @@ fn in_place_of_mysql(statement: &str, arguments: &[&str]) -> Answer {
             1,
             "ERROR 1290 (HY000) at line 1: The MySQL server is running with the --super-read-only option so it cannot execute this statement",
         ),
-        other => panic!("{other:?} is not known here"),
+        other => panic!("unexpected statement: {other:?}"),
     }
 }
