@@ -4,7 +4,8 @@
 //! is written only with an administrator's approval.
 
 use crate::alone::Told;
-use crate::observed::{Agent, LeftVolume, Memory, Mode, Observed, Request, Seen, Volume};
+use crate::observed::{Agent, LeftVolume, Memory, Observed, Request, Seen, Volume};
+use crate::reason::{AdoptionBlocker, RecordSourceGap};
 use crate::record::{Acknowledge, Generation, Member, Ordinal, Record};
 use crate::request;
 
@@ -118,31 +119,31 @@ fn is_open(observed: &Observed, volume: &LeftVolume) -> bool {
 }
 
 /// Reconstructs the record, or returns what prevents it.
-pub(crate) fn rebuilt(observed: &Observed) -> Result<Rebuilt, String> {
+pub(crate) fn rebuilt(observed: &Observed) -> Result<Rebuilt, AdoptionBlocker> {
     for ordinal in witnesses(observed) {
         answers(observed, ordinal)?;
     }
     unheard_volumes(observed)?;
-    let (witness, version) = newest(observed).ok_or("no agent answers")?;
+    let (witness, version) = newest(observed).ok_or(AdoptionBlocker::NoAgent)?;
     let (told, enforce) = remembered(observed, witness, version)?;
     agree(observed, witness, told)?;
     let Some(primary) = &told.primary else {
-        return Err(format!("version {version} names no primary"));
+        return Err(AdoptionBlocker::NoPrimary { version });
     };
     if told.ackers.len() < told.k as usize {
         // A verified non-member could have been elected without any member knowing (fo-2).
-        return Err(format!(
-            "version {version} names fewer ackers than the {} that a commit waits for, so that another one may have been made primary by nobody's word but its own",
-            told.k
-        ));
+        return Err(AdoptionBlocker::TooFewAckers {
+            version,
+            required: told.k,
+        });
     }
     for member in told.ackers.iter().chain([primary]) {
         answers(observed, member.ordinal)?;
     }
     holds_its_server(observed, primary)?;
     if let Some(id) = &told.transition {
-        nobody_has_more(observed, primary).map_err(|why| {
-            format!("the change {id} was under way in version {version}, and {why}")
+        nobody_has_more(observed, primary).map_err(|blocker| {
+            AdoptionBlocker::Transition(id.clone(), version, Box::new(blocker))
         })?;
     }
     Ok(Rebuilt {
@@ -161,7 +162,7 @@ fn witnesses(observed: &Observed) -> impl Iterator<Item = Ordinal> {
 }
 
 /// Fails if an instance beyond `spec.replicas` left a volume, which may store a newer version.
-fn unheard_volumes(observed: &Observed) -> Result<(), String> {
+fn unheard_volumes(observed: &Observed) -> Result<(), AdoptionBlocker> {
     let left = observed.left.present().into_iter().flatten();
     let mut unheard = left.filter(|volume| {
         let is_heard = witnesses(observed).any(|ordinal| ordinal == volume.ordinal);
@@ -169,61 +170,32 @@ fn unheard_volumes(observed: &Observed) -> Result<(), String> {
     });
     match unheard.next() {
         None => Ok(()),
-        Some(volume) => Err(format!(
-            "the volume {} may have seen a newer version, and spec.replicas is {}: write {} into it, and lower it again afterwards; \
-             where nobody needs what is on that volume, delete the claim",
-            observed.claim_name(volume),
-            observed.spec.replicas,
-            volume.ordinal.0 + 1,
-        )),
+        Some(volume) => Err(AdoptionBlocker::UnreadVolume(volume.clone())),
     }
 }
 
 /// Fails unless the instance's agent reports a record version.
-fn answers(observed: &Observed, ordinal: Ordinal) -> Result<(), String> {
-    let name = observed.name(ordinal);
-    let silent = |why: &str| {
-        format!(
-            "the agent of {name} does not answer ({why}) and may have seen a newer version: bring {name} back"
-        )
+fn answers(observed: &Observed, ordinal: Ordinal) -> Result<(), AdoptionBlocker> {
+    let result = match observed.instances.get(&ordinal).map(|seen| &seen.agent) {
+        Some(Seen::Present(agent)) => has_seen(agent),
+        Some(Seen::Unknown(silence)) => Err(RecordSourceGap::Unreachable(silence.why.clone())),
+        Some(Seen::Absent) | None if newest_volume(observed, ordinal).is_none() => {
+            Err(RecordSourceGap::NoVolume)
+        }
+        Some(Seen::Absent) | None => Err(RecordSourceGap::NoPod),
     };
-    match observed.instances.get(&ordinal).map(|seen| &seen.agent) {
-        Some(Seen::Present(agent)) => has_seen(&name, agent),
-        Some(Seen::Unknown(silence)) => Err(silent(&silence.why)),
-        Some(Seen::Absent) | None if newest_volume(observed, ordinal).is_none() => Err(format!(
-            "{name} has neither a Pod nor a volume, and may have seen a newer version"
-        )),
-        Some(Seen::Absent) | None => Err(format!(
-            "{name} has no Pod, and may have seen a newer version; {}",
-            made_to_be_heard(observed, ordinal)
-        )),
-    }
-}
-
-/// Explains when an instance without a Pod gets one while the HA record is stale.
-pub(crate) fn made_to_be_heard(observed: &Observed, ordinal: Ordinal) -> String {
-    let name = observed.name(ordinal);
-    match observed.spec.mode {
-        Mode::Run => format!("{name} is made on its newest volume, to be heard"),
-        Mode::Paused | Mode::Offline | Mode::Deleting => format!(
-            "{name} is made on its newest volume, to be heard, when neither spec.paused nor spec.offline is true"
-        ),
-    }
+    result.map_err(|gap| AdoptionBlocker::Instance(ordinal, gap))
 }
 
 /// Fails if the volume is locked, new or from another cluster, because the agent then cannot report
 /// the versions it has seen.
-fn has_seen(name: &str, agent: &Agent) -> Result<(), String> {
+fn has_seen(agent: &Agent) -> Result<(), RecordSourceGap> {
     if agent.memory == Memory::OfAnotherResource {
-        return Err(of_another(name));
+        return Err(RecordSourceGap::OtherCluster);
     }
     match (&agent.volume, agent.seen_version) {
-        (Volume::Locked, _) => Err(format!(
-            "the volume of {name} is held by another process, and what {name} has seen is on it: wait for that one to end"
-        )),
-        (_, 0) => Err(format!(
-            "the volume of {name} says of no version, and what {name} had seen may have been lost with another volume: bring that one back"
-        )),
+        (Volume::Locked, _) => Err(RecordSourceGap::VolumeLocked),
+        (_, 0) => Err(RecordSourceGap::NoRecord),
         (_, _) => Ok(()),
     }
 }
@@ -232,22 +204,19 @@ fn remembered(
     observed: &Observed,
     witness: Ordinal,
     version: u64,
-) -> Result<(&Told, Acknowledge), String> {
-    let name = observed.name(witness);
-    let nothing = || format!("the agent of {name} does not tell what stood in version {version}");
+) -> Result<(&Told, Acknowledge), AdoptionBlocker> {
+    let blocked = |gap| Err(AdoptionBlocker::Instance(witness, gap));
     match observed.agent(witness).map(|agent| &agent.memory) {
         Some(Memory::Record { told, enforce }) if told.version == version => Ok((told, *enforce)),
-        Some(Memory::Record { .. } | Memory::Nothing) | None => Err(nothing()),
-        Some(Memory::OfAnotherResource) => Err(of_another(&name)),
+        Some(Memory::Record { .. } | Memory::Nothing) | None => {
+            blocked(RecordSourceGap::VersionNotStored(version))
+        }
+        Some(Memory::OfAnotherResource) => blocked(RecordSourceGap::OtherCluster),
     }
 }
 
-fn of_another(name: &str) -> String {
-    format!("what {name} has seen is of another resource, whose volume was kept")
-}
-
 /// Fails if two agents report different records for the same version.
-fn agree(observed: &Observed, witness: Ordinal, told: &Told) -> Result<(), String> {
+fn agree(observed: &Observed, witness: Ordinal, told: &Told) -> Result<(), AdoptionBlocker> {
     for ordinal in witnesses(observed).filter(|ordinal| *ordinal != witness) {
         let Some(Memory::Record { told: other, .. }) =
             observed.agent(ordinal).map(|agent| &agent.memory)
@@ -260,12 +229,10 @@ fn agree(observed: &Observed, witness: Ordinal, told: &Told) -> Result<(), Strin
             ..(**other).clone()
         };
         if other.version == told.version && same != *told {
-            return Err(format!(
-                "{} and {} tell different records of version {}",
-                observed.name(witness),
-                observed.name(ordinal),
-                told.version
-            ));
+            return Err(AdoptionBlocker::Conflict {
+                instances: vec![witness, ordinal],
+                version: told.version,
+            });
         }
     }
     Ok(())
@@ -273,48 +240,41 @@ fn agree(observed: &Observed, witness: Ordinal, told: &Told) -> Result<(), Strin
 
 /// The outcome of an interrupted transition is unknown. That is safe only if no mysqld is running
 /// and the primary has every transaction that any instance has.
-fn nobody_has_more(observed: &Observed, primary: &Member) -> Result<(), String> {
+fn nobody_has_more(observed: &Observed, primary: &Member) -> Result<(), AdoptionBlocker> {
     let held = |of: Ordinal| {
         let agent = observed
             .agent(of)
             .filter(|agent| agent.gated_data().is_some());
         let held = agent.and_then(Agent::received);
-        held.ok_or("how far it came is not known")
+        held.ok_or(AdoptionBlocker::ProgressUnknown)
     };
     let there = held(primary.ordinal)?;
     for other in witnesses(observed) {
         let more = held(other)?.subtract(&there);
         if !more.is_empty() {
-            return Err(format!(
-                "{} holds {more}, which its primary {} does not: which of the two took the last writes is not known",
-                observed.name(other),
-                observed.name(primary.ordinal)
-            ));
+            return Err(AdoptionBlocker::ReplicaAhead {
+                replica: other,
+                primary: primary.ordinal,
+                gtids: more,
+            });
         }
     }
     Ok(())
 }
 
-fn holds_its_server(observed: &Observed, primary: &Member) -> Result<(), String> {
-    let name = observed.name(primary.ordinal);
+fn holds_its_server(observed: &Observed, primary: &Member) -> Result<(), AdoptionBlocker> {
     match observed.agent(primary.ordinal).and_then(Agent::uuid) {
         Some(uuid) if uuid == primary.uuid => Ok(()),
-        Some(uuid) => Err(format!(
-            "{name} is its primary as server {}, and holds server {uuid} now: bring back the volume of that one",
-            primary.uuid
-        )),
-        None => Err(format!(
-            "{name} is its primary as server {}, and which server it holds is not known yet",
-            primary.uuid
-        )),
+        Some(uuid) => Err(AdoptionBlocker::PrimaryReplaced(primary.clone(), uuid)),
+        None => Err(AdoptionBlocker::PrimaryUuidUnknown(primary.clone())),
     }
 }
 
 /// The volume generation of each instance: the one its Pod uses or, for a removed instance, the
 /// newest. Fails if a rebuild has already created a newer PVC than the Pod uses.
-fn generations(observed: &Observed) -> Result<Vec<Generation>, String> {
+fn generations(observed: &Observed) -> Result<Vec<Generation>, AdoptionBlocker> {
     let Some(left) = observed.left.present() else {
-        return Err("which volumes no instance uses is not known yet".to_owned());
+        return Err(AdoptionBlocker::PvcsUnknown);
     };
     let newest_left = |of: Ordinal| {
         let all = left.iter().filter(|volume| volume.ordinal == of);
@@ -326,10 +286,11 @@ fn generations(observed: &Observed) -> Result<Vec<Generation>, String> {
         let open = left.iter().filter(|volume| is_open(observed, volume));
         let newer = open.filter(|volume| volume.ordinal == ordinal && volume.generation > used);
         if let Some(newer) = newer.map(|volume| volume.generation).max() {
-            return Err(format!(
-                "{name} is on volume generation {used}, and was given generation {newer} already, which no Pod uses: delete the Pod {name}, and it is made again on that one; where nobody needs what is on it, delete the claim data-{name}-{newer}",
-                name = observed.name(ordinal)
-            ));
+            return Err(AdoptionBlocker::NewerVolume {
+                instance: ordinal,
+                used,
+                newer,
+            });
         }
         generations.push(Generation {
             ordinal,
@@ -351,15 +312,11 @@ fn generations(observed: &Observed) -> Result<Vec<Generation>, String> {
     Ok(generations)
 }
 
-fn used_generation(observed: &Observed, ordinal: Ordinal) -> Result<u32, String> {
+fn used_generation(observed: &Observed, ordinal: Ordinal) -> Result<u32, AdoptionBlocker> {
     let instance = observed.instances.get(&ordinal);
     let claim = instance
         .filter(|instance| instance.pod.present().is_some())
         .and_then(|instance| instance.claim.present());
-    claim.map(|claim| claim.generation).ok_or_else(|| {
-        format!(
-            "which volume {} uses is not known: its Pod or its claim was not seen",
-            observed.name(ordinal)
-        )
-    })
+    let unknown = AdoptionBlocker::Instance(ordinal, RecordSourceGap::VolumeUnknown);
+    claim.map(|claim| claim.generation).ok_or(unknown)
 }

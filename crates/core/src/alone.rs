@@ -19,6 +19,7 @@ use std::collections::BTreeMap;
 use gtid::{GtidSet, Uuid};
 
 use crate::observed::{Access, Receiver};
+use crate::reason::{AutonomousBlocker, PeerDefect, PeerRequirement};
 use crate::record::{Member, Ordinal, Record};
 
 /// The agent acts autonomously after this long without an operator on its watch stream.
@@ -168,7 +169,7 @@ pub fn decide(me: &Myself, peers: &BTreeMap<Ordinal, Peer>) -> Step {
     match role(me) {
         Ok(Role::Replica) => replica(me),
         Ok(Role::Primary(told)) => primary(me, told, peers),
-        Err(why) => Step::Stay(why),
+        Err(blocker) => Step::Stay(blocker.to_string()),
     }
 }
 
@@ -189,15 +190,15 @@ enum Role<'a> {
 }
 
 /// The instance's role in the stored topology, if the local data confirms it.
-fn role(me: &Myself) -> Result<Role<'_>, String> {
+fn role(me: &Myself) -> Result<Role<'_>, AutonomousBlocker> {
     if let Some(why) = &me.held {
-        return Err(why.clone());
+        return Err(AutonomousBlocker::Local(why.clone()));
     }
     let Some(told) = &me.told else {
-        return Err("it was never told how its cluster stands".to_owned());
+        return Err(AutonomousBlocker::NoRecord);
     };
     if let Mine::Unfit(why) = &me.mysqld {
-        return Err(why.clone());
+        return Err(AutonomousBlocker::Local(why.clone()));
     }
     let own = match &me.mysqld {
         Mine::Gated(files) => files.uuid,
@@ -212,22 +213,20 @@ fn role(me: &Myself) -> Result<Role<'_>, String> {
         return Ok(Role::Replica);
     }
     if !told.primary.as_ref().is_some_and(is_me) {
-        return Err(format!(
-            "at version {} it was neither the primary nor an acker",
-            told.version
-        ));
+        return Err(AutonomousBlocker::NotMember {
+            version: told.version,
+        });
     }
     if let Some(id) = &told.transition {
-        return Err(format!("it has seen the order of transition {id}"));
+        return Err(AutonomousBlocker::Transition { id: id.clone() });
     }
     if let Some(fenced) = me.fenced_version.filter(|fenced| *fenced >= told.version) {
-        return Err(format!("it fenced itself under version {fenced}"));
+        return Err(AutonomousBlocker::SelfFenced { version: fenced });
     }
     if told.k == 0 && told.instances != 1 {
-        return Err(format!(
-            "k is 0 and there are {} instances: nobody could tell whether another one took over",
-            told.instances
-        ));
+        return Err(AutonomousBlocker::SemiSyncDisabled {
+            instances: told.instances,
+        });
     }
     Ok(Role::Primary(told))
 }
@@ -247,38 +246,46 @@ fn primary(me: &Myself, told: &Told, peers: &BTreeMap<Ordinal, Peer>) -> Step {
         Mine::Gated(files) => resume(told, files, peers),
         Mine::Running(mysqld) => open(told, mysqld, peers),
     };
-    step.unwrap_or_else(Step::Stay)
+    step.unwrap_or_else(|blocker| Step::Stay(blocker.to_string()))
 }
 
 /// Checks from the peers' reports that the primary can restart in place (re-1).
-fn resume(told: &Told, files: &Files, peers: &BTreeMap<Ordinal, Peer>) -> Result<Step, String> {
+fn resume(
+    told: &Told,
+    files: &Files,
+    peers: &BTreeMap<Ordinal, Peer>,
+) -> Result<Step, AutonomousBlocker> {
     nobody_knows_more(told, peers)?;
     let missing = told.watermark.subtract(&files.binlog);
     if !missing.is_empty() {
-        return Err(format!(
-            "its binlog lacks {missing}, which was acknowledged"
-        ));
+        return Err(AutonomousBlocker::MissingAcknowledged(missing));
     }
-    enough(told, peers, "follow it", follows)?;
+    enough(told, peers, PeerRequirement::Replicating, follows)?;
     for member in &told.ackers {
         let received = peers
             .get(&member.ordinal)
             .and_then(|peer| peer.received.as_ref());
         let more = received.map(|received| received.subtract(&files.binlog));
         if let Some(more) = more.filter(|more| !more.is_empty()) {
-            return Err(format!(
-                "instance {} has {more}, which its binlog lacks",
-                member.ordinal
-            ));
+            return Err(AutonomousBlocker::PeerAhead {
+                peer: member.ordinal,
+                gtids: more,
+            });
         }
     }
     Ok(Step::Boot)
 }
 
 /// Enables writes once k attached members hold everything the primary has (section 9).
-fn open(told: &Told, mysqld: &Mysqld, peers: &BTreeMap<Ordinal, Peer>) -> Result<Step, String> {
+fn open(
+    told: &Told,
+    mysqld: &Mysqld,
+    peers: &BTreeMap<Ordinal, Peer>,
+) -> Result<Step, AutonomousBlocker> {
     if let Some(source) = &mysqld.follows {
-        return Err(format!("it still follows {source}"));
+        return Err(AutonomousBlocker::StillReplica {
+            source: source.clone(),
+        });
     }
     nobody_knows_more(told, peers)?;
     if mysqld.semi_sync != (told.k > 0).then_some(told.k) {
@@ -288,26 +295,30 @@ fn open(told: &Told, mysqld: &Mysqld, peers: &BTreeMap<Ordinal, Peer>) -> Result
         attached(told, member, peer)?;
         match &peer.received {
             Some(received) if received.contains(&mysqld.written) => Ok(()),
-            Some(received) => Err(format!("lacks {}", mysqld.written.subtract(received))),
-            None => Err("does not say what it has".to_owned()),
+            Some(received) => Err(PeerDefect::MissingGtids(mysqld.written.subtract(received))),
+            None => Err(PeerDefect::GtidsUnknown),
         }
     };
-    enough(told, peers, "hold everything that it has", holds)?;
+    enough(told, peers, PeerRequirement::CaughtUp, holds)?;
     Ok(Step::Open { k: told.k })
 }
 
 /// A newer version may be a fence or name another primary. Starting mysqld would then commit
 /// unacknowledged transactions that could otherwise be truncated.
-fn nobody_knows_more(told: &Told, peers: &BTreeMap<Ordinal, Peer>) -> Result<(), String> {
+fn nobody_knows_more(
+    told: &Told,
+    peers: &BTreeMap<Ordinal, Peer>,
+) -> Result<(), AutonomousBlocker> {
     let ahead = peers
         .iter()
         .find(|(_, peer)| peer.seen_version > told.version);
     match ahead {
         None => Ok(()),
-        Some((ordinal, peer)) => Err(format!(
-            "instance {ordinal} has seen version {}, and this agent {}: an operator has gone on without it",
-            peer.seen_version, told.version
-        )),
+        Some((ordinal, peer)) => Err(AutonomousBlocker::NewerRecord {
+            peer: *ordinal,
+            version: peer.seen_version,
+            local: told.version,
+        }),
     }
 }
 
@@ -315,58 +326,58 @@ fn nobody_knows_more(told: &Told, peers: &BTreeMap<Ordinal, Peer>) -> Result<(),
 fn enough(
     told: &Told,
     peers: &BTreeMap<Ordinal, Peer>,
-    what: &str,
-    of: impl Fn(&Told, &Member, &Peer) -> Result<(), String>,
-) -> Result<(), String> {
+    requirement: PeerRequirement,
+    of: impl Fn(&Told, &Member, &Peer) -> Result<(), PeerDefect>,
+) -> Result<(), AutonomousBlocker> {
     let mut found = 0;
     let mut missing = Vec::new();
     for member in &told.ackers {
         let is = match peers.get(&member.ordinal) {
             Some(peer) => of(told, member, peer),
-            None => Err("does not answer".to_owned()),
+            None => Err(PeerDefect::Unreachable),
         };
         match is {
             Ok(()) => found += 1,
-            Err(why) => missing.push(format!("instance {} {why}", member.ordinal)),
+            Err(defect) => missing.push((member.ordinal, defect)),
         }
     }
     if found >= told.k {
         return Ok(());
     }
-    Err(format!(
-        "{} of {} ackers must {what}, {found} do: {}",
-        told.k,
-        told.ackers.len(),
-        missing.join("; ")
-    ))
+    Err(AutonomousBlocker::TooFewPeers {
+        requirement,
+        required: told.k,
+        total: told.ackers.len(),
+        defects: missing,
+    })
 }
 
 /// Checks that the peer would acknowledge if the primary were running.
-fn follows(told: &Told, member: &Member, peer: &Peer) -> Result<(), String> {
+fn follows(told: &Told, member: &Member, peer: &Peer) -> Result<(), PeerDefect> {
     if peer.uuid != Some(member.uuid) {
-        return Err("is another server now".to_owned());
+        return Err(PeerDefect::UuidChanged);
     }
     if peer.incarnation != member.incarnation {
-        return Err("has restarted".to_owned());
+        return Err(PeerDefect::Restarted);
     }
     let primary = told.primary.as_ref().map(|primary| primary.uuid);
     match &peer.follows {
-        None => Err("follows nobody".to_owned()),
+        None => Err(PeerDefect::NotReplicating),
         Some(follows) if Some(follows.source) != primary => {
-            Err(format!("follows {}", follows.source))
+            Err(PeerDefect::OtherSource(follows.source))
         }
-        Some(follows) if follows.receiver == Receiver::No => Err("is stopped".to_owned()),
-        Some(follows) if !follows.semi_sync_enabled => Err("does not acknowledge".to_owned()),
+        Some(follows) if follows.receiver == Receiver::No => Err(PeerDefect::ReceiverStopped),
+        Some(follows) if !follows.semi_sync_enabled => Err(PeerDefect::SemiSyncDisabled),
         Some(_) => Ok(()),
     }
 }
 
 /// Checks that the peer is connected and acknowledging.
-fn attached(told: &Told, member: &Member, peer: &Peer) -> Result<(), String> {
+fn attached(told: &Told, member: &Member, peer: &Peer) -> Result<(), PeerDefect> {
     follows(told, member, peer)?;
     match &peer.follows {
         Some(follows) if follows.receiver == Receiver::Yes && follows.semi_sync_active => Ok(()),
-        Some(_) | None => Err("is not attached yet".to_owned()),
+        Some(_) | None => Err(PeerDefect::NotConnected),
     }
 }
 

@@ -8,9 +8,11 @@ mod missed;
 
 use std::collections::BTreeSet;
 
-use crate::consent::{Asked, Refused};
 use crate::observed::{Access, Agent, Memory, Mysqld, Observed, Seen};
 use crate::plan::{kept_because, removal_waits_for};
+use crate::reason::{
+    AnnotationProblem, ContactFailure, InstanceReason, Reason, RemovalReason, RemovalWait,
+};
 use crate::record::{Member, Ordinal};
 use crate::semisync::{acknowledging, k_needed, k_wanted};
 use crate::situation::Situation;
@@ -85,31 +87,24 @@ pub(crate) fn standing(observed: &Observed, ordinal: Ordinal) -> Standing {
         // A clean shutdown could confirm unreplicated commits (fact 5).
         Some(Seen::Present(agent)) if takes_writes(agent) => return Standing::ToKill,
         Some(Seen::Present(agent)) if runs(agent) => return Standing::ToStop,
-        Some(Seen::Present(_)) => String::new(),
-        Some(Seen::Unknown(silence)) => format!("; its agent does not answer: {}", silence.why),
-        Some(Seen::Absent) | None => "; it has no Pod".to_owned(),
+        Some(Seen::Present(_)) => None,
+        Some(Seen::Unknown(silence)) => Some(ContactFailure::Error(silence.why.clone())),
+        Some(Seen::Absent) | None => Some(ContactFailure::NoPod),
     };
-    Standing::Fenced(format!(
-        "fenced by hand: it stays stopped, and as it is, until: kubectl katazuke unfence {} {} --namespace {}{silent}",
-        observed.cluster,
-        observed.name(ordinal),
-        observed.namespace
-    ))
+    Standing::Fenced(silent)
 }
 
 /// The reason why a fenced primary cannot switch over yet. It needs a successor and k other
 /// semi-sync replicas.
-pub(crate) fn primary_kept_because(observed: &Observed) -> Option<String> {
+pub(crate) fn primary_kept_because(observed: &Observed) -> Option<RemovalWait> {
     let k = k_to_keep(observed) as usize;
     let stay = acknowledging(observed)
         .into_iter()
         .filter(|acker| !observed.is_to_leave(*acker))
         .count();
-    (stay < k + 1).then(|| {
-        format!(
-            "it stays the primary until enough others acknowledge, one to take over and {k} for its commits: {stay} of {} so far",
-            k + 1
-        )
+    (stay < k + 1).then_some(RemovalWait::Successors {
+        required: k + 1,
+        available: stay,
     })
 }
 
@@ -121,19 +116,16 @@ pub(crate) fn primary_leaves(observed: &Observed) -> bool {
 }
 
 /// The reason why an existing instance's fence is still pending.
-fn waits_for(observed: &Observed, ordinal: Ordinal) -> String {
-    let record = &observed.record;
-    let why = match record.acker(ordinal) {
-        None if is_no_member(observed, ordinal) => format!(
-            "it is needed until {} of the others acknowledge",
-            k_needed(observed)
-        ),
-        None => primary_kept_because(observed).unwrap_or_else(|| "it hands over first".to_owned()),
+fn waits_for(observed: &Observed, ordinal: Ordinal) -> RemovalWait {
+    match observed.record.acker(ordinal) {
+        None if is_no_member(observed, ordinal) => RemovalWait::OtherAckers {
+            required: k_needed(observed) as usize,
+        },
+        None => primary_kept_because(observed).unwrap_or(RemovalWait::Switchover),
         Some(member) => removal_waits_for(observed, ordinal)
             .or_else(|| kept_because(observed, member))
-            .unwrap_or_else(|| "it leaves the acker set first".to_owned()),
-    };
-    format!("{} is to be fenced, and {why}", observed.name(ordinal))
+            .unwrap_or(RemovalWait::AckerRemoval),
+    }
 }
 
 /// Whether this is the primary of a single-instance cluster, which cannot be fenced.
@@ -142,7 +134,7 @@ fn is_the_only_one(observed: &Observed, ordinal: Ordinal) -> bool {
 }
 
 /// Describes the first active or pending fence, which makes the cluster degraded.
-pub(crate) fn first(observed: &Observed) -> Option<String> {
+pub(crate) fn first(observed: &Observed) -> Option<Reason> {
     let mut there = observed.by_hand.fenced.iter().copied();
     let ordinal = there.find(|ordinal| {
         observed.instances.contains_key(ordinal) && !is_the_only_one(observed, *ordinal)
@@ -150,44 +142,32 @@ pub(crate) fn first(observed: &Observed) -> Option<String> {
     Some(sentence(observed, ordinal))
 }
 
-fn sentence(observed: &Observed, ordinal: Ordinal) -> String {
+fn sentence(observed: &Observed, ordinal: Ordinal) -> Reason {
     match is_out(observed, ordinal) {
-        true => {
-            let why = crate::steady::shortcoming(observed, ordinal, &standing(observed, ordinal));
-            format!("{}: {}", observed.name(ordinal), why.unwrap_or_default())
-        }
-        false => waits_for(observed, ordinal),
+        true => InstanceReason::State(ordinal, standing(observed, ordinal)).into(),
+        false => RemovalReason::FencePending(ordinal, waits_for(observed, ordinal)).into(),
     }
 }
 
 /// The entries of the annotation that cannot be fenced.
-pub(crate) fn refused(observed: &Observed) -> Vec<Refused> {
+pub(crate) fn refused(observed: &Observed) -> Vec<AnnotationProblem> {
     let named = observed.by_hand.fenced.iter().filter_map(|ordinal| {
-        let name = observed.name(*ordinal);
         if !observed.instances.contains_key(ordinal) {
-            return Some(format!(
-                "the annotation mysql.katazuke.dev/fenced names {name}, and there is no such instance"
+            return Some(AnnotationProblem::FenceTargetNotFound(
+                observed.name(*ordinal),
             ));
         }
-        is_the_only_one(observed, *ordinal).then(|| {
-            format!("{name} is not fenced: it is the only instance; spec.offline stops it")
-        })
+        is_the_only_one(observed, *ordinal)
+            .then_some(AnnotationProblem::FenceOnlyInstance(*ordinal))
     });
-    let strange = observed.by_hand.strange.iter().map(|word| {
-        format!(
-            "the annotation mysql.katazuke.dev/fenced has the word {word}, which is no instance of {}",
-            observed.cluster
-        )
-    });
-    let asked = Asked::Fence;
+    let invalid = observed.by_hand.strange.iter().cloned();
     named
-        .chain(strange)
-        .map(|why| Refused { asked, why })
+        .chain(invalid.map(AnnotationProblem::FenceTargetNotFound))
         .collect()
 }
 
 /// Describes every fence. Reported in all situations, because a fence may block recovery.
-pub(crate) fn sentences(observed: &Observed, situation: Situation) -> Vec<String> {
+pub(crate) fn sentences(observed: &Observed, situation: Situation) -> Vec<Reason> {
     let can_be = |ordinal: &&Ordinal| {
         observed.instances.contains_key(*ordinal) && !is_the_only_one(observed, **ordinal)
     };
@@ -196,10 +176,7 @@ pub(crate) fn sentences(observed: &Observed, situation: Situation) -> Vec<String
         .map(
             |ordinal| match is_no_member(observed, *ordinal) || situation.serves() {
                 true => sentence(observed, *ordinal),
-                false => format!(
-                    "{} is to be fenced: when the cluster serves, not before",
-                    observed.name(*ordinal)
-                ),
+                false => RemovalReason::FenceDeferred(*ordinal).into(),
             },
         )
         .collect()

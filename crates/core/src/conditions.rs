@@ -6,9 +6,13 @@ use gtid::GtidSet;
 use crate::by_hand;
 use crate::flush::{commits_hang, slow};
 use crate::last_use;
+use crate::message::Render;
 use crate::observed::{Access, Drift, Observed, PutOff, Role, WhenShort};
 use crate::plan::verified_role;
 use crate::primary::{PrimaryView, provable, view};
+use crate::reason::{
+    ConditionDetail, ExternalChange, PrimaryFailure, PrimaryReason, StorageReason,
+};
 use crate::record::Ordinal;
 use crate::route;
 use crate::semisync::{heard, k_wanted, may_be_enough};
@@ -146,7 +150,8 @@ fn ready(observed: &Observed, judgement: &Judgement) -> Condition {
     }
     if recorded < wanted || observed.record.k != k {
         let why = format!(
-            "{recorded} of {wanted} instances are in the cluster; {}",
+            "{} {}",
+            ConditionDetail::Joined(recorded).render(observed),
             judgement.why
         );
         return condition("Ready", false, "InstancesJoining", why);
@@ -158,7 +163,7 @@ fn ready(observed: &Observed, judgement: &Judgement) -> Condition {
             "Ready",
             true,
             "Serving",
-            format!("{wanted} of {wanted} instances are in the cluster"),
+            ConditionDetail::Joined(wanted).render(observed),
         ),
     }
 }
@@ -196,7 +201,7 @@ fn available(observed: &Observed, judgement: &Judgement) -> Condition {
             "Available",
             true,
             "PrimaryServes",
-            "the primary takes writes and they are acknowledged",
+            ConditionDetail::Writable.render(observed),
         ),
         false if lets_readers_through(observed) => {
             condition("Available", false, "ReadsOnly", judgement.why.clone())
@@ -234,7 +239,7 @@ fn durable(observed: &Observed) -> Condition {
             "Durable",
             false,
             "DurabilityDegraded",
-            observed.drift_sentence(of, drift),
+            ExternalChange::Setting(of, drift.clone()).render(observed),
         );
     }
     if let Some(why) = observed
@@ -242,7 +247,7 @@ fn durable(observed: &Observed) -> Condition {
         .or_else(|| observed.acknowledges_alone())
         .or_else(|| unsent::sentence(observed))
     {
-        return condition("Durable", false, "DurabilityDegraded", why);
+        return condition("Durable", false, "DurabilityDegraded", why.render(observed));
     }
     if let Some(why) = last_use::sentence(observed) {
         return condition("Durable", false, "VolumeBeingDeleted", why);
@@ -252,29 +257,28 @@ fn durable(observed: &Observed) -> Condition {
             "Durable",
             false,
             "Unprotected",
-            "an acknowledged write is on one server alone, as spec.durability.whenShort: Continue asks",
+            ConditionDetail::Unprotected.render(observed),
         ),
         (false, _) => condition(
             "Durable",
             false,
             "TooFewAcknowledgements",
-            format!(
-                "an acknowledged write is on {} servers, {} are wanted",
-                k + 1,
-                wanted + 1
-            ),
+            ConditionDetail::TooFewCopies {
+                desired: wanted + 1,
+            }
+            .render(observed),
         ),
         (true, 0) => condition(
             "Durable",
             true,
             "SingleInstance",
-            "spec.replicas is 1: an acknowledged write is on one volume alone",
+            ConditionDetail::SingleCopy.render(observed),
         ),
         (true, _) => condition(
             "Durable",
             true,
             "Acknowledged",
-            format!("an acknowledged write is on at least {} servers", k + 1),
+            ConditionDetail::Replicated.render(observed),
         ),
     }
 }
@@ -285,7 +289,7 @@ fn failover_possible(observed: &Observed) -> Condition {
             "FailoverPossible",
             false,
             "SingleInstance",
-            "spec.replicas is 1: there is nobody to fail over to",
+            ConditionDetail::NoReplica.render(observed),
         );
     }
     match provable(observed) {
@@ -293,9 +297,14 @@ fn failover_possible(observed: &Observed) -> Condition {
             "FailoverPossible",
             true,
             "Provable",
-            "enough ackers answer to prove what was acknowledged",
+            ConditionDetail::FailoverPossible.render(observed),
         ),
-        Err(why) => condition("FailoverPossible", false, "NotProvable", why),
+        Err(blocker) => condition(
+            "FailoverPossible",
+            false,
+            "NotProvable",
+            blocker.render(observed),
+        ),
     }
 }
 
@@ -310,6 +319,7 @@ pub fn instances(observed: &Observed) -> Vec<InstanceReport> {
 
 fn report(observed: &Observed, ordinal: Ordinal) -> InstanceReport {
     let role = verified_role(observed, ordinal);
+    let slow_volume = || slow(observed, ordinal).map(|reason| reason.render(observed));
     if let Some(primary) = observed
         .record
         .primary
@@ -319,15 +329,12 @@ fn report(observed: &Observed, ordinal: Ordinal) -> InstanceReport {
         let (situation, message) = match (view(observed, primary), observed.is_full(ordinal)) {
             (PrimaryView::Answers, true) => (
                 "DiskFull",
-                format!(
-                    "its volume {} is full: writes fail or wait, or soon will. Enlarge the volume",
-                    observed.claim_of(ordinal)
-                ),
+                StorageReason::PrimaryFull(ordinal).render(observed),
             ),
-            (seen, _) => primary_line(&seen, role),
+            (seen, _) => primary_line(observed, &seen, role),
         };
         let message = match message.is_empty() {
-            true => slow(observed, ordinal).unwrap_or_default(),
+            true => slow_volume().unwrap_or_default(),
             false => message,
         };
         return InstanceReport {
@@ -345,8 +352,9 @@ fn report(observed: &Observed, ordinal: Ordinal) -> InstanceReport {
         situation: word(&standing),
         errant: errant(&standing),
         message: lacks(observed, ordinal)
-            .or_else(|| lags(observed, ordinal))
-            .or_else(|| slow(observed, ordinal))
+            .map(|reasons| reasons.render(observed))
+            .or_else(|| lags(observed, ordinal).map(|reason| reason.render(observed)))
+            .or_else(slow_volume)
             .unwrap_or_default(),
     }
 }
@@ -387,23 +395,27 @@ fn errant(standing: &Standing) -> Option<GtidSet> {
     }
 }
 
-fn primary_line(view: &PrimaryView, role: Option<Role>) -> (&'static str, String) {
+fn primary_line(
+    observed: &Observed,
+    view: &PrimaryView,
+    role: Option<Role>,
+) -> (&'static str, String) {
     match view {
         PrimaryView::Answers if role == Some(Role::Primary) => ("Primary", String::new()),
         PrimaryView::Answers => (
             "PrimaryClosed",
-            "it runs and takes no traffic yet".to_owned(),
+            ConditionDetail::PrimaryNotServing.render(observed),
         ),
-        PrimaryView::Starting => ("Starting", "mysqld is starting".to_owned()),
-        PrimaryView::Down { .. } => (
-            "Gated",
-            "mysqld has ended and waits for an order".to_owned(),
+        PrimaryView::Starting => ("Starting", PrimaryReason::Starting.render(observed)),
+        PrimaryView::Down { .. } => ("Gated", ConditionDetail::PrimaryStopped.render(observed)),
+        PrimaryView::Stuck { .. } => ("Stuck", PrimaryFailure::Unresponsive.render(observed)),
+        PrimaryView::Silent { why, .. } => (
+            "Unreachable",
+            PrimaryFailure::Unreachable(why.clone()).render(observed),
         ),
-        PrimaryView::Stuck { .. } => ("Stuck", "mysqld does not answer its agent".to_owned()),
-        PrimaryView::Silent { why, .. } => ("Unreachable", why.clone()),
         PrimaryView::DataGone => (
             "DataGone",
-            "its volume does not hold the recorded server's data".to_owned(),
+            ConditionDetail::PrimaryDataLost.render(observed),
         ),
     }
 }

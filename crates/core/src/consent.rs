@@ -15,6 +15,7 @@ mod parse;
 use gtid::{GtidSet, Uuid};
 
 use crate::observed::Observed;
+use crate::reason::{AnnotationProblem, ApprovalBlocker};
 use crate::record::{Ordinal, Record};
 use crate::situation::Situation;
 
@@ -27,7 +28,7 @@ pub use parse::parse;
 pub(crate) use accepted::accepted;
 pub(crate) use adopted::adopted;
 pub(crate) use let_go::{done, given_up, let_go};
-pub(crate) use offer::{discard_command, to_accept, to_adopt, to_choose};
+pub(crate) use offer::{discard_value, to_accept, to_adopt, to_choose};
 
 /// The approval annotations. A cluster has at most one of each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -188,24 +189,19 @@ fn handled(next: Record, consent: &Consent) -> Record {
 }
 
 /// The pending approvals that cannot be applied. One that is in progress is not rejected.
-pub(crate) fn refused(observed: &Observed, situation: Situation) -> Vec<Refused> {
+pub(crate) fn refused(observed: &Observed, situation: Situation) -> Vec<AnnotationProblem> {
     open(observed)
         .filter_map(|consent| {
-            let why = match &consent.subject {
-                Err(why) => why.clone(),
+            let blocker = match &consent.subject {
+                Err(error) => ApprovalBlocker::Malformed(error.clone()),
                 Ok(Subject::Primary { .. }) => accepted::hindrance(observed, situation, consent)?,
                 Ok(Subject::Tail { .. } | Subject::Volume { .. }) => {
-                    let_go::hindrance(observed, consent)?
+                    let (instance, blocker) = let_go::hindrance(observed, consent)?;
+                    ApprovalBlocker::Target(instance, blocker)
                 }
                 Ok(Subject::Record { .. }) => adopted::hindrance(observed, situation, consent)?,
             };
-            Some(Refused {
-                asked: Asked::Consent(consent.kind),
-                why: format!(
-                    "the annotation mysql.katazuke.dev/{} is not carried out: {why}",
-                    consent.kind.word()
-                ),
-            })
+            Some(AnnotationProblem::Approval(consent.kind, blocker))
         })
         .collect()
 }

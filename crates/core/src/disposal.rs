@@ -11,6 +11,7 @@ use crate::observed::{
     Agent, KeptBecause, LeftVolume, Mysqld, Observed, OnScaleDown, Seen, Silence, Volume,
 };
 use crate::plan::GONE_MILLISECONDS;
+use crate::reason::{PvcDeletionBlocker, PvcRetentionCause};
 use crate::record::Ordinal;
 
 /// The decision about a PVC after a scale-down.
@@ -23,7 +24,7 @@ pub(crate) enum Disposal {
         /// The GTIDs on the volume, if known.
         gtids: Option<GtidSet>,
         /// The reason for retaining the PVC.
-        why: String,
+        why: PvcRetentionCause,
     },
     /// Wait until the agent responds or times out.
     NotYet,
@@ -31,16 +32,13 @@ pub(crate) enum Disposal {
 
 /// Decides about the PVC of a surplus instance that is stopped and no longer a member.
 pub(crate) fn disposal(observed: &Observed, ordinal: Ordinal) -> Disposal {
-    let scaled = format!("spec.replicas is {}", observed.spec.replicas);
     let why = match (observed.spec.on_scale_down, compared(observed, ordinal)) {
         (OnScaleDown::Delete, Ok(())) => return Disposal::Delete,
         (OnScaleDown::Retain | OnScaleDown::Delete, Err(_)) if may_answer(observed, ordinal) => {
             return Disposal::NotYet;
         }
-        (OnScaleDown::Delete, Err(why)) => {
-            format!("{scaled}, and spec.deletion.onScaleDown is Delete, but {why}")
-        }
-        (OnScaleDown::Retain, _) => format!("{scaled}, and spec.deletion.onScaleDown is Retain"),
+        (OnScaleDown::Delete, Err(blocker)) => PvcRetentionCause::DeletionUnsafe(blocker),
+        (OnScaleDown::Retain, _) => PvcRetentionCause::Policy,
     };
     let gtids = observed
         .agent(ordinal)
@@ -51,17 +49,17 @@ pub(crate) fn disposal(observed: &Observed, ordinal: Ordinal) -> Disposal {
 
 /// Checks that the primary has every transaction on the volume. That stays true, because mysqld is
 /// stopped and the primary's GTID set only grows.
-fn compared(observed: &Observed, ordinal: Ordinal) -> Result<(), String> {
+fn compared(observed: &Observed, ordinal: Ordinal) -> Result<(), PvcDeletionBlocker> {
     let Some(agent) = observed.agent(ordinal) else {
-        return Err("its agent does not answer, so what is on it was not compared".to_owned());
+        return Err(PvcDeletionBlocker::Unreachable);
     };
     let data = match (&agent.mysqld, &agent.volume) {
-        (Mysqld::Starting | Mysqld::Running(_), _) => return Err("it still runs".to_owned()),
+        (Mysqld::Starting | Mysqld::Running(_), _) => return Err(PvcDeletionBlocker::Running),
         (Mysqld::Gated { .. }, Volume::Locked) => {
-            return Err("it is locked by a predecessor".to_owned());
+            return Err(PvcDeletionBlocker::Locked);
         }
         (Mysqld::Gated { .. }, Volume::Unreadable(why)) => {
-            return Err(format!("it cannot be read: {why}"));
+            return Err(PvcDeletionBlocker::Unreadable(why.clone()));
         }
         (
             Mysqld::Gated { .. },
@@ -70,12 +68,12 @@ fn compared(observed: &Observed, ordinal: Ordinal) -> Result<(), String> {
         (Mysqld::Gated { .. }, Volume::Data(data)) => data,
     };
     let Some(primary) = observed.primary_server() else {
-        return Err("the primary was not seen".to_owned());
+        return Err(PvcDeletionBlocker::PrimaryUnreachable);
     };
     let more = data.binlog.union(&data.relay).subtract(&primary.written());
     match more.is_empty() {
         true => Ok(()),
-        false => Err(format!("it holds {more}, which the primary has not")),
+        false => Err(PvcDeletionBlocker::ErrantTransactions(more)),
     }
 }
 

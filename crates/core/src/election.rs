@@ -4,6 +4,7 @@
 use gtid::GtidSet;
 
 use crate::observed::Observed;
+use crate::reason::PromotionBlocker;
 use crate::record::Ordinal;
 use crate::semisync::{Fenced, FencedMember};
 
@@ -21,13 +22,13 @@ pub enum Election {
     /// This member has received everything, but its mysqld is stopped.
     Boot(Ordinal),
     /// Two members each have transactions that the other lacks (fo-3).
-    Diverged(String),
+    Diverged(Vec<(Ordinal, GtidSet)>),
     /// The members lack part of the watermark (fo-3).
-    AckedDataMissing(String),
+    AckedDataMissing(GtidSet),
     /// Every member that holds everything has a broken applier, or does not start (fo-4).
-    ApplierBroken(String),
-    /// No member is eligible.
-    Nobody(String),
+    ApplierBroken(Vec<(Ordinal, PromotionBlocker)>),
+    /// Every fenced member is a former primary that has not been verified.
+    Nobody,
 }
 
 /// The winner of an election.
@@ -50,18 +51,13 @@ pub fn elect(observed: &Observed, fenced: &Fenced) -> Election {
         .collect();
     let Some(everything) = maximum(&eligible) else {
         return match eligible.is_empty() {
-            true => {
-                Election::Nobody("no acker without an open deposed record is fenced".to_owned())
-            }
-            false => Election::Diverged(describe(observed, &eligible)),
+            true => Election::Nobody,
+            false => Election::Diverged(received_sets(&eligible)),
         };
     };
     if !everything.contains(&observed.record.watermark) {
         let missing = observed.record.watermark.subtract(&everything);
-        return Election::AckedDataMissing(format!(
-            "the fenced members lack {missing}, which was acknowledged before epoch {}",
-            observed.record.epoch
-        ));
+        return Election::AckedDataMissing(missing);
     }
     let mut holders: Vec<&FencedMember> = eligible
         .into_iter()
@@ -127,16 +123,15 @@ fn choose(
         match &holder.hindrance {
             None if holder.version.is_none() => return Election::Boot(ordinal),
             None => return Election::Applying(ordinal),
-            Some(error) => broken.push(format!("{}: {error}", observed.name(ordinal))),
+            Some(error) => broken.push((ordinal, error.clone())),
         }
     }
-    Election::ApplierBroken(broken.join("; "))
+    Election::ApplierBroken(broken)
 }
 
-fn describe(observed: &Observed, members: &[&FencedMember]) -> String {
+fn received_sets(members: &[&FencedMember]) -> Vec<(Ordinal, GtidSet)> {
     members
         .iter()
-        .map(|m| format!("{} has {}", observed.name(m.member.ordinal), m.received))
-        .collect::<Vec<_>>()
-        .join("; ")
+        .map(|fenced| (fenced.member.ordinal, fenced.received.clone()))
+        .collect()
 }

@@ -5,6 +5,7 @@
 
 use crate::by_hand;
 use crate::observed::Observed;
+use crate::reason::StorageReason;
 use crate::record::Ordinal;
 use crate::semisync::acknowledging;
 use crate::waits::is_slow_for_long;
@@ -42,51 +43,34 @@ pub(crate) fn commits_hang(observed: &Observed) -> bool {
 }
 
 /// Reports a slow volume; `None` if it is fast, only briefly slow or unmeasured.
-pub(crate) fn slow(observed: &Observed, of: Ordinal) -> Option<String> {
+pub(crate) fn slow(observed: &Observed, of: Ordinal) -> Option<StorageReason> {
     let is_primary = observed.record.primary_ordinal() == Some(of);
     let bound = match is_slow_for_long(observed, of) {
         true => SLOW_MILLISECONDS,
         false => BAD_MILLISECONDS,
     };
     let flush = takes(observed, of).filter(|flush| flush.milliseconds >= bound)?;
-    let Flush {
-        milliseconds,
-        since,
-    } = flush;
-    let takes = match milliseconds {
-        ..1_000 => format!("{milliseconds} ms"),
-        _ => format!("{} s", milliseconds / 1_000),
-    };
-    let claim = observed.claim_of(of);
-    let fact =
-        format!("a write to its volume {claim} takes about {takes} to be durable, since {since}");
     Some(match is_primary {
-        true => format!(
-            "{fact}, and every commit waits for that. Nobody takes over for it unasked. Look at the disk{}",
-            instead(observed)
-        ),
-        false => format!("{fact}: it may fall behind, or acknowledge late. Look at the disk"),
+        true => StorageReason::SlowPrimary {
+            instance: of,
+            latency: flush.clone(),
+            alternative: acker_with_fast_volume(observed),
+        },
+        false => StorageReason::SlowReplica {
+            instance: of,
+            latency: flush.clone(),
+        },
     })
 }
 
-/// Suggests a switchover if a semi-sync replica's volume is known to be fast.
-fn instead(observed: &Observed) -> String {
+fn acker_with_fast_volume(observed: &Observed) -> Option<Ordinal> {
     let is_quick = |of: &Ordinal| takes(observed, *of).is_some() && !is_slow(observed, *of);
-    let quick = acknowledging(observed).into_iter().find(is_quick);
-    quick.map_or_else(String::new, |quick| {
-        format!(
-            ", or make {quick} the primary, whose volume is quick: \
-             kubectl katazuke switchover {} --id <an id of your own> --to {quick} --namespace {}",
-            observed.cluster,
-            observed.namespace,
-            quick = observed.name(quick),
-        )
-    })
+    acknowledging(observed).into_iter().find(is_quick)
 }
 
 /// Reports the slow volumes of all instances that are in service.
-pub(crate) fn sentences(observed: &Observed) -> impl Iterator<Item = String> {
+pub(crate) fn sentences(observed: &Observed) -> impl Iterator<Item = StorageReason> {
     let instances = observed.instances.keys().copied();
     let in_service = instances.filter(|of| !by_hand::is_out(observed, *of));
-    in_service.filter_map(|of| Some(format!("{}: {}", observed.name(of), slow(observed, of)?)))
+    in_service.filter_map(|of| slow(observed, of))
 }

@@ -8,10 +8,12 @@
 use gtid::GtidSet;
 
 use crate::by_hand;
+use crate::message::Render;
 use crate::observed::{
     Access, Agent, Claim, Mode, Mysqld, Observed, PutOff, Seen, Server, Spec, Volume,
 };
 use crate::plan::others_are_well;
+use crate::reason::{PvcReleaseBlocker, ScaleDownStep, StorageReason, TerminatingPvcStep};
 use crate::record::Ordinal;
 use crate::semisync::acknowledging;
 use crate::standing::{Standing, standing};
@@ -103,51 +105,42 @@ pub(crate) fn held_alone(observed: &Observed, ordinal: Ordinal) -> Option<GtidSe
 }
 
 /// Checks that the other instances have all the data and stay healthy without this one.
-fn is_needless(observed: &Observed, ordinal: Ordinal) -> Result<(), String> {
+fn is_needless(observed: &Observed, ordinal: Ordinal) -> Result<(), PvcReleaseBlocker> {
     let record = &observed.record;
-    let name = observed.name(ordinal);
     if record.primary_ordinal() == Some(ordinal) {
-        return Err(format!(
-            "{name} is the primary. Hand over first: kubectl katazuke switchover {} --id <an id of your own> --namespace {}",
-            observed.cluster, observed.namespace
-        ));
+        return Err(PvcReleaseBlocker::IsPrimary);
     }
     if observed.is_fenced_by_hand(ordinal) {
-        return Err(format!("{name} is fenced by hand"));
+        return Err(PvcReleaseBlocker::ManuallyFenced);
     }
     let is_open = |server: &Server| server.access == Access::Writes;
     if !observed.primary_server().is_some_and(is_open) {
-        return Err("the primary is not open".to_owned());
+        return Err(PvcReleaseBlocker::PrimaryNotWritable);
     }
     let Some(agent) = observed.agent(ordinal) else {
-        return Err(format!(
-            "the agent of {name} does not answer, so what is on its volume is not known. Where nobody needs it: {}",
-            observed.rebuild_command(ordinal)
-        ));
+        return Err(PvcReleaseBlocker::Unreachable(ordinal));
     };
     if agent.received().is_none() && agent.volume != Volume::Empty {
-        return Err(format!("what is on the volume of {name} is not known yet"));
+        return Err(PvcReleaseBlocker::ContentsUnknown);
     }
     if let Some(alone) = held_alone(observed, ordinal) {
-        return Err(format!("{name} holds {alone}, which the primary has not"));
+        return Err(PvcReleaseBlocker::ErrantTransactions(alone));
     }
     if let Some(archive) = agent.archives.first() {
-        return Err(format!(
-            "the volume of {name} holds the archived tail {}",
-            archive.gtids
-        ));
+        return Err(PvcReleaseBlocker::RollbackArchive(archive.gtids.clone()));
     }
     let k = by_hand::k_to_keep(observed) as usize;
     let ackers = acknowledging(observed).into_iter();
     let others = ackers.filter(|acker| *acker != ordinal).count();
     if others < k {
-        return Err(format!(
-            "without {name} {k} have to acknowledge, and {others} do"
-        ));
+        return Err(PvcReleaseBlocker::TooFewAckers {
+            required: k,
+            available: others,
+        });
     }
     match others_are_well(observed, ordinal) {
         true => Ok(()),
-        false => Err("another instance is not well, or about to restart".to_owned()),
+        false => Err(PvcReleaseBlocker::OthersUnhealthy),
     }
 }
 
@@ -158,42 +151,29 @@ pub(crate) fn is_held(observed: &Observed, ordinal: Ordinal) -> bool {
 
 /// Checks that the Pod, and so its data, may be deleted. Unless the instance is surplus, that is a
 /// rebuild and needs approval.
-fn may_go(observed: &Observed, ordinal: Ordinal) -> Result<(), String> {
+fn may_go(observed: &Observed, ordinal: Ordinal) -> Result<(), PvcReleaseBlocker> {
     is_needless(observed, ordinal)?;
     // Wait until the instance has joined, because a command may be in flight.
     if !observed.is_extra(ordinal) && standing(observed, ordinal) != Standing::Acker {
-        return Err(format!("{} is no acker yet", observed.name(ordinal)));
+        return Err(PvcReleaseBlocker::NotAcker);
     }
     match observed.is_extra(ordinal) {
         true => Ok(()),
-        false => Err(format!(
-            "the others hold everything, so: {}",
-            observed.rebuild_command(ordinal)
-        )),
+        false => Err(PvcReleaseBlocker::NeedsApproval(ordinal)),
     }
 }
 
 /// Reports the terminating PVCs and the next step; `None` if there are none.
 pub fn sentence(observed: &Observed) -> Option<String> {
-    let there: Vec<Ordinal> = all(observed).collect();
+    terminating_reason(observed).map(|reason| reason.render(observed))
+}
+
+pub(crate) fn terminating_reason(observed: &Observed) -> Option<StorageReason> {
+    let instances: Vec<Ordinal> = all(observed).collect();
     let primary = observed.record.primary_ordinal();
-    let replicas = there.iter().find(|ordinal| Some(**ordinal) != primary);
-    let next = *replicas.or(there.first())?;
-    let claims: Vec<String> = there.iter().map(|of| observed.claim_of(*of)).collect();
-    let PutOff { offline, replicas } = &observed.put_off;
-    let offline = match offline {
-        true => "; spec.offline waits for that",
-        false => "",
-    };
-    let replicas = replicas.map_or_else(String::new, |replicas| {
-        format!("; spec.replicas={replicas} waits for that")
-    });
-    Some(format!(
-        "somebody deleted {}, which cannot be taken back: the volume goes with the last Pod that uses it, and with it the data. \
-         Katazuke ends no such Pod before others hold everything. {}{offline}{replicas}",
-        claims.join(", "),
-        what_is_next(observed, next)
-    ))
+    let replica = instances.iter().find(|ordinal| Some(**ordinal) != primary);
+    let next = what_is_next(observed, *replica.or(instances.first())?);
+    Some(StorageReason::Terminating { instances, next })
 }
 
 /// The command that sets the reclaim policy of a PVC's PersistentVolume to `Retain`.
@@ -205,34 +185,30 @@ pub fn keep_disk(namespace: &str, claim: &str) -> String {
     )
 }
 
-fn what_is_next(observed: &Observed, next: Ordinal) -> String {
-    let name = observed.name(next);
+fn what_is_next(observed: &Observed, next: Ordinal) -> TerminatingPvcStep {
     let replicas = observed.spec.replicas;
     if observed.primary_server().is_none() {
-        return format!(
-            "Nothing can be copied before the primary answers. To keep the disk of {name}, whatever comes: {}",
-            keep_disk(&observed.namespace, &observed.claim_of(next))
-        );
+        return TerminatingPvcStep::RetainVolume(next);
     }
     if observed.is_extra(next) {
         return match may_go(observed, next) {
-            Ok(()) => format!("{name} leaves, and is not needed"),
-            Err(why) => format!("{name} is to leave, and waits: {why}"),
+            Ok(()) => TerminatingPvcStep::ScaleDown(next),
+            Err(blocker) => TerminatingPvcStep::ScaleDownBlocked(next, blocker),
         };
     }
     if replicas < REPLICAS_MIN {
-        return format!(
-            "Write {REPLICAS_MIN} into spec.replicas, so that the data is copied; then this says how {name} gets another volume"
-        );
+        return TerminatingPvcStep::ScaleUp {
+            instance: next,
+            minimum: REPLICAS_MIN,
+        };
     }
-    let why = may_go(observed, next).err().unwrap_or_default();
-    format!("{name} needs another volume: {why}")
+    TerminatingPvcStep::Replace(next, may_go(observed, next).err())
 }
 
 /// The scale-down progress of a surplus non-member; `None` unless its PVC is terminating.
-pub(crate) fn leaves_when(observed: &Observed, ordinal: Ordinal) -> Option<String> {
+pub(crate) fn leaves_when(observed: &Observed, ordinal: Ordinal) -> Option<ScaleDownStep> {
     is_last_use(observed, ordinal).then(|| match may_go(observed, ordinal) {
-        Ok(()) => ": it is stopped, and its volume goes, for somebody deleted the claim".to_owned(),
-        Err(why) => format!(": its Pod stays, for somebody deleted its claim, and {why}"),
+        Ok(()) => ScaleDownStep::ReleasingPvc,
+        Err(blocker) => ScaleDownStep::HoldingPvc(blocker),
     })
 }

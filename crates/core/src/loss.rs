@@ -3,12 +3,13 @@
 
 use crate::observed::{Agent, Mysqld, Observed, Volume};
 use crate::primary::{PrimaryView, adopted_unproven, view};
-use crate::record::{Acknowledge, Member};
+use crate::reason::{AckerEvidence, DataLossReason, FailoverBlocker, Reason};
+use crate::record::Member;
 use crate::semisync::fenced_needed;
 
 /// Reports that the primary's data is gone and too few intact members remain for the failover
 /// quorum (fo-2).
-pub(crate) fn uncertain(observed: &Observed) -> Option<String> {
+pub(crate) fn uncertain(observed: &Observed) -> Option<Vec<Reason>> {
     let record = &observed.record;
     let primary = record.primary.as_ref()?;
     if view(observed, primary) != PrimaryView::DataGone {
@@ -23,54 +24,38 @@ pub(crate) fn uncertain(observed: &Observed) -> Option<String> {
     if needed.is_some_and(|needed| record.ackers.len() - lost >= needed) {
         return None;
     }
-    let name = observed.name(primary.ordinal);
-    let needed = match needed {
-        Some(needed) => format!(
-            "of {} recorded ackers {needed} would have to prove it",
-            record.ackers.len()
-        ),
+    let requirement = match needed {
+        Some(needed) => DataLossReason::IntactReplicasRequired(needed).into(),
         None => adopted_unproven(observed)
-            .unwrap_or_else(|| format!("k was 0 in epoch {}", record.epoch)),
+            .unwrap_or(FailoverBlocker::SemiSyncDisabled)
+            .into(),
     };
-    let members: Vec<String> = record
-        .ackers
-        .iter()
-        .map(|member| told(observed, member))
-        .collect();
-    Some(format!(
-        "the volume of {name} does not hold server {} any more, and nobody can prove what was acknowledged: {needed}{}",
-        primary.uuid,
-        members.concat()
-    ))
+    let mut reasons = vec![DataLossReason::Uncertain(primary.uuid).into(), requirement];
+    for member in &record.ackers {
+        let evidence = acker_evidence(observed, member);
+        let received = observed
+            .agent(member.ordinal)
+            .and_then(Agent::received)
+            .filter(|_| evidence != AckerEvidence::DataLost);
+        reasons.push(DataLossReason::Evidence(member.clone(), evidence).into());
+        reasons.extend(
+            received.map(|gtids| DataLossReason::ReplicaGtids(member.ordinal, gtids).into()),
+        );
+    }
+    Some(reasons)
 }
 
-/// Describes a member's GTIDs and what it has lost.
-fn told(observed: &Observed, member: &Member) -> String {
-    let name = observed.name(member.ordinal);
-    let lost = how_lost(observed, member);
-    let holds = observed
-        .agent(member.ordinal)
-        .and_then(Agent::received)
-        .filter(|_| !matches!(lost, Some(Lost::Data)))
-        .map_or_else(String::new, |received| format!(", holds {received}"));
-    let fate = match lost {
-        Some(Lost::Memory(now)) => {
-            let what = match observed.record.acknowledge {
-                Acknowledge::Received => "memory",
-                Acknowledge::Fsynced => "relay logs",
-            };
-            format!(
-                "lost its {what} (recorded incarnation {}, now {now}), which with `{}` proves nothing",
-                member.incarnation,
-                observed.record.acknowledge.name()
-            )
-        }
-        Some(Lost::Data) => "lost its data".to_owned(),
-        None if observed.agent(member.ordinal).is_none() => "does not answer".to_owned(),
-        None if observed.record.k == 0 => "was not asked to acknowledge".to_owned(),
-        None => "would prove its part".to_owned(),
-    };
-    format!("; {name} (server {}) {fate}{holds}", member.uuid)
+fn acker_evidence(observed: &Observed, member: &Member) -> AckerEvidence {
+    match how_lost(observed, member) {
+        Some(Lost::Memory(current)) => AckerEvidence::RelayLogsUncertain {
+            recorded: member.incarnation.clone(),
+            current,
+        },
+        Some(Lost::Data) => AckerEvidence::DataLost,
+        None if observed.agent(member.ordinal).is_none() => AckerEvidence::Unreachable,
+        None if observed.record.k == 0 => AckerEvidence::Asynchronous,
+        None => AckerEvidence::Intact,
+    }
 }
 
 enum Lost {

@@ -18,6 +18,7 @@ use gtid::{GtidSet, Uuid};
 
 use crate::consent::Consent;
 use crate::flush::Flush;
+use crate::reason::PromotionBlocker;
 use crate::record::{Ordinal, Record};
 use crate::room::Room;
 use crate::route::Route;
@@ -347,21 +348,20 @@ impl Agent {
     }
 
     /// The startup error, if mysqld has repeatedly failed to start.
-    pub(crate) fn start_failure(&self) -> Option<String> {
+    pub(crate) fn start_failure(&self) -> Option<PromotionBlocker> {
         match &self.mysqld {
             Mysqld::Gated {
                 failed_starts,
                 message,
             } if *failed_starts >= FAILED_STARTS_MAX => {
-                let message = message.as_deref().unwrap_or("no ERROR line in its log");
-                Some(format!("its mysqld does not start: {message}"))
+                Some(PromotionBlocker::StartFailed(message.clone()))
             }
             Mysqld::Gated { .. } | Mysqld::Starting | Mysqld::Running(_) => None,
         }
     }
 
     /// A startup or applier error that prevents promotion until it is fixed.
-    pub(crate) fn hindrance(&self) -> Option<String> {
+    pub(crate) fn hindrance(&self) -> Option<PromotionBlocker> {
         self.start_failure()
             .or_else(|| self.server().and_then(Server::hindrance))
     }

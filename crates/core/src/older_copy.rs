@@ -2,12 +2,13 @@
 //! writes are enabled, because replicas can then be ahead of the primary's last report.
 
 use crate::observed::{Access, Agent, Observed};
+use crate::reason::PrimaryFailure;
 use crate::record::Member;
 use crate::semisync::others;
 use crate::standing::SETTLED_MILLISECONDS;
 
 /// Reports an instance that has transactions with the primary's UUID that the primary lacks.
-pub(crate) fn older_copy(observed: &Observed, primary: &Member) -> Option<String> {
+pub(crate) fn older_copy(observed: &Observed, primary: &Member) -> Option<PrimaryFailure> {
     let server = observed.primary_server()?;
     let is_closed = matches!(server.access, Access::Closed | Access::Reads);
     let written = server.written();
@@ -20,13 +21,9 @@ pub(crate) fn older_copy(observed: &Observed, primary: &Member) -> Option<String
     others.find_map(|of| {
         let agent = observed.agent(of).filter(|agent| is_apart(agent))?;
         let more = agent.received()?.only(primary.uuid).subtract(&written);
-        (!more.is_empty()).then(|| {
-            format!(
-                "{} was started from an older copy of its volume: {} has {more}, which {} wrote and has not",
-                observed.name(primary.ordinal),
-                observed.name(of),
-                primary.uuid
-            )
+        (!more.is_empty()).then_some(PrimaryFailure::StaleVolume {
+            replica: of,
+            missing: more,
         })
     })
 }

@@ -4,6 +4,7 @@
 
 use crate::observed::{Agent, Mysqld, Observed, Receiver, Seen, Server, Tail, Volume};
 use crate::older_copy::older_copy;
+use crate::reason::{ContactFailure, FailoverBlocker, PrimaryFailure, ResumeBlocker};
 use crate::record::{Member, Ordinal};
 use crate::room::Room;
 use crate::semisync::{
@@ -35,7 +36,7 @@ pub enum PrimaryView {
         /// The time since the last response.
         milliseconds: u64,
         /// The cause.
-        why: String,
+        why: ContactFailure,
     },
     /// The agent responds, but the volume lacks the recorded server's data.
     DataGone,
@@ -52,13 +53,13 @@ pub fn view(observed: &Observed, primary: &Member) -> PrimaryView {
         Some(Seen::Unknown(silence)) => {
             return PrimaryView::Silent {
                 milliseconds: silence.milliseconds,
-                why: silence.why.clone(),
+                why: ContactFailure::Error(silence.why.clone()),
             };
         }
         Some(Seen::Absent) | None => {
             return PrimaryView::Silent {
                 milliseconds: 0,
-                why: "it has no Pod".to_owned(),
+                why: ContactFailure::NoPod,
             };
         }
     };
@@ -80,11 +81,11 @@ fn gated(agent: &Agent, primary: &Member) -> PrimaryView {
         },
         Volume::Locked => PrimaryView::Silent {
             milliseconds: 0,
-            why: "its volume is locked by a predecessor".to_owned(),
+            why: ContactFailure::VolumeLocked,
         },
         Volume::Unreadable(message) => PrimaryView::Silent {
             milliseconds: 0,
-            why: message.clone(),
+            why: ContactFailure::Error(message.clone()),
         },
         Volume::Data(_) | Volume::Empty | Volume::PartialInitialise | Volume::PartialClone => {
             PrimaryView::DataGone
@@ -109,14 +110,13 @@ pub enum Suspicion {
     /// The primary is responding or starting.
     None,
     /// The primary does not respond, but its failure is not confirmed.
-    Unclear(String),
+    Unclear(PrimaryFailure),
     /// The primary has failed, with the evidence.
-    Lost(String),
+    Lost(PrimaryFailure),
 }
 
 /// Decides whether to start a failover (fo-0). Safety comes from the fencing that follows.
 pub fn suspicion(observed: &Observed, primary: &Member) -> Suspicion {
-    let name = observed.name(primary.ordinal);
     let bound = observed.spec.silence_milliseconds;
     if let Some(why) = full_for_too_long(observed, primary) {
         return Suspicion::Lost(why);
@@ -124,41 +124,27 @@ pub fn suspicion(observed: &Observed, primary: &Member) -> Suspicion {
     match view(observed, primary) {
         PrimaryView::Answers => match older_copy(observed, primary) {
             Some(why) => Suspicion::Lost(why),
-            None => cut_off_from_ackers(observed, &name),
+            None => cut_off_from_ackers(observed),
         },
         PrimaryView::Starting => Suspicion::None,
-        PrimaryView::Down { .. } => Suspicion::Lost(format!(
-            "the agent of {name} says that its mysqld has ended"
-        )),
-        PrimaryView::DataGone => Suspicion::Lost(format!(
-            "the volume of {name} does not hold server {} any more",
-            primary.uuid
-        )),
-        // Omit the duration, which would change the status on every pass.
-        PrimaryView::Stuck { .. } => confirm(
-            observed,
-            &format!("mysqld of {name} does not answer its agent"),
-        ),
+        PrimaryView::Down { .. } => Suspicion::Lost(PrimaryFailure::MysqldExited),
+        PrimaryView::DataGone => Suspicion::Lost(PrimaryFailure::DataLost(primary.uuid)),
+        PrimaryView::Stuck { .. } => confirm(observed, PrimaryFailure::Unresponsive),
         // The members' timers also count, because the operator's restarts with every Pod and stays
         // at 0 ms for a Pod without an IP address.
         PrimaryView::Silent { milliseconds, why }
             if milliseconds < bound && !enough_say_silent(observed, bound) =>
         {
-            Suspicion::Unclear(format!(
-                "the agent of {name} does not answer ({why}); {} s of silence make it suspect",
-                bound / 1000
-            ))
+            let symptom = Box::new(PrimaryFailure::Unreachable(why));
+            Suspicion::Unclear(PrimaryFailure::WithinTimeout(symptom))
         }
-        PrimaryView::Silent { why, .. } => confirm(
-            observed,
-            &format!("the agent of {name} does not answer ({why})"),
-        ),
+        PrimaryView::Silent { why, .. } => confirm(observed, PrimaryFailure::Unreachable(why)),
     }
 }
 
 /// Treats a primary with a full volume as failed if the switchover has timed out and a member has
 /// free space.
-fn full_for_too_long(observed: &Observed, primary: &Member) -> Option<String> {
+fn full_for_too_long(observed: &Observed, primary: &Member) -> Option<PrimaryFailure> {
     let bound = GIVEN_UP_WHEN_FULL_AFTER_MILLISECONDS;
     let has_room = |member: &Member| {
         reachable_life(observed, member).is_ok_and(|agent| agent.room == Room::Enough)
@@ -168,19 +154,15 @@ fn full_for_too_long(observed: &Observed, primary: &Member) -> Option<String> {
         && observed.waits.full_milliseconds >= bound
         && observed.record.ackers.iter().any(has_room)
         && provable(observed).is_ok();
-    is_left.then(|| {
-        format!(
-            "the volume of {} is full, and it did not hand over within {} s",
-            observed.name(primary.ordinal),
-            bound / 1000
-        )
+    is_left.then_some(PrimaryFailure::DiskFull {
+        seconds: bound / 1000,
     })
 }
 
 /// Detects waiting commits while the members receive nothing for twice `silenceSeconds`, as in a
 /// partition or login deadlock (fact 7). This is a failure only if a failover is possible now;
 /// otherwise the commits may still be acknowledged.
-fn cut_off_from_ackers(observed: &Observed, name: &str) -> Suspicion {
+fn cut_off_from_ackers(observed: &Observed) -> Suspicion {
     let waits = observed
         .primary_server()
         .is_some_and(|server| server.waiters);
@@ -189,10 +171,9 @@ fn cut_off_from_ackers(observed: &Observed, name: &str) -> Suspicion {
     if !waits || !short || !enough_say_silent(observed, bound) || provable(observed).is_err() {
         return Suspicion::None;
     }
-    Suspicion::Lost(format!(
-        "commits on {name} wait, and its ackers heard nothing from it for {} s",
-        bound / 1000
-    ))
+    Suspicion::Lost(PrimaryFailure::Partitioned {
+        seconds: bound / 1000,
+    })
 }
 
 /// Detects a login deadlock: an account statement waits for an ACK while holding the lock that
@@ -227,7 +208,7 @@ pub(crate) fn lets_nobody_in(observed: &Observed) -> bool {
 }
 
 /// Confirms a failure if enough members also receive nothing from the primary.
-fn confirm(observed: &Observed, first: &str) -> Suspicion {
+fn confirm(observed: &Observed, symptom: PrimaryFailure) -> Suspicion {
     let silent: Vec<Ordinal> = observed
         .record
         .ackers
@@ -237,23 +218,12 @@ fn confirm(observed: &Observed, first: &str) -> Suspicion {
         .collect();
     let needed = fenced_needed(&observed.record).unwrap_or(observed.record.ackers.len());
     if silent.len() >= needed {
-        let seconds = observed.spec.silence_milliseconds / 1000;
-        return Suspicion::Lost(format!(
-            "{first} and {} heard nothing from it for {seconds} s",
-            ackers_in_words(observed, &silent)
-        ));
+        return Suspicion::Lost(PrimaryFailure::Confirmed {
+            symptom: Box::new(symptom),
+            by: silent,
+        });
     }
-    Suspicion::Unclear(format!(
-        "{first}, but its ackers still hear it: only the operator is cut off, so nothing is done. \
-         If it stays, look at the network between the operator's namespace and this one"
-    ))
-}
-
-fn ackers_in_words(observed: &Observed, silent: &[Ordinal]) -> String {
-    match silent.is_empty() {
-        true => "no acker".to_owned(),
-        false => observed.names(silent.iter().copied()),
-    }
+    Suspicion::Unclear(PrimaryFailure::Unconfirmed(Box::new(symptom)))
 }
 
 /// Whether a quorum reports a silent primary. Unreachable members do not count here.
@@ -282,15 +252,13 @@ fn acker_hears_nothing(observed: &Observed, member: &Member) -> bool {
 }
 
 /// Checks, before fencing, that a lossless failover is possible now (fo-2).
-pub fn provable(observed: &Observed) -> Result<(), String> {
+pub fn provable(observed: &Observed) -> Result<(), FailoverBlocker> {
     let record = &observed.record;
     if let Some(why) = adopted_unproven(observed) {
         return Err(why);
     }
     let Some(needed) = fenced_needed(record) else {
-        return Err(
-            "k is 0 in this epoch: acknowledged writes may be on the primary alone".to_owned(),
-        );
+        return Err(FailoverBlocker::SemiSyncDisabled);
     };
     if let Some(why) = answered_without(observed) {
         return Err(why);
@@ -298,17 +266,17 @@ pub fn provable(observed: &Observed) -> Result<(), String> {
     let mut missing = Vec::new();
     for member in &record.ackers {
         if let Err(why) = reachable_life(observed, member) {
-            missing.push(format!("{}: {why}", observed.name(member.ordinal)));
+            missing.push((member.ordinal, why));
         }
     }
     let reachable = record.ackers.len() - missing.len();
     let by_members = match reachable >= needed.max(1) {
         true => watermark_reached(observed).and_then(|()| somebody_applies(observed)),
-        false => Err(format!(
-            "of {} recorded ackers {needed} must answer and {reachable} can be asked: {}",
-            record.ackers.len(),
-            missing.join("; ")
-        )),
+        false => Err(FailoverBlocker::TooFewReplicas {
+            required: needed,
+            available: reachable,
+            unavailable: missing,
+        }),
     };
     match by_members {
         Err(_) if nothing_acknowledged(record) => somebody_verified(observed),
@@ -317,52 +285,38 @@ pub fn provable(observed: &Observed) -> Result<(), String> {
 }
 
 /// With |K| < k, one verified instance is enough (fo-2).
-fn somebody_verified(observed: &Observed) -> Result<(), String> {
+fn somebody_verified(observed: &Observed) -> Result<(), FailoverBlocker> {
     let mut lacking = Vec::new();
     for ordinal in others(observed) {
         match verified(observed, ordinal) {
             Ok(_) => return Ok(()),
-            Err(why) => lacking.push(format!("{}: {why}", observed.name(ordinal))),
+            Err(why) => lacking.push((ordinal, why)),
         }
     }
-    Err(format!(
-        "nothing was acknowledged in epoch {}, with fewer ackers than k={}, but no instance is seen to hold what was acknowledged before: {}",
-        observed.record.epoch,
-        observed.record.k,
-        lacking.join("; ")
-    ))
+    Err(FailoverBlocker::NoVerifiedInstance(lacking))
 }
 
 /// Reports a reconstructed HA record that has not been verified yet (R4).
-pub(crate) fn adopted_unproven(observed: &Observed) -> Option<String> {
+pub(crate) fn adopted_unproven(observed: &Observed) -> Option<FailoverBlocker> {
     let version = observed.record.adopted?;
-    let primary = observed.record.primary_ordinal()?;
-    Some(format!(
-        "status.ha was rebuilt as version {version}, and proves nothing before {} has heard of it and enough ackers hold everything that it has: {} needed",
-        observed.name(primary),
-        observed.record.k
-    ))
+    observed.record.primary.as_ref()?;
+    Some(FailoverBlocker::RecordUnconfirmed { version })
 }
 
 /// Reports that commits in this epoch may have been confirmed without acknowledgements, after a
 /// clean shutdown or with semi-sync off. Only the primary can then continue. The mark comes from
 /// its agent or the record; one that was never reported is unknown.
-pub(crate) fn answered_without(observed: &Observed) -> Option<String> {
+pub(crate) fn answered_without(observed: &Observed) -> Option<FailoverBlocker> {
     let primary = observed.record.primary.as_ref()?;
     let epoch = observed.record.epoch;
     let agent = observed.agent(primary.ordinal);
     let is_noted = observed.record.not_strict == Some(epoch)
         || agent.is_some_and(|agent| agent.not_strict.contains(&epoch));
-    is_noted.then(|| {
-        format!(
-            "{} may have answered OK without acknowledgements in epoch {epoch}, as its agent noted: only it can go on",
-            observed.name(primary.ordinal)
-        )
-    })
+    is_noted.then_some(FailoverBlocker::UnacknowledgedCommits)
 }
 
 /// Checks the watermark ahead of fo-3. The members receive nothing more once the primary fails.
-fn watermark_reached(observed: &Observed) -> Result<(), String> {
+fn watermark_reached(observed: &Observed) -> Result<(), FailoverBlocker> {
     let mut all = gtid::GtidSet::new();
     for member in &observed.record.ackers {
         let Ok(agent) = reachable_life(observed, member) else {
@@ -377,30 +331,25 @@ fn watermark_reached(observed: &Observed) -> Result<(), String> {
     let missing = observed.record.watermark.subtract(&all);
     match missing.is_empty() {
         true => Ok(()),
-        false => Err(format!(
-            "the ackers that can be asked lack {missing}, which was acknowledged before"
-        )),
+        false => Err(FailoverBlocker::MissingAcknowledged(missing)),
     }
 }
 
 /// Checks ahead of fo-4 that at least one member can start and apply its relay logs.
-fn somebody_applies(observed: &Observed) -> Result<(), String> {
+fn somebody_applies(observed: &Observed) -> Result<(), FailoverBlocker> {
     let mut broken = Vec::new();
     for member in &observed.record.ackers {
         let Ok(agent) = reachable_life(observed, member) else {
             continue;
         };
         match agent.hindrance() {
-            Some(error) => broken.push(format!("{}: {error}", observed.name(member.ordinal))),
+            Some(error) => broken.push((member.ordinal, error)),
             None => return Ok(()),
         }
     }
     match broken.is_empty() {
         true => Ok(()),
-        false => Err(format!(
-            "no acker that can be asked can apply what it received: {}",
-            broken.join("; ")
-        )),
+        false => Err(FailoverBlocker::NoWorkingApplier(broken)),
     }
 }
 
@@ -421,22 +370,16 @@ pub fn not_heard_yet(observed: &Observed) -> Option<Ordinal> {
 }
 
 /// Checks that the recorded primary can restart in place (re-1).
-pub fn resumable(observed: &Observed, primary: &Member) -> Result<(), String> {
-    let name = observed.name(primary.ordinal);
+pub fn resumable(observed: &Observed, primary: &Member) -> Result<(), ResumeBlocker> {
     let Some(data) = observed.agent(primary.ordinal).and_then(Agent::gated_data) else {
-        return Err(format!("{name} does not stand behind its gate with data"));
+        return Err(ResumeBlocker::NotStoppedWithData);
     };
     if data.uuid != Some(primary.uuid) {
-        return Err(format!(
-            "the volume of {name} does not hold server {}",
-            primary.uuid
-        ));
+        return Err(ResumeBlocker::DataLost(primary.uuid));
     }
     if !data.binlog.contains(&observed.record.watermark) {
         let missing = observed.record.watermark.subtract(&data.binlog);
-        return Err(format!(
-            "the binlog of {name} lacks {missing}, which was acknowledged"
-        ));
+        return Err(ResumeBlocker::MissingAcknowledged(missing));
     }
     for (ordinal, instance) in &observed.instances {
         let Some(received) = instance.agent.present().and_then(Agent::received) else {
@@ -453,10 +396,10 @@ pub fn resumable(observed: &Observed, primary: &Member) -> Result<(), String> {
         };
         if !data.binlog.contains(&counts) {
             let more = counts.subtract(&data.binlog);
-            return Err(format!(
-                "{} has {more}, which the binlog of {name} lacks",
-                observed.name(*ordinal)
-            ));
+            return Err(ResumeBlocker::ReplicaAhead {
+                replica: *ordinal,
+                missing: more,
+            });
         }
     }
     Ok(())

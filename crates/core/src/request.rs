@@ -1,8 +1,8 @@
 //! Parses and validates the `mysql.katazuke.dev/switchover` annotation. Parsing is strict, because
 //! a misread value could promote the wrong instance.
 
-use crate::consent::{Asked, Refused};
 use crate::observed::{Observed, Request};
+use crate::reason::AnnotationProblem;
 use crate::record::{Ordinal, id_of};
 
 impl Request {
@@ -81,15 +81,14 @@ pub(crate) fn handled_with(observed: &Observed, id: &str, to: Option<Ordinal>) -
 const TO: &str = " to=";
 
 /// Reports a request that reuses a handled ID with a different target.
-fn repeated(observed: &Observed) -> Option<String> {
+fn repeated(observed: &Observed) -> Option<AnnotationProblem> {
     let request = observed.request.as_ref()?;
     let to = observed.name(request.to?);
     let (id, before) = handled(observed, request)?.split_once(TO)?;
-    (before != to).then(|| {
-        format!(
-            "the annotation mysql.katazuke.dev/switchover is not carried out: request {id} was dealt with before, \
-             with {before}. Write another id for {to}"
-        )
+    (before != to).then(|| AnnotationProblem::SwitchoverIdReused {
+        id: id.to_owned(),
+        previous: before.to_owned(),
+        target: to,
     })
 }
 
@@ -99,33 +98,12 @@ fn nobody(observed: &Observed, request: &Request) -> Option<Ordinal> {
 }
 
 /// Rejects an annotation that is invalid, reuses an ID or names an unknown instance.
-pub(crate) fn refused(observed: &Observed) -> Option<Refused> {
-    let cluster = &observed.cluster;
+pub(crate) fn refused(observed: &Observed) -> Option<AnnotationProblem> {
     if let Some(to) = unanswered(observed).and_then(|request| nobody(observed, request)) {
-        let there = observed.names(observed.instances.keys().copied());
-        return Some(Refused {
-            asked: Asked::Switchover,
-            why: format!(
-                "the annotation mysql.katazuke.dev/switchover is not carried out: there is no {}. \
-                 Write one of {there} behind `to=`",
-                observed.name(to)
-            ),
-        });
+        return Some(AnnotationProblem::SwitchoverTargetNotFound(to));
     }
-    if let Some(why) = repeated(observed) {
-        let asked = Asked::Switchover;
-        return Some(Refused { asked, why });
-    }
-    let text = observed.strange_request.as_ref()?;
-    let primary = observed.record.primary_ordinal();
-    let example = u32::from(primary != Some(Ordinal(1)));
-    Some(Refused {
-        asked: Asked::Switchover,
-        why: format!(
-            "the annotation mysql.katazuke.dev/switchover is not carried out: `{text}` is no request. \
-             Write an id of your own, of 128 bytes at most, and behind it the instance if it is to be a certain one: `maintenance-1 to={cluster}-{example}`"
-        ),
-    })
+    let malformed = observed.strange_request.clone();
+    repeated(observed).or(malformed.map(AnnotationProblem::SwitchoverMalformed))
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use crate::action::Action;
 use crate::observed::{Access, Observed, Role, Server};
+use crate::reason::ServingReason;
 use crate::record::Ordinal;
 
 /// The delay before adding the fallback. Kubernetes normally needs a few tenths of a second.
@@ -73,22 +74,12 @@ fn stays_astray(observed: &Observed) -> bool {
 }
 
 /// Reports persistently incorrect routing.
-pub(crate) fn sentence(observed: &Observed) -> Option<String> {
+pub(crate) fn sentence(observed: &Observed) -> Option<ServingReason> {
     let primary = observed.record.primary_ordinal()?;
-    let (name, cluster) = (observed.name(primary), &observed.cluster);
     if is_astray_for_long(observed) {
-        return Some(format!(
-            "{name} takes writes, and Service {cluster}-primary does not lead there: clients that connect now do not reach it. \
-             Kubernetes has not followed the label of the Pod, and Katazuke could not do it in its place: look at kube-controller-manager"
-        ));
+        return Some(ServingReason::ServiceNotRouted);
     }
     let route = observed.writers_led_to.as_ref()?;
     let former = route.theirs.iter().find(|of| **of != primary)?;
-    stays_astray(observed).then(|| {
-        format!(
-            "Service {cluster}-primary leads to {name}, and still to {} as well: who connects there is refused, and connects again. \
-             Kubernetes has not followed the label of the Pod: look at kube-controller-manager",
-            observed.name(*former)
-        )
-    })
+    stays_astray(observed).then_some(ServingReason::StaleEndpoint(*former))
 }

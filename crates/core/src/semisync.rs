@@ -8,6 +8,7 @@ use crate::by_hand;
 use crate::observed::{
     Access, Agent, Mysqld, Observed, Position, Receiver, RelayLog, Seen, Server, Volume, WhenShort,
 };
+use crate::reason::{FencingGap, PromotionBlocker, RemovalWait, VerificationGap};
 use crate::record::{Acknowledge, Member, Ordinal, Record};
 
 pub use heard::heard;
@@ -82,30 +83,30 @@ pub(crate) fn others(observed: &Observed) -> impl Iterator<Item = Ordinal> {
 
 /// Checks that an instance has the watermark and no transactions of unknown origin (section 8).
 /// While |K| < k, this makes it electable.
-pub(crate) fn verified(observed: &Observed, ordinal: Ordinal) -> Result<Member, String> {
+pub(crate) fn verified(observed: &Observed, ordinal: Ordinal) -> Result<Member, VerificationGap> {
     let record = &observed.record;
     if by_hand::is_out(observed, ordinal) {
-        return Err("it is fenced by hand".to_owned());
+        return Err(VerificationGap::ManuallyFenced);
     }
     let Some(agent) = observed.agent(ordinal) else {
-        return Err("its agent does not answer".to_owned());
+        return Err(VerificationGap::Unreachable);
     };
     let undone = agent.gated_data().is_some_and(|data| data.undo.is_some());
     let (Some(uuid), Some(received), false) = (agent.uuid(), agent.received(), undone) else {
-        return Err("no data of it can be read yet".to_owned());
+        return Err(VerificationGap::DataUnreadable);
     };
     if record.deposed(uuid).is_some() {
-        return Err(format!("server {uuid} was deposed and is not compared yet"));
+        return Err(VerificationGap::FormerPrimary(uuid));
     }
     let missing = record.watermark.subtract(&received);
     if !missing.is_empty() {
-        return Err(format!("it lacks {missing}, which was acknowledged before"));
+        return Err(VerificationGap::MissingAcknowledged(missing));
     }
     let more = received.subtract(&record.watermark);
     let own = record.primary.as_ref().map(|primary| primary.uuid);
     let strange = own.map_or(more.clone(), |own| more.subtract(&more.only(own)));
     if !strange.is_empty() {
-        return Err(format!("it holds {strange}, which is not compared yet"));
+        return Err(VerificationGap::UnverifiedGtids(strange));
     }
     Ok(Member {
         ordinal,
@@ -126,7 +127,7 @@ pub struct FencedMember {
     /// The MySQL version; `None` while mysqld is stopped.
     pub version: Option<(u16, u16, u16)>,
     /// The error that prevents it from applying its relay logs, if any.
-    pub hindrance: Option<String>,
+    pub hindrance: Option<PromotionBlocker>,
 }
 
 /// Proof that enough members are fenced for the old primary to confirm no more commits (fo-2).
@@ -143,7 +144,7 @@ pub struct Unfenced {
     /// The number of fenced members.
     pub fenced: usize,
     /// The members that are not fenced, each with the reason.
-    pub missing: Vec<(Ordinal, String)>,
+    pub missing: Vec<(Ordinal, FencingGap)>,
 }
 
 impl Fenced {
@@ -187,13 +188,13 @@ pub fn fenced_member(
     observed: &Observed,
     member: &Member,
     since: u64,
-) -> Result<FencedMember, String> {
+) -> Result<FencedMember, FencingGap> {
     let agent = reachable_life(observed, member)?;
     if agent.seen_version < since {
-        return Err(format!("it has not confirmed version {since} yet"));
+        return Err(FencingGap::VersionUnconfirmed(since));
     }
     match &agent.mysqld {
-        Mysqld::Starting => Err("its mysqld is starting".to_owned()),
+        Mysqld::Starting => Err(FencingGap::Starting),
         Mysqld::Running(server) => running_fenced(server, member, since),
         Mysqld::Gated { .. } => match agent.gated_data() {
             Some(data) if data.uuid == Some(member.uuid) => Ok(FencedMember {
@@ -203,24 +204,28 @@ pub fn fenced_member(
                 version: None,
                 hindrance: agent.hindrance(),
             }),
-            Some(_) | None => Err("its volume does not hold the recorded server's data".to_owned()),
+            Some(_) | None => Err(FencingGap::DataLost),
         },
     }
 }
 
-fn running_fenced(server: &Server, member: &Member, since: u64) -> Result<FencedMember, String> {
+fn running_fenced(
+    server: &Server,
+    member: &Member,
+    since: u64,
+) -> Result<FencedMember, FencingGap> {
     if server.uuid != member.uuid {
-        return Err(format!(
-            "its server is {}, recorded is {}",
-            server.uuid, member.uuid
-        ));
+        return Err(FencingGap::UuidChanged {
+            found: server.uuid,
+            recorded: member.uuid,
+        });
     }
     if server.as_of_version < since {
-        return Err("its received set has not been read after the fence yet".to_owned());
+        return Err(FencingGap::GtidsNotRead);
     }
     let replication = server.replication.as_ref();
     if replication.is_some_and(|r| r.receiver != Receiver::No || r.semi_sync_enabled) {
-        return Err("its receiver is not confirmed to be stopped".to_owned());
+        return Err(FencingGap::ReceiverRunning);
     }
     Ok(FencedMember {
         member: member.clone(),
@@ -235,7 +240,7 @@ fn running_fenced(server: &Server, member: &Member, since: u64) -> Result<Fenced
 pub fn reachable_life<'a>(
     observed: &'a Observed,
     member: &Member,
-) -> Result<&'a crate::observed::Agent, String> {
+) -> Result<&'a crate::observed::Agent, FencingGap> {
     let agent = match observed
         .instances
         .get(&member.ordinal)
@@ -243,22 +248,21 @@ pub fn reachable_life<'a>(
     {
         Some(Seen::Present(agent)) => agent,
         Some(Seen::Unknown(silence)) => {
-            return Err(format!("its agent does not answer ({})", silence.why));
+            return Err(FencingGap::Unreachable(silence.why.clone()));
         }
-        Some(Seen::Absent) | None => return Err("it has no Pod".to_owned()),
+        Some(Seen::Absent) | None => return Err(FencingGap::NoPod),
     };
     if agent.lacks_data_of(member.uuid) {
-        return Err("its volume does not hold the recorded server's data".to_owned());
+        return Err(FencingGap::DataLost);
     }
     let level = observed.record.acknowledge;
     if member.is_as_good_in(&agent.incarnation, level) {
         return Ok(agent);
     }
     Err(match level {
-        Acknowledge::Received => "it restarted and lost its memory; with `Received` that proves nothing about what it acknowledged",
-        Acknowledge::Fsynced => "it lost relay logs, and so proves nothing about what it acknowledged",
-    }
-    .to_owned())
+        Acknowledge::Received => FencingGap::Restarted,
+        Acknowledge::Fsynced => FencingGap::RelayLogsLost,
+    })
 }
 
 /// Whether the member's agent reports it connected with ACKs on (section 4). An unresponsive mysqld
@@ -348,19 +352,17 @@ impl LockedOut {
         observed: &Observed,
         member: &Member,
         since: u64,
-    ) -> Result<LockedOut, String> {
+    ) -> Result<LockedOut, RemovalWait> {
         let Some(server) = observed.primary_server() else {
-            return Err("the primary does not answer".to_owned());
+            return Err(RemovalWait::PrimaryUnreachable);
         };
         // From this version on, the agent rejects older commands that would unlock the account.
         if server.as_of_version < since {
-            return Err("the primary has not locked its replication account yet".to_owned());
+            return Err(RemovalWait::AccountNotLocked);
         }
         match &server.open_to {
-            None => Err("the primary has not confirmed whose accounts are open".to_owned()),
-            Some(open) if open.contains(&member.ordinal) => {
-                Err("the primary has not locked its replication account yet".to_owned())
-            }
+            None => Err(RemovalWait::AccountsUnknown),
+            Some(open) if open.contains(&member.ordinal) => Err(RemovalWait::AccountNotLocked),
             Some(_) => Ok(LockedOut {
                 member: member.clone(),
             }),

@@ -12,15 +12,20 @@ use crate::election::{Election, elect};
 use crate::flush;
 use crate::last_use;
 use crate::loss::uncertain;
+use crate::message::Render;
 use crate::observed::{Mode, Mysqld, Observed, Seen};
 use crate::primary::{
     PrimaryView, Suspicion, adopted_unproven, answered_without, not_heard_yet, provable, resumable,
     suspicion, view,
 };
+use crate::reason::{
+    ContactFailure, DataLossReason, FailedStarts, FailoverReason, InstanceReason, LifecycleReason,
+    PrimaryReason, Reason, SwitchoverReason,
+};
 use crate::record::{Member, Step, Transition};
 use crate::renewal::renewal;
-use crate::semisync::{Fenced, Unfenced, as_good_as_members, attached};
-use crate::standing::{Standing, remedy, standing, trouble_of};
+use crate::semisync::{Fenced, Unfenced, as_good_as_members, attached, others};
+use crate::standing::{Standing, standing, trouble_of};
 use crate::steady;
 
 /// The phase of a cluster. The first that applies wins. The names appear in the status, events,
@@ -81,30 +86,55 @@ pub struct Judgement {
     pub why: String,
 }
 
+/// A [`Judgement`] before its reasons are rendered. The first reason is the summary.
+struct Diagnosis {
+    situation: Situation,
+    reasons: Vec<Reason>,
+}
+
+impl Diagnosis {
+    fn new(situation: Situation, summary: impl Into<Reason>) -> Self {
+        Self {
+            situation,
+            reasons: vec![summary.into()],
+        }
+    }
+
+    fn with(mut self, reasons: impl IntoIterator<Item = impl Into<Reason>>) -> Self {
+        self.reasons.extend(reasons.into_iter().map(Into::into));
+        self
+    }
+}
+
 /// Classifies the cluster. The message also covers manual fences, slow volumes, terminating PVCs
 /// and rejected annotations.
 pub fn judge(observed: &Observed) -> Judgement {
-    let mut judgement = first(observed);
-    let situation = judgement.situation;
+    let diagnosis = first(observed);
+    let situation = diagnosis.situation;
     let is_stopped = matches!(situation, Situation::Deleting | Situation::Offline);
     // A slow volume can explain a delay in any situation.
     let slow = flush::sentences(observed).filter(|_| !is_stopped);
-    let ends = last_use::sentence(observed).filter(|_| situation != Situation::Deleting);
-    let fenced = by_hand::sentences(observed, situation).into_iter();
-    for also in fenced.chain(slow).chain(ends) {
-        if !judgement.why.contains(&also) {
-            judgement.why = format!("{}; {also}", judgement.why);
-        }
+    let terminating =
+        last_use::terminating_reason(observed).filter(|_| situation != Situation::Deleting);
+    let diagnosis = diagnosis
+        .with(by_hand::sentences(observed, situation))
+        .with(slow)
+        .with(terminating)
+        .with(annotations::annotation_problems(observed, situation));
+    Judgement {
+        situation,
+        why: diagnosis.reasons.render(observed),
     }
-    for refused in annotations::refused(observed, situation) {
-        judgement.why = format!("{}; {}", judgement.why, refused.why);
-    }
-    judgement
+}
+
+/// Whether `reason` is among the reasons for the cluster's situation.
+pub(crate) fn reports_reason(observed: &Observed, reason: &Reason) -> bool {
+    first(observed).reasons.contains(reason)
 }
 
 /// The order of the checks is the priority.
-fn first(observed: &Observed) -> Judgement {
-    let checks: [fn(&Observed) -> Option<Judgement>; 6] = [
+fn first(observed: &Observed) -> Diagnosis {
+    let checks: [fn(&Observed) -> Option<Diagnosis>; 6] = [
         mode_deleting,
         behind::status_behind,
         mode_held,
@@ -118,108 +148,70 @@ fn first(observed: &Observed) -> Judgement {
         .unwrap_or_else(|| serving::serving(observed))
 }
 
-fn judged(situation: Situation, why: impl Into<String>) -> Judgement {
-    Judgement {
-        situation,
-        why: why.into(),
-    }
+fn mode_deleting(observed: &Observed) -> Option<Diagnosis> {
+    (observed.spec.mode == Mode::Deleting)
+        .then(|| Diagnosis::new(Situation::Deleting, LifecycleReason::Deleting))
 }
 
-fn mode_deleting(observed: &Observed) -> Option<Judgement> {
-    (observed.spec.mode == Mode::Deleting).then(|| {
-        judged(
-            Situation::Deleting,
-            "the resource is being deleted; its Pods stop by themselves",
-        )
-    })
-}
-
-fn mode_held(observed: &Observed) -> Option<Judgement> {
+fn mode_held(observed: &Observed) -> Option<Diagnosis> {
     match observed.spec.mode {
         Mode::Paused => {
             // Also report the situation that would apply without the pause.
             let mut running = observed.clone();
             running.spec.mode = Mode::Run;
             let would_be = first(&running);
-            let why = format!(
-                "spec.paused is true: nothing is done until it is false; seen is {}: {}",
-                would_be.situation.word(),
-                would_be.why
-            );
-            Some(judged(Situation::Paused, why))
+            let summary = LifecycleReason::Paused(would_be.situation);
+            Some(Diagnosis::new(Situation::Paused, summary).with(would_be.reasons))
         }
-        Mode::Offline => Some(judged(
-            Situation::Offline,
-            "spec.offline is true: instances are stopped, volumes are kept",
-        )),
+        Mode::Offline => Some(Diagnosis::new(Situation::Offline, LifecycleReason::Offline)),
         Mode::Run | Mode::Deleting => None,
     }
 }
 
-fn bootstrapping(observed: &Observed) -> Option<Judgement> {
+fn bootstrapping(observed: &Observed) -> Option<Diagnosis> {
     if observed.record.primary.is_some() {
         return None;
     }
-    let why = match &observed.record.bootstrap {
+    let situation = Situation::Bootstrapping;
+    let diagnosis = match &observed.record.bootstrap {
         Some(bootstrap) => {
-            let agent = observed.agent(bootstrap.instance);
-            let failure = agent.and_then(|agent| agent.job_failure.as_deref());
-            let failure = failure.map_or(String::new(), |failure| {
-                format!("; it failed: {failure}{}", remedy(failure))
-            });
-            format!(
-                "{} is being initialised{failure}",
-                observed.name(bootstrap.instance)
-            )
+            Diagnosis::new(situation, LifecycleReason::Initializing(bootstrap.instance))
+                .with(steady::job_failure(observed, bootstrap.instance))
         }
-        None if takes_over(observed) => behind::taking_over(observed),
-        None => format!(
-            "waiting for all {} agents to say that their volumes are empty",
-            observed.spec.replicas
-        ),
+        None if takes_over(observed) => Diagnosis::new(situation, behind::taking_over(observed)),
+        None => Diagnosis::new(situation, LifecycleReason::AwaitingEmptyVolumes),
     };
-    Some(judged(
-        Situation::Bootstrapping,
-        format!("{why}{}", troubles(observed)),
-    ))
+    Some(diagnosis.with(troubles(observed)))
 }
 
-/// The problems that keep replicas from joining until an administrator acts.
-fn hindrances(observed: &Observed) -> String {
-    let mut hindrances = troubles(observed);
-    for ordinal in observed.instances.keys().copied() {
-        if Some(ordinal) == observed.record.primary_ordinal() {
-            continue;
-        }
-        let standing = standing(observed, ordinal);
-        let stays = matches!(
-            standing,
+/// Returns the problems that keep instances from becoming semi-sync replicas until a user acts.
+fn hindrances(observed: &Observed) -> Vec<InstanceReason> {
+    let mut reasons = troubles(observed);
+    for ordinal in others(observed) {
+        let state = standing(observed, ordinal);
+        if matches!(
+            state,
             Standing::ErrantUnproven { .. } | Standing::VolumeUnreadable(_)
-        );
-        if let Some(why) = steady::shortcoming(observed, ordinal, &standing).filter(|_| stays) {
-            hindrances = format!("{hindrances}; {}: {why}", observed.name(ordinal));
+        ) {
+            reasons.push(InstanceReason::State(ordinal, state));
         }
     }
-    hindrances
+    reasons
 }
 
-/// The problems that Kubernetes reports for Pods that are not running.
-pub(crate) fn troubles(observed: &Observed) -> String {
-    let troubles: Vec<String> = observed
+/// Returns the failures that Kubernetes reports for Pods that are not running.
+fn troubles(observed: &Observed) -> Vec<InstanceReason> {
+    observed
         .instances
         .iter()
         .filter_map(|(ordinal, instance)| {
-            let trouble = trouble_of(instance.pod.present()?)?;
-            Some(format!("{}: {trouble}", observed.name(*ordinal)))
+            let state = Standing::PodTrouble(trouble_of(instance.pod.present()?)?);
+            Some(InstanceReason::State(*ordinal, state))
         })
-        .collect();
-    match troubles.is_empty() {
-        true => String::new(),
-        false => format!("; {}", troubles.join("; ")),
-    }
+        .collect()
 }
 
-fn transition(observed: &Observed) -> Option<Judgement> {
+fn transition(observed: &Observed) -> Option<Diagnosis> {
     let transition = observed.record.transition.as_ref()?;
     match transition.step {
         Step::Fencing => Some(fencing(observed, transition)),
@@ -230,63 +222,66 @@ fn transition(observed: &Observed) -> Option<Judgement> {
     }
 }
 
-fn fencing(observed: &Observed, transition: &Transition) -> Judgement {
+fn fencing(observed: &Observed, transition: &Transition) -> Diagnosis {
     if let Some(why) = answered_without(observed).or_else(|| adopted_unproven(observed)) {
-        return judged(Situation::Blocked, format!("{why}{}", to_accept(observed)));
+        return judge_blocked(observed, [why]);
     }
     let fenced = match Fenced::proven_by(observed, transition.since) {
         Ok(fenced) => fenced,
-        Err(unfenced) => return unproven(observed, &unfenced),
+        Err(unfenced) => return unproven(observed, unfenced),
     };
     match elect(observed, &fenced) {
-        Election::Elected(candidate) => judged(
+        Election::Elected(candidate) => Diagnosis::new(
             Situation::FailingOver,
-            format!(
-                "{} holds everything that can have been acknowledged and is being recorded as primary",
-                observed.name(candidate.member.member.ordinal)
-            ),
+            FailoverReason::Elected(candidate.member.member.ordinal),
         ),
-        Election::Applying(ordinal) => judged(
-            Situation::FailingOver,
-            format!("{} applies what it has received", observed.name(ordinal)),
-        ),
-        Election::Boot(ordinal) => judged(
-            Situation::FailingOver,
-            format!(
-                "{} is the candidate and has to be started",
-                observed.name(ordinal)
-            ),
-        ),
-        Election::Diverged(why) => {
-            judged(Situation::Diverged, format!("{why}{}", to_choose(observed)))
+        Election::Applying(ordinal) => {
+            Diagnosis::new(Situation::FailingOver, FailoverReason::Applying(ordinal))
         }
-        Election::AckedDataMissing(why) => judged(
+        Election::Boot(ordinal) => Diagnosis::new(
+            Situation::FailingOver,
+            FailoverReason::StartingCandidate(ordinal),
+        ),
+        Election::Diverged(sets) => {
+            Diagnosis::new(Situation::Diverged, DataLossReason::Diverged(sets))
+                .with(to_choose(observed))
+        }
+        Election::AckedDataMissing(missing) => Diagnosis::new(
             Situation::AckedDataMissing,
-            format!("{why}{}", to_accept(observed)),
+            DataLossReason::MissingAcknowledged(missing),
+        )
+        .with(to_accept(observed)),
+        Election::ApplierBroken(errors) => Diagnosis::new(
+            Situation::ApplierBroken,
+            FailoverReason::ApplierBroken(errors),
         ),
-        Election::ApplierBroken(why) => judged(Situation::ApplierBroken, why),
-        Election::Nobody(why) => {
-            judged(Situation::Blocked, format!("{why}{}", to_accept(observed)))
-        }
+        Election::Nobody => judge_blocked(observed, [FailoverReason::OnlyFormerPrimaries]),
     }
 }
 
-fn unproven(observed: &Observed, unfenced: &Unfenced) -> Judgement {
-    let missing: Vec<String> = unfenced
-        .missing
-        .iter()
-        .map(|(ordinal, why)| format!("{}: {why}", observed.name(*ordinal)))
-        .collect();
-    let needed = unfenced
-        .needed
-        .map_or("more than there are".to_owned(), |needed| {
-            needed.to_string()
-        });
-    let why = format!(
-        "fenced ackers: {needed} needed, {} so far: {}",
-        unfenced.fenced,
-        missing.join("; ")
-    );
+fn judge_blocked(
+    observed: &Observed,
+    causes: impl IntoIterator<Item = impl Into<Reason>>,
+) -> Diagnosis {
+    Diagnosis::new(Situation::Blocked, FailoverReason::Blocked)
+        .with(causes)
+        .with(to_accept(observed))
+}
+
+fn judge_uncertain_data(observed: &Observed) -> Option<Diagnosis> {
+    let diagnosis = Diagnosis {
+        situation: Situation::AckedDataUncertain,
+        reasons: uncertain(observed)?,
+    };
+    Some(diagnosis.with(to_accept(observed)))
+}
+
+fn unproven(observed: &Observed, unfenced: Unfenced) -> Diagnosis {
+    let progress = FailoverReason::FencingIncomplete {
+        required: unfenced.needed,
+        fenced: unfenced.fenced,
+        pending: unfenced.missing,
+    };
     let asked = observed
         .record
         .ackers
@@ -294,60 +289,41 @@ fn unproven(observed: &Observed, unfenced: &Unfenced) -> Judgement {
         .filter(|m| observed.agent(m.ordinal).is_some())
         .count()
         + as_good_as_members(observed).len();
-    if let Some(loss) = uncertain(observed) {
-        return judged(
-            Situation::AckedDataUncertain,
-            format!("{loss}{}", to_accept(observed)),
-        );
+    if let Some(diagnosis) = judge_uncertain_data(observed) {
+        return diagnosis;
     }
     let can_come =
         unfenced.needed.is_some_and(|needed| asked >= needed) && provable(observed).is_ok();
     match can_come {
-        true => judged(Situation::FailingOver, why),
-        false => judged(Situation::Blocked, format!("{why}{}", to_accept(observed))),
+        true => Diagnosis::new(Situation::FailingOver, FailoverReason::Fencing).with([progress]),
+        false => judge_blocked(observed, [progress]),
     }
 }
 
-fn demoting(observed: &Observed, transition: &Transition) -> Judgement {
-    let to = transition
-        .to
-        .map_or("a replica".to_owned(), |to| observed.name(to));
-    let from = transition
-        .from
-        .map_or("the primary".to_owned(), |from| observed.name(from));
-    let waits = crate::plan::switchover_waits_for(observed);
-    let waits = waits.map_or_else(String::new, |waits| format!("; {waits}"));
-    judged(
-        Situation::SwitchingOver,
-        format!(
-            "{from} hands over to {to} (request {}){waits}",
-            transition.id
-        ),
-    )
+fn demoting(observed: &Observed, transition: &Transition) -> Diagnosis {
+    let summary = SwitchoverReason::InProgress {
+        id: transition.id.clone(),
+        from: transition.from,
+        to: transition.to,
+    };
+    Diagnosis::new(Situation::SwitchingOver, summary)
+        .with(crate::plan::switchover_waits_for(observed))
 }
 
-fn promoting(observed: &Observed) -> Option<Judgement> {
+fn promoting(observed: &Observed) -> Option<Diagnosis> {
     let primary = observed.record.primary.as_ref()?;
-    let name = observed.name(primary.ordinal);
     if renewal(observed).is_some() {
-        return Some(judged(
+        return Some(Diagnosis::new(
             Situation::Promoting,
-            format!(
-                "{name} is the primary by consent and takes a new server uuid before it is opened, for it lacks what somebody knows of"
-            ),
+            FailoverReason::RenewingUuid,
         ));
     }
     match view(observed, primary) {
-        PrimaryView::Answers | PrimaryView::Starting => Some(judged(
-            Situation::Promoting,
-            format!(
-                "{name} is the primary of epoch {} and is opened with ackers attached: {} needed, {} so far{}",
-                observed.record.epoch,
-                observed.record.k,
-                attached(observed).len(),
-                hindrances(observed)
-            ),
-        )),
+        PrimaryView::Answers | PrimaryView::Starting => {
+            let connected = attached(observed).len();
+            let summary = FailoverReason::Promoting { connected };
+            Some(Diagnosis::new(Situation::Promoting, summary).with(hindrances(observed)))
+        }
         // The new primary has failed too, so normal failure detection applies.
         PrimaryView::Down { .. }
         | PrimaryView::Stuck { .. }
@@ -356,118 +332,87 @@ fn promoting(observed: &Observed) -> Option<Judgement> {
     }
 }
 
-fn lost_primary(observed: &Observed) -> Option<Judgement> {
+fn lost_primary(observed: &Observed) -> Option<Diagnosis> {
     let primary = observed.record.primary.as_ref()?;
-    let name = observed.name(primary.ordinal);
     let lost = match suspicion(observed, primary) {
         Suspicion::None => return starting(observed, primary),
         Suspicion::Unclear(why) => {
-            return Some(judged(
-                Situation::PrimaryUnclear,
-                format!("{why}{}", troubles(observed)),
-            ));
+            return Some(Diagnosis::new(Situation::PrimaryUnclear, why).with(troubles(observed)));
         }
         Suspicion::Lost(why) => why,
     };
     if let Some(why) = nobody_answers(observed) {
-        return Some(judged(Situation::PrimaryUnclear, why));
+        return Some(Diagnosis::new(Situation::PrimaryUnclear, why).with(troubles(observed)));
     }
     let clean = view(observed, primary) == PrimaryView::Down { clean: true };
     let provable = provable(observed);
     if let (false, Err(_), Some(ordinal)) = (clean, &provable, not_heard_yet(observed)) {
-        let name = observed.name(ordinal);
-        let why = format!(
-            "{lost}; the agent of acker {name} has not been heard yet, which proves nothing"
-        );
-        return Some(judged(Situation::PrimaryUnclear, why));
+        let waiting = PrimaryReason::AwaitingReplica(ordinal);
+        return Some(Diagnosis::new(Situation::PrimaryUnclear, lost).with([waiting]));
     }
     let resumable = resumable(observed, primary);
     if provable.is_err()
         && resumable.is_err()
-        && let Some(loss) = uncertain(observed)
+        && let Some(diagnosis) = judge_uncertain_data(observed)
     {
-        return Some(judged(
-            Situation::AckedDataUncertain,
-            format!("{loss}{}", to_accept(observed)),
-        ));
+        return Some(diagnosis);
     }
     Some(match (clean, provable, resumable) {
-        (true, _, Ok(())) => judged(
-            Situation::Resuming,
-            format!(
-                "{name} was shut down cleanly and may have answered OK to waiting clients: only it can go on{}",
-                start_trouble(observed, primary)
-            ),
-        ),
-        (false, Ok(()), _) => judged(Situation::FailingOver, lost),
-        (false, Err(why), Ok(())) => judged(
-            Situation::Resuming,
-            format!(
-                "{name} is started again where it is, since no other can be proved to hold everything ({why}){}",
-                start_trouble(observed, primary)
-            ),
-        ),
-        (true, Ok(()), Err(why)) => judged(
-            Situation::Blocked,
-            format!("{lost}; {why}{}{}", troubles(observed), to_accept(observed)),
-        ),
-        (true | false, Err(why), Err(why_not)) => judged(
-            Situation::Blocked,
-            format!(
-                "{lost}; no failover: {why}; no restart: {why_not}{}{}",
-                troubles(observed),
-                to_accept(observed)
-            ),
-        ),
+        (true, _, Ok(())) => {
+            Diagnosis::new(Situation::Resuming, PrimaryReason::ResumingAfterShutdown)
+                .with(start_trouble(observed, primary))
+        }
+        (false, Ok(()), _) => {
+            Diagnosis::new(Situation::FailingOver, lost).with([FailoverReason::Starting])
+        }
+        (false, Err(blocker), Ok(())) => {
+            Diagnosis::new(Situation::Resuming, PrimaryReason::ResumingWithoutFailover)
+                .with([blocker])
+                .with(start_trouble(observed, primary))
+        }
+        (_, failover, Err(blocker)) => Diagnosis::new(Situation::Blocked, FailoverReason::Blocked)
+            .with([lost])
+            .with(failover.err())
+            .with([PrimaryReason::CannotResume(blocker)])
+            .with(troubles(observed))
+            .with(to_accept(observed)),
     })
 }
 
 /// Reports that no agent responds. They may all be starting, or the operator may be partitioned, so
 /// the primary's state is unknown.
-fn nobody_answers(observed: &Observed) -> Option<String> {
+fn nobody_answers(observed: &Observed) -> Option<PrimaryReason> {
     let mut silent = Vec::new();
     for (ordinal, instance) in &observed.instances {
         match &instance.agent {
             Seen::Present(_) => return None,
             Seen::Unknown(silence) => {
-                silent.push(format!("{}: {}", observed.name(*ordinal), silence.why));
+                silent.push((*ordinal, ContactFailure::Error(silence.why.clone())));
             }
-            Seen::Absent => silent.push(format!("{}: it has no Pod", observed.name(*ordinal))),
+            Seen::Absent => silent.push((*ordinal, ContactFailure::NoPod)),
         }
     }
-    let why = format!(
-        "no agent answers: all instances are starting, or the operator is cut off from all of them: {}{}",
-        silent.join("; "),
-        troubles(observed)
-    );
-    Some(why)
+    Some(PrimaryReason::AllUnreachable(silent))
 }
 
-fn starting(observed: &Observed, primary: &Member) -> Option<Judgement> {
-    (view(observed, primary) == PrimaryView::Starting).then(|| {
-        judged(
-            Situation::Resuming,
-            format!("mysqld of {} is starting", observed.name(primary.ordinal)),
-        )
-    })
+fn starting(observed: &Observed, primary: &Member) -> Option<Diagnosis> {
+    (view(observed, primary) == PrimaryView::Starting)
+        .then(|| Diagnosis::new(Situation::Resuming, PrimaryReason::Starting))
 }
 
-/// Describes the member's failed starts, if any.
-pub(crate) fn start_trouble(observed: &Observed, member: &Member) -> String {
-    let Some(agent) = observed.agent(member.ordinal) else {
-        return String::new();
-    };
-    match &agent.mysqld {
+/// Returns the failed starts of the member's mysqld, if any.
+fn start_trouble(observed: &Observed, member: &Member) -> Option<InstanceReason> {
+    match &observed.agent(member.ordinal)?.mysqld {
         Mysqld::Gated {
             failed_starts,
             message,
         } if *failed_starts > 0 => {
-            let message = message.as_deref().unwrap_or("no ERROR line in its log");
-            format!(
-                "; its mysqld ended {failed_starts} times before it answered: {message}{}",
-                remedy(message)
-            )
+            let state = Standing::StartFails(FailedStarts {
+                attempts: *failed_starts,
+                error: message.clone(),
+            });
+            Some(InstanceReason::State(member.ordinal, state))
         }
-        Mysqld::Gated { .. } | Mysqld::Starting | Mysqld::Running(_) => String::new(),
+        Mysqld::Gated { .. } | Mysqld::Starting | Mysqld::Running(_) => None,
     }
 }

@@ -17,6 +17,9 @@ use crate::observed::{
     Undoing, Volume,
 };
 use crate::primary::lets_nobody_in;
+use crate::reason::{
+    ContactFailure, FailedStarts, PodFailure, RollbackBlocker, TransientState, TruncationBlocker,
+};
 use crate::record::{Deposed, Member, Ordinal};
 use crate::room::Room;
 use crate::semisync::{has_heard, proves};
@@ -24,8 +27,8 @@ use crate::trim::trimmable;
 use crate::waits::{applies_again, is_still_reached};
 
 use errors::purged_at_source;
+pub(crate) use errors::trouble_of;
 pub use errors::{is_login_that_hangs, is_relay_log_damage, is_want_of_room};
-pub(crate) use errors::{remedy, trouble_of};
 pub use grounds::Ground;
 use grounds::{refused_trim, unproven};
 use proof::proved_unacknowledged;
@@ -42,14 +45,14 @@ pub const RESTART_AFTER_MILLISECONDS: u64 = 30_000;
 const STARTS_AFTER_TRIM_MAX: u32 = 3;
 
 /// The state of an instance other than the primary.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Standing {
     /// The Pod does not exist.
     NoPod,
     /// The Pod is not running, with the message from Kubernetes.
-    PodTrouble(String),
+    PodTrouble(PodFailure),
     /// The agent is unreachable, or mysqld does not respond to it.
-    Unreachable(String),
+    Unreachable(ContactFailure),
     /// The receiver is running, but the applier stopped with this error.
     ApplierStopped(String),
     /// The relay logs are unreadable and must be fetched again.
@@ -57,7 +60,7 @@ pub enum Standing {
     /// This replication filter skipped rows, so a re-clone is needed.
     LacksRows(String),
     /// A temporary state, such as a running job.
-    Busy(String),
+    Busy(TransientState),
     /// The volume cannot be read.
     VolumeUnreadable(String),
     /// The volume is empty or incomplete and needs a clone.
@@ -65,11 +68,11 @@ pub enum Standing {
     /// mysqld is stopped and safe to start.
     ToBoot,
     /// mysqld fails to start.
-    StartFails(String),
+    StartFails(FailedStarts),
     /// Manually fenced, and mysqld must be stopped.
     ToStop,
-    /// Manually fenced and out of service.
-    Fenced(String),
+    /// Manually fenced and left untouched. Holds the cause if its agent is unreachable.
+    Fenced(Option<ContactFailure>),
     /// A writable former primary, or a server due for a rollback: mysqld must be killed.
     ToKill,
     /// Writable without being a recorded former primary: mysqld must be killed.
@@ -104,14 +107,16 @@ pub enum Standing {
         /// The justification for the rollback.
         ground: Ground,
         /// The reason why truncation is not possible.
-        why: String,
+        why: TruncationBlocker,
     },
     /// Has errant transactions that may have been acknowledged (re-4).
     ErrantUnproven {
         /// The GTIDs.
         errant: GtidSet,
-        /// The reason why they are not proven unacknowledged.
-        why: String,
+        /// Why they cannot be proven to be unacknowledged.
+        why: RollbackBlocker,
+        /// The annotation value that approves discarding them.
+        approval: Option<String>,
     },
     /// Replicating, but the named PVC has too little free space for a member.
     Full(String),
@@ -141,32 +146,32 @@ pub fn standing(observed: &Observed, ordinal: Ordinal) -> Standing {
     }
     match &instance.agent {
         Seen::Present(agent) => with_agent(observed, ordinal, agent),
-        Seen::Absent => without_agent(instance, "it has no agent yet"),
-        Seen::Unknown(silence) => without_agent(instance, &silence.why),
+        Seen::Absent => without_agent(instance, ContactFailure::NoAgent),
+        Seen::Unknown(silence) => {
+            without_agent(instance, ContactFailure::Error(silence.why.clone()))
+        }
     }
 }
 
-fn without_agent(instance: &Instance, why: &str) -> Standing {
+fn without_agent(instance: &Instance, cause: ContactFailure) -> Standing {
     match &instance.pod {
         Seen::Absent => Standing::NoPod,
         Seen::Present(pod) => match trouble_of(pod) {
             Some(trouble) => Standing::PodTrouble(trouble),
-            None => Standing::Unreachable(why.to_owned()),
+            None => Standing::Unreachable(cause),
         },
-        Seen::Unknown(silence) => Standing::Unreachable(silence.why.clone()),
+        Seen::Unknown(silence) => Standing::Unreachable(ContactFailure::Error(silence.why.clone())),
     }
 }
 
 fn with_agent(observed: &Observed, ordinal: Ordinal, agent: &Agent) -> Standing {
     if let Some(job) = &agent.job {
-        return Standing::Busy(job.clone());
+        return Standing::Busy(TransientState::Job(job.clone()));
     }
     match (&agent.mysqld, &agent.volume) {
-        (Mysqld::Starting, _) => Standing::Busy("mysqld is starting".to_owned()),
+        (Mysqld::Starting, _) => Standing::Busy(TransientState::Starting),
         (Mysqld::Running(server), _) => running(observed, ordinal, agent, server),
-        (Mysqld::Gated { .. }, Volume::Locked) => {
-            Standing::Busy("its volume is locked by a predecessor".to_owned())
-        }
+        (Mysqld::Gated { .. }, Volume::Locked) => Standing::Busy(TransientState::VolumeLocked),
         (Mysqld::Gated { .. }, Volume::Unreadable(message)) => {
             Standing::VolumeUnreadable(message.clone())
         }
@@ -189,13 +194,10 @@ fn with_agent(observed: &Observed, ordinal: Ordinal, agent: &Agent) -> Standing 
                 && !is_given_up
                 && agent.settled_milliseconds < RESTART_AFTER_MILLISECONDS
             {
-                let message = message
-                    .clone()
-                    .unwrap_or_else(|| "no ERROR line in its log".to_owned());
-                return Standing::StartFails(format!(
-                    "mysqld ended {failed_starts} times before it answered: {message}{}",
-                    remedy(&message)
-                ));
+                return Standing::StartFails(FailedStarts {
+                    attempts: *failed_starts,
+                    error: message.clone(),
+                });
             }
             match &data.undo {
                 Some(undo) => being_undone(observed, ordinal, data, undo, *failed_starts),
@@ -216,13 +218,13 @@ fn being_undone(
     let errant = data.binlog.union(&data.relay).subtract(&undo.kept);
     let (epoch, kept) = (undo.epoch, undo.kept.clone());
     let given_up = match undo.how {
-        Undoing::Discard if undo.why.is_empty() => {
-            Some("an undo with all data was begun".to_owned())
+        Undoing::Discard if undo.why.is_empty() => Some(TruncationBlocker::RecloneStarted),
+        Undoing::Discard => Some(TruncationBlocker::AgentError(undo.why.clone())),
+        Undoing::Trim if failed_starts >= STARTS_AFTER_TRIM_MAX => {
+            Some(TruncationBlocker::StartFailed {
+                attempts: failed_starts,
+            })
         }
-        Undoing::Discard => Some(undo.why.clone()),
-        Undoing::Trim if failed_starts >= STARTS_AFTER_TRIM_MAX => Some(format!(
-            "mysqld ended {failed_starts} times before it answered after its tail was cut off"
-        )),
         Undoing::Trim => refused_trim(observed, ordinal),
     };
     match given_up {
@@ -245,9 +247,7 @@ fn being_undone(
 /// Compares a stopped server with the primary before it starts (re-2, re-3).
 fn gated(observed: &Observed, ordinal: Ordinal, agent: &Agent, data: &OnDisk) -> Standing {
     let Some(primary) = observed.primary_server() else {
-        return Standing::Busy(
-            "waiting for the primary to be seen before it is compared with it".to_owned(),
-        );
+        return Standing::Busy(TransientState::AwaitingPrimary);
     };
     let deposed = data.uuid.and_then(|uuid| observed.record.deposed(uuid));
     let known = known(primary, deposed);
@@ -256,7 +256,7 @@ fn gated(observed: &Observed, ordinal: Ordinal, agent: &Agent, data: &OnDisk) ->
         return Standing::ToBoot;
     }
     if agent.settled_milliseconds < SETTLED_MILLISECONDS || last_word_is_old(observed) {
-        return Standing::Busy("comparing it with the primary".to_owned());
+        return Standing::Busy(TransientState::ComparingGtids);
     }
     let (epoch, ground) = match proved_unacknowledged(observed, &errant, agent, Some(data)) {
         // They are only in the relay logs, which are reset after starting without the applier.
@@ -264,7 +264,7 @@ fn gated(observed: &Observed, ordinal: Ordinal, agent: &Agent, data: &OnDisk) ->
         Ok(epoch) => (epoch, Ground::Proved),
         Err(why) => match let_go(observed, ordinal, &errant) {
             Some(proof) => (proof.epoch(), Ground::Consented),
-            None => return unproven(observed, ordinal, errant, &why),
+            None => return unproven(observed, ordinal, errant, why),
         },
     };
     let found = refused_trim(observed, ordinal).map_or(Ok(()), Err);
@@ -297,13 +297,13 @@ fn known(primary: &Server, deposed: Option<&Deposed>) -> GtidSet {
 
 fn running(observed: &Observed, ordinal: Ordinal, agent: &Agent, server: &Server) -> Standing {
     let Some(primary) = &observed.record.primary else {
-        return Standing::Busy("waiting for a primary to be recorded".to_owned());
+        return Standing::Busy(TransientState::NoPrimary);
     };
     if matches!(server.access, Access::Writes | Access::Opening) {
         return opened::standing(observed, ordinal, server);
     }
     let Some(source) = observed.primary_server() else {
-        return Standing::Busy("waiting for the primary to be seen".to_owned());
+        return Standing::Busy(TransientState::AwaitingPrimary);
     };
     match server
         .replication
@@ -340,7 +340,7 @@ fn detached(
         return Standing::ToDetach;
     }
     if agent.settled_milliseconds < SETTLED_MILLISECONDS || last_word_is_old(observed) {
-        return Standing::Busy("comparing it with the primary".to_owned());
+        return Standing::Busy(TransientState::ComparingGtids);
     }
     match proved_unacknowledged(observed, &errant, agent, None) {
         Ok(_) if errant.intersect(&server.executed).is_empty() => {
@@ -349,7 +349,7 @@ fn detached(
         // The proof is repeated from the files before the next start.
         Ok(_) => Standing::ToKill,
         Err(_) if let_go(observed, ordinal, &errant).is_some() => Standing::ToKill,
-        Err(why) => unproven(observed, ordinal, errant, &why),
+        Err(why) => unproven(observed, ordinal, errant, why),
     }
 }
 
@@ -379,22 +379,8 @@ fn written_here(
 fn errant_while_it_follows(observed: &Observed, ordinal: Ordinal, errant: GtidSet) -> Standing {
     match let_go(observed, ordinal, &errant) {
         Some(_) => Standing::ToKill,
-        None => unproven(observed, ordinal, errant, "it was written on a replica"),
+        None => unproven(observed, ordinal, errant, RollbackBlocker::WrittenOnReplica),
     }
-}
-
-fn knocks_in_vain(observed: &Observed, replication: &Replication) -> String {
-    let error = replication.receiver_error.as_deref();
-    let error = error.unwrap_or("no answer yet");
-    let primary = observed.record.primary_ordinal();
-    let primary = primary.map_or_else(String::new, |of| observed.name(of));
-    let remedy = match lets_nobody_in(observed) {
-        true => format!(
-            ". An account statement waits there for an acknowledgement, and nobody can log in meanwhile: mysqld of {primary} is ended and started again"
-        ),
-        false => String::new(),
-    };
-    format!("its receiver does not get through to the primary {primary}: {error}{remedy}")
 }
 
 fn following(
@@ -407,7 +393,7 @@ fn following(
 ) -> Standing {
     // A hang caused by a full volume is reported as such below.
     if observed.is_stuck(ordinal) && agent.room != Room::Full {
-        return Standing::Unreachable("its mysqld does not answer its agent".to_owned());
+        return Standing::Unreachable(ContactFailure::MysqldUnresponsive);
     }
     // Check this first, so that no thread state hides an errant member that must leave K.
     let errant = written_here(observed, agent, server, source, replication);
@@ -431,7 +417,10 @@ fn following(
         return detached(observed, ordinal, agent, server, source);
     }
     if replication.receiver == Receiver::Connecting {
-        return Standing::Busy(knocks_in_vain(observed, replication));
+        return Standing::Busy(TransientState::Connecting {
+            error: replication.receiver_error.clone(),
+            logins_blocked: lets_nobody_in(observed),
+        });
     }
     if !replication.applier {
         return Standing::ToFollow;

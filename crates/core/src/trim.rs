@@ -5,41 +5,38 @@
 use gtid::{GtidSet, Uuid};
 
 use crate::observed::OnDisk;
+use crate::reason::TruncationBlocker;
 
 /// Checks the preconditions for truncation.
-pub(crate) fn trimmable(data: &OnDisk, tail: &GtidSet) -> Result<(), String> {
+pub(crate) fn trimmable(data: &OnDisk, tail: &GtidSet) -> Result<(), TruncationBlocker> {
     let Some(last) = data.tail.last() else {
-        return Err("it has no binlog".to_owned());
+        return Err(TruncationBlocker::NoBinlog);
     };
     if data.binlog.intersect(tail).is_empty() {
-        return Err("it is only in relay logs".to_owned());
+        return Err(TruncationBlocker::OnlyInRelayLogs);
     }
     let foreign = foreign(data.uuid, tail);
     if !foreign.is_empty() {
-        return Err(format!(
-            "{foreign} was written elsewhere first, so it is committed here"
-        ));
+        return Err(TruncationBlocker::Replicated(foreign));
     }
     let older = data.tail.iter().rev().skip(1);
     let older = older.fold(data.relay.clone(), |all, file| all.union(&file.gtids));
     let elsewhere = tail.subtract(&last.gtids).union(&tail.intersect(&older));
     if !elsewhere.is_empty() {
-        return Err(format!("{elsewhere} is not in its last binlog alone"));
+        return Err(TruncationBlocker::OutsideLastBinlog(elsewhere));
     }
     if !last.in_use || last.stopped {
-        return Err(
-            "its last binlog is not in use any more, so recovery has committed it".to_owned(),
-        );
+        return Err(TruncationBlocker::AlreadyRecovered);
     }
     if last.gtids.has_tags() {
-        return Err("its last binlog holds transactions with tags".to_owned());
+        return Err(TruncationBlocker::TaggedGtids);
     }
     if last.order.is_empty() {
-        return Err("its agent does not tell the order of its last binlog".to_owned());
+        return Err(TruncationBlocker::OrderUnknown);
     }
     match is_its_end(&last.order, tail) {
         true => Ok(()),
-        false => Err("what stays follows it in its last binlog".to_owned()),
+        false => Err(TruncationBlocker::NotAtEnd),
     }
 }
 

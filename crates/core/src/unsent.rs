@@ -7,6 +7,7 @@
 use gtid::GtidSet;
 
 use crate::observed::{Observed, Position};
+use crate::reason::ExternalChange;
 use crate::record::Ordinal;
 use crate::semisync::others;
 
@@ -26,16 +27,13 @@ pub(crate) fn unsent(observed: &Observed, of: Ordinal) -> Option<GtidSet> {
 }
 
 /// Reports the affected replicas and how to rebuild them.
-pub(crate) fn sentence(observed: &Observed) -> Option<String> {
+pub(crate) fn sentence(observed: &Observed) -> Option<ExternalChange> {
     let lacks = |of| Some((of, unsent(observed, of)?));
     let (first, unsent) = others(observed).find_map(lacks)?;
     let all = others(observed).filter(|of| lacks(*of).is_some());
-    Some(format!(
-        "{} has {unsent} and does not send it to {}: it was imported beside the binlog, as mysqldump asks for \
-         without --set-gtid-purged=OFF, and would be lost with that server. \
-         When the import is over, have one after the other made anew: {}",
-        observed.name(observed.record.primary_ordinal()?),
-        observed.names(all),
-        observed.rebuild_command(first),
-    ))
+    Some(ExternalChange::UnloggedImport {
+        gtids: unsent,
+        affected: all.collect(),
+        first,
+    })
 }

@@ -237,7 +237,10 @@ fn a_hand_over_that_nobody_waits_for_is_tried_once_a_minute_while_a_transaction_
     assert_eq!(world.freezes_refused, 3);
     assert!(world.primary() == 0 && world.serves());
     let why = judge(&world.seen).why;
-    let words = ["a long transaction on shop-0", "tried again within 60 s"];
+    let words = [
+        "a long transaction or lock on shop-0",
+        "retries within 60 s",
+    ];
     assert!(words.iter().all(|words| why.contains(words)), "{why}");
     // A user's request bypasses the retry interval.
     world.request("r1", None);

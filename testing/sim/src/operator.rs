@@ -300,10 +300,10 @@ impl World {
         if changed {
             self.tally.count(crate::tally::word(judgement.situation));
         }
-        if judgement.why.contains("did not hand over within") && changed {
+        if judgement.why.contains("no switchover completed within") && changed {
             self.tally.count("given up since full");
         }
-        if judgement.why.contains("not proved that this may go") && changed {
+        if judgement.why.contains("may have been confirmed to clients") && changed {
             self.tally.count("errant, unproven");
         }
         self.api.by_hand.out = katazuke_core::by_hand::out(observed);

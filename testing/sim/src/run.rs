@@ -287,7 +287,7 @@ fn explained(world: &World, situation: Situation) -> bool {
         | Situation::WritesWaiting
         | Situation::Unprotected => world
             .errant_unproven()
-            .is_some_and(|why| weak || disk_lost || why.contains("noted that it may")),
+            .is_some_and(|why| weak || disk_lost || why.contains("reported possible commits")),
         Situation::Deleting
         | Situation::StatusBehind
         | Situation::Paused

@@ -135,9 +135,12 @@ fn step(me: &Myself, peers: impl IntoIterator<Item = (Ordinal, Peer)>) -> Step {
 
 fn stays(me: &Myself, peers: impl IntoIterator<Item = (Ordinal, Peer)>, because: &str) {
     match step(me, peers) {
-        Step::Stay(why) => assert!(why.contains(because), "{why:?} does not say {because:?}"),
+        Step::Stay(why) => assert!(
+            why.contains(because),
+            "{why:?} does not contain {because:?}"
+        ),
         other @ (Step::Nothing | Step::Boot | Step::SemiSync { .. } | Step::Open { .. }) => {
-            panic!("{other:?}, wanted: stays because {because}")
+            panic!("{other:?}, expected to be blocked because {because}")
         }
     }
 }
@@ -150,10 +153,14 @@ fn a_primary_resumes_when_k_ackers_still_follow_it() {
     stays(
         &gated(),
         [],
-        "1 of 2 ackers must follow it, 0 do: instance 1 does not answer; instance 2 does not answer",
+        "1 of 2 semi-sync replicas must replicate from this instance (now 0): instance 1 is unreachable; instance 2 is unreachable",
     );
     let two = with(gated(), |told| told.k = 2);
-    stays(&two, [knocking(1)], "2 of 2 ackers must follow it, 1 do");
+    stays(
+        &two,
+        [knocking(1)],
+        "2 of 2 semi-sync replicas must replicate from this instance (now 1)",
+    );
     assert_eq!(step(&two, [knocking(1), knocking(2)]), Step::Boot);
 }
 
@@ -162,9 +169,12 @@ fn only_what_would_acknowledge_again_by_itself_counts() {
     let one = |change: Change| [changed(knocking(1), change)];
     let cases: [(Change, &str); 6] = [
         (|peer| peer.incarnation = "life-1b".into(), "has restarted"),
-        (|peer| peer.uuid = Some(uuid(5)), "is another server now"),
-        (|peer| peer.follows = None, "follows nobody"),
-        (stop, "is stopped"),
+        (
+            |peer| peer.uuid = Some(uuid(5)),
+            "has a different server UUID",
+        ),
+        (|peer| peer.follows = None, "has no replication source"),
+        (stop, "has stopped its receiver thread"),
         (
             |peer| {
                 peer.follows = peer.follows.map(|follows| Follows {
@@ -172,7 +182,7 @@ fn only_what_would_acknowledge_again_by_itself_counts() {
                     ..follows
                 });
             },
-            "does not acknowledge",
+            "has semi-sync disabled",
         ),
         (
             |peer| {
@@ -181,14 +191,14 @@ fn only_what_would_acknowledge_again_by_itself_counts() {
                     ..follows
                 });
             },
-            "follows a2a2a2a2",
+            "replicates from a2a2a2a2",
         ),
     ];
     for (change, because) in cases {
         stays(&gated(), one(change), because);
     }
     let stranger = changed(knocking(1), |_| {});
-    stays(&gated(), [(Ordinal(4), stranger.1)], "does not answer");
+    stays(&gated(), [(Ordinal(4), stranger.1)], "is unreachable");
 }
 
 #[test]
@@ -197,14 +207,14 @@ fn a_version_that_it_has_not_seen_holds_it_back_wherever_it_hears_of_it() {
         stays(
             &me,
             [holding(1), fenced(2)],
-            "instance 2 has seen version 8, and this agent 7",
+            "instance 2 has seen HA record version 8 and this agent only 7",
         );
     }
     let ahead = changed(holding(1), |peer| peer.seen_version = 8);
     stays(
         &running(),
         [ahead, holding(2)],
-        "instance 1 has seen version 8",
+        "instance 1 has seen HA record version 8",
     );
     // A peer at the same version does not block the start.
     let same = changed(knocking(1), |peer| peer.seen_version = 7);
@@ -216,32 +226,32 @@ fn what_its_own_agent_has_seen_holds_it_back_before_anybody_is_asked() {
     let cases = [
         (
             with(gated(), |told| told.transition = Some("failover-7".into())),
-            "it has seen the order of transition failover-7",
+            "transition failover-7 was in progress",
         ),
         (
             Myself {
                 fenced_version: Some(7),
                 ..gated()
             },
-            "it fenced itself under version 7",
+            "was fenced at HA record version 7",
         ),
         (
             Myself {
-                held: Some("an order stopped it".into()),
+                held: Some("a command stopped mysqld".into()),
                 ..gated()
             },
-            "an order stopped it",
+            "a command stopped mysqld",
         ),
         (
             Myself {
                 told: None,
                 ..gated()
             },
-            "never told",
+            "has not received an HA record",
         ),
         (
             with(gated(), |told| told.primary = Some(member(1))),
-            "neither the primary nor an acker",
+            "neither the primary nor a semi-sync replica",
         ),
         (
             with(gated(), |told| {
@@ -250,7 +260,7 @@ fn what_its_own_agent_has_seen_holds_it_back_before_anybody_is_asked() {
                     ..member(0)
                 });
             }),
-            "neither the primary nor an acker",
+            "neither the primary nor a semi-sync replica",
         ),
         (
             Myself {
@@ -259,7 +269,10 @@ fn what_its_own_agent_has_seen_holds_it_back_before_anybody_is_asked() {
             },
             "its volume is empty",
         ),
-        (with(gated(), |told| told.k = 0), "k is 0 and there are 3"),
+        (
+            with(gated(), |told| told.k = 0),
+            "semi-sync is off and there are 3",
+        ),
     ];
     for (me, because) in cases {
         assert_eq!(whom_to_ask(&me), [], "{because}");
@@ -282,7 +295,7 @@ fn a_binlog_that_lacks_what_was_acknowledged_is_not_booted() {
         }),
         ..gated()
     };
-    stays(&short(2), [knocking(1)], "its binlog lacks");
+    stays(&short(2), [knocking(1)], "the binary log is missing");
     stays(&short(7), [knocking(1)], "instance 1 has");
     assert_eq!(step(&short(8), [knocking(1)]), Step::Boot);
 }
@@ -294,15 +307,15 @@ fn it_is_opened_when_k_ackers_are_attached_and_hold_everything() {
     stays(
         &running(),
         [knocking(1)],
-        "1 of 2 ackers must hold everything that it has, 0 do: instance 1 is not attached yet; instance 2 does not answer",
+        "1 of 2 semi-sync replicas must have all local transactions (now 0): instance 1 is not connected yet; instance 2 is unreachable",
     );
     let behind = changed(holding(1), |peer| peer.received = Some(set(8)));
-    stays(&running(), [behind.clone()], "instance 1 lacks");
+    stays(&running(), [behind.clone()], "instance 1 is missing");
     let restarted = changed(holding(1), |peer| peer.incarnation = "life-1b".into());
     stays(&running(), [restarted], "instance 1 has restarted");
     assert_eq!(step(&running(), [behind, holding(2)]), Step::Open { k: 1 });
     let replica = runs(|mysqld| mysqld.follows = Some("shop-1".into()));
-    stays(&replica, [holding(1)], "it still follows");
+    stays(&replica, [holding(1)], "still replicates from");
     let half = runs(|mysqld| mysqld.access = Access::Opening);
     assert_eq!(step(&half, [holding(1)]), Step::Open { k: 1 });
 }
@@ -354,5 +367,5 @@ fn a_replica_boots_and_waits() {
     assert_eq!(step(&up, []), Step::Nothing);
     // A non-member stays stopped, so that recovery cannot commit errant transactions.
     let former = with(me, |told| told.ackers = vec![member(2)]);
-    stays(&former, [], "neither the primary nor an acker");
+    stays(&former, [], "neither the primary nor a semi-sync replica");
 }

@@ -7,6 +7,7 @@ use super::offer::keeps_more;
 use super::{Consent, Kind, Subject, handled, open};
 use crate::by_hand;
 use crate::observed::{Agent, Mysqld, Observed};
+use crate::reason::{ApprovalBlocker, TargetBlocker};
 use crate::record::{Member, Ordinal, Record};
 use crate::semisync::{FencedMember, fenced_member, others};
 use crate::situation::Situation;
@@ -53,7 +54,7 @@ pub(super) fn hindrance(
     observed: &Observed,
     situation: Situation,
     consent: &Consent,
-) -> Option<String> {
+) -> Option<ApprovalBlocker> {
     matching(observed, situation, consent).err()
 }
 
@@ -88,41 +89,37 @@ fn matching(
     observed: &Observed,
     situation: Situation,
     consent: &Consent,
-) -> Result<Accepted, String> {
+) -> Result<Accepted, ApprovalBlocker> {
     let Ok(Subject::Primary {
         epoch,
         instance,
         gtids,
     }) = &consent.subject
     else {
-        return Err("it names no primary".to_owned());
+        return Err(ApprovalBlocker::WrongKind);
     };
     let record = &observed.record;
     if *epoch != record.epoch {
-        return Err(format!(
-            "it names epoch {epoch}, and the epoch is {}",
-            record.epoch
-        ));
+        return Err(ApprovalBlocker::WrongEpoch(*epoch));
     }
     if !answers(consent.kind, situation) {
-        return Err(format!("it is no answer to {situation}"));
+        return Err(ApprovalBlocker::WrongSituation(situation));
     }
     let missing = record.watermark.subtract(gtids);
     if consent.kind == Kind::Choose && !missing.is_empty() {
-        return Err(format!(
-            "{missing} was acknowledged before and is not in gtids=: that is accept-loss"
-        ));
+        return Err(ApprovalBlocker::OmitsAcknowledged(missing));
     }
-    let member = holder(observed, *instance)?;
+    let blocked = |blocker| ApprovalBlocker::Target(*instance, blocker);
+    let member = holder(observed, *instance).map_err(blocked)?;
     let received = observed
         .agent(*instance)
         .and_then(Agent::received)
-        .ok_or_else(|| format!("what {} holds is not known yet", observed.name(*instance)))?;
+        .ok_or_else(|| blocked(TargetBlocker::GtidsUnknown))?;
     if received != *gtids {
-        return Err(format!(
-            "{} holds {received}, not {gtids}",
-            observed.name(*instance)
-        ));
+        return Err(blocked(TargetBlocker::GtidMismatch {
+            actual: received,
+            approved: gtids.clone(),
+        }));
     }
     // An instance with more data may have returned since the approval was written.
     match keeps_more(observed, consent.kind, gtids) {
@@ -136,24 +133,21 @@ fn matching(
 }
 
 /// The instance's current identity, if it is eligible for a forced promotion.
-pub(super) fn holder(observed: &Observed, ordinal: Ordinal) -> Result<Member, String> {
-    let name = observed.name(ordinal);
+pub(super) fn holder(observed: &Observed, ordinal: Ordinal) -> Result<Member, TargetBlocker> {
     if observed.record.primary_ordinal() == Some(ordinal) {
-        return Err(format!(
-            "{name} is the primary of the epoch that it would end"
-        ));
+        return Err(TargetBlocker::IsFailedPrimary);
     }
     if !others(observed).any(|other| other == ordinal) {
-        return Err(format!("there is no instance {name}"));
+        return Err(TargetBlocker::NotFound);
     }
     if by_hand::is_out(observed, ordinal) {
-        return Err(format!("{name} is fenced by hand"));
+        return Err(TargetBlocker::ManuallyFenced);
     }
     let Some(agent) = observed.agent(ordinal) else {
-        return Err(format!("the agent of {name} does not answer"));
+        return Err(TargetBlocker::Unreachable);
     };
     if agent.gated_data().is_some_and(|data| data.undo.is_some()) {
-        return Err(format!("a tail of {name} is being undone"));
+        return Err(TargetBlocker::RollingBack);
     }
     let starts = matches!(agent.mysqld, Mysqld::Starting);
     match agent.uuid() {
@@ -162,7 +156,7 @@ pub(super) fn holder(observed: &Observed, ordinal: Ordinal) -> Result<Member, St
             uuid,
             incarnation: agent.incarnation.clone(),
         }),
-        None if starts => Err(format!("mysqld of {name} is starting")),
-        None => Err(format!("{name} holds no data")),
+        None if starts => Err(TargetBlocker::Starting),
+        None => Err(TargetBlocker::NoData),
     }
 }

@@ -4,6 +4,7 @@
 use super::{Consent, Subject, handled, open};
 use crate::adoption::{Rebuilt, newest, rebuilt, takes_over};
 use crate::observed::{Mode, Observed};
+use crate::reason::ApprovalBlocker;
 use crate::record::Record;
 use crate::situation::Situation;
 
@@ -49,47 +50,44 @@ pub(super) fn hindrance(
     observed: &Observed,
     situation: Situation,
     consent: &Consent,
-) -> Option<String> {
+) -> Option<ApprovalBlocker> {
     if situation != Situation::StatusBehind {
-        return Some(format!("it is no answer to {situation}"));
+        return Some(ApprovalBlocker::WrongSituation(situation));
     }
     matching(observed, consent).err()
 }
 
-fn matching(observed: &Observed, consent: &Consent) -> Result<Adopted, String> {
+fn matching(observed: &Observed, consent: &Consent) -> Result<Adopted, ApprovalBlocker> {
     let Ok(Subject::Record {
         version,
         primary,
         uuid,
     }) = &consent.subject
     else {
-        return Err("it names no record".to_owned());
+        return Err(ApprovalBlocker::WrongKind);
     };
     let newest = newest(observed).map_or(0, |(_, version)| version);
     if newest <= observed.record.version {
-        return Err(format!(
-            "no agent has seen more than status.ha holds, which is version {}",
-            observed.record.version
-        ));
+        return Err(ApprovalBlocker::StatusCurrent);
     }
     if *version != newest {
-        return Err(format!(
-            "it names version {version}, and the newest that an agent has seen is {newest}"
-        ));
+        return Err(ApprovalBlocker::WrongVersion {
+            approved: *version,
+            newest,
+        });
     }
-    let rebuilt = rebuilt(observed)?;
+    let rebuilt = rebuilt(observed).map_err(ApprovalBlocker::CannotReconstruct)?;
     let recorded = rebuilt.primary();
     if *primary != recorded.ordinal || *uuid != recorded.uuid {
-        return Err(format!(
-            "it names {} with server {uuid}, and the primary of version {version} is {} with server {}",
-            observed.name(*primary),
-            observed.name(recorded.ordinal),
-            recorded.uuid
-        ));
+        return Err(ApprovalBlocker::WrongPrimary {
+            instance: *primary,
+            uuid: *uuid,
+            recorded: recorded.clone(),
+        });
     }
     match observed.spec.mode {
-        Mode::Paused => Err("spec.paused is true: nothing is done until it is false".to_owned()),
-        Mode::Deleting => Err("the resource is being deleted".to_owned()),
+        Mode::Paused => Err(ApprovalBlocker::Paused),
+        Mode::Deleting => Err(ApprovalBlocker::Deleting),
         Mode::Run | Mode::Offline => Ok(Adopted {
             consent: Some(consent.clone()),
             rebuilt,

@@ -7,6 +7,7 @@ use super::{Consent, Subject, handled, open};
 use crate::by_hand;
 use crate::last_use;
 use crate::observed::{Agent, Mysqld, Observed, Volume};
+use crate::reason::TargetBlocker;
 use crate::record::{Ordinal, Record};
 use crate::semisync::attached;
 
@@ -96,52 +97,52 @@ fn is_another(agent: &Agent, uuid: gtid::Uuid) -> bool {
     }
 }
 
-pub(super) fn hindrance(observed: &Observed, consent: &Consent) -> Option<String> {
+pub(super) fn hindrance(
+    observed: &Observed,
+    consent: &Consent,
+) -> Option<(Ordinal, TargetBlocker)> {
     let (instance, claim) = match consent.subject.as_ref().ok()? {
         Subject::Tail { instance, .. } => (*instance, None),
         Subject::Volume { instance, claim } => (*instance, Some(claim)),
         Subject::Primary { .. } | Subject::Record { .. } => return None,
     };
-    let name = observed.name(instance);
     let Some(seen) = observed.instances.get(&instance) else {
-        return Some(format!("there is no instance {name}"));
+        return Some((instance, TargetBlocker::NotFound));
     };
     if observed.record.primary_ordinal() == Some(instance) {
-        return Some(format!("{name} is the primary: switch over first"));
+        return Some((instance, TargetBlocker::IsPrimary));
     }
     if by_hand::is_left_alone(observed, instance) {
-        return Some(format!("{name} is fenced by hand, and stays as it is"));
+        return Some((instance, TargetBlocker::ManuallyFenced));
     }
     let Some(claim) = claim else {
-        return tail_hindrance(observed, instance, consent);
+        return Some((instance, tail_hindrance(observed, instance, consent)?));
     };
     let acknowledging = attached(observed);
     let others = acknowledging.iter().filter(|other| **other != instance);
     if acknowledging.contains(&instance) && others.count() < observed.record.k as usize {
-        return Some(format!(
-            "{name} acknowledges, and fewer than {} others do",
-            observed.record.k
-        ));
+        let required = observed.record.k;
+        return Some((instance, TargetBlocker::NeededAsAcker { required }));
     }
     let present = seen.claim.present()?;
     if present.uid != *claim {
-        return Some(format!(
-            "the volume of {name} is {}, not {claim}",
-            present.uid
-        ));
+        let (actual, approved) = (present.uid.clone(), claim.clone());
+        return Some((instance, TargetBlocker::PvcMismatch { actual, approved }));
     }
     if let Some(more) = last_use::held_alone(observed, instance).filter(|_| present.deleting) {
-        return Some(format!(
-            "the claim of {name} is being deleted, and it holds {more}, which the primary has not"
-        ));
+        return Some((instance, TargetBlocker::OnlyCopy(more)));
     }
     let known = present.generation == observed.record.generation(instance);
-    (!known).then(|| format!("{name} is being made anew already"))
+    (!known).then_some((instance, TargetBlocker::AlreadyRebuilding))
 }
 
 /// Reports errant transactions that the approval does not cover. Having none is not an error: they
 /// may be rolled back already, or not yet compared.
-fn tail_hindrance(observed: &Observed, instance: Ordinal, consent: &Consent) -> Option<String> {
+fn tail_hindrance(
+    observed: &Observed,
+    instance: Ordinal,
+    consent: &Consent,
+) -> Option<TargetBlocker> {
     let Ok(Subject::Tail { uuid, gtids, .. }) = &consent.subject else {
         return None;
     };
@@ -154,10 +155,5 @@ fn tail_hindrance(observed: &Observed, instance: Ordinal, consent: &Consent) -> 
     // The primary's own transactions may be newer than its last report.
     let errant = more.subtract(&more.only(primary.uuid));
     let unnamed = errant.subtract(gtids);
-    (!unnamed.is_empty()).then(|| {
-        format!(
-            "{} also holds {unnamed}, which it does not name",
-            observed.name(instance)
-        )
-    })
+    (!unnamed.is_empty()).then_some(TargetBlocker::UnlistedGtids(unnamed))
 }

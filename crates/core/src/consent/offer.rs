@@ -7,19 +7,11 @@ use super::accepted::holder;
 use super::{Consent, Kind, parse};
 use crate::adoption::{Rebuilt, rebuilt};
 use crate::observed::{Agent, Observed};
+use crate::reason::{ApprovalBlocker, ApprovalOffer, PromotionBlocker, PromotionOption};
 use crate::record::Ordinal;
 use crate::semisync::others;
 use crate::situation::Situation;
 use crate::standing::{Standing, standing};
-
-fn command(observed: &Observed, kind: Kind, value: &str) -> String {
-    format!(
-        "kubectl -n {} annotate mysqlcluster {} --overwrite mysql.katazuke.dev/{}='{value}'",
-        observed.namespace,
-        observed.cluster,
-        kind.word()
-    )
-}
 
 fn one_word(set: &GtidSet) -> String {
     set.to_string().split_whitespace().collect()
@@ -27,10 +19,10 @@ fn one_word(set: &GtidSet) -> String {
 
 /// The reason why an instance could not serve all its data. Such an instance does not displace
 /// other candidates.
-fn unfit(observed: &Observed, ordinal: Ordinal) -> Option<String> {
+fn unfit(observed: &Observed, ordinal: Ordinal) -> Option<PromotionBlocker> {
     let agent = observed.agent(ordinal)?;
     let filtered = agent.server().and_then(|server| server.filtered.as_ref());
-    let filtered = filtered.map(|_| "it was filtered, so rows are missing".to_owned());
+    let filtered = filtered.map(|_| PromotionBlocker::Filtered);
     filtered.or_else(|| agent.hindrance())
 }
 
@@ -62,65 +54,55 @@ fn primary_value(observed: &Observed, ordinal: Ordinal, set: &GtidSet) -> String
     format!("epoch={epoch} instance={name} gtids={}", one_word(set))
 }
 
-/// One suggestion per candidate, with a warning if the candidate is unusable.
-fn primaries(observed: &Observed, kind: Kind) -> Vec<String> {
-    let one = |(ordinal, set): &(Ordinal, GtidSet)| {
-        let value = primary_value(observed, *ordinal, set);
-        let command = command(observed, kind, &value);
-        match unfit(observed, *ordinal) {
-            None => format!(": {command}"),
-            Some(why) => format!(
-                ", though {} cannot take over as it is ({why}): {command}",
-                observed.name(*ordinal)
-            ),
-        }
-    };
-    candidates(observed).iter().map(one).collect()
+fn promotion_option(observed: &Observed, instance: Ordinal, gtids: &GtidSet) -> PromotionOption {
+    PromotionOption {
+        instance,
+        value: primary_value(observed, instance, gtids),
+        blocker: unfit(observed, instance),
+    }
+}
+
+/// Returns one option for each candidate, or `None` if there is no candidate.
+fn promotion_options(observed: &Observed) -> Option<Vec<PromotionOption>> {
+    let options: Vec<PromotionOption> = candidates(observed)
+        .iter()
+        .map(|(instance, gtids)| promotion_option(observed, *instance, gtids))
+        .collect();
+    (!options.is_empty()).then_some(options)
 }
 
 /// Suggests a usable candidate that has the approved GTID set and more.
-pub(super) fn keeps_more(observed: &Observed, kind: Kind, kept: &GtidSet) -> Option<String> {
+pub(super) fn keeps_more(
+    observed: &Observed,
+    kind: Kind,
+    kept: &GtidSet,
+) -> Option<ApprovalBlocker> {
     let all = candidates(observed);
     let (ordinal, set) = all.iter().find(|(other, set)| {
         unfit(observed, *other).is_none() && set.contains(kept) && set != kept
     })?;
-    Some(format!(
-        "{} holds all of that, and {}. This keeps both: {}",
-        observed.name(*ordinal),
-        set.subtract(kept),
-        command(observed, kind, &primary_value(observed, *ordinal, set))
-    ))
+    Some(ApprovalBlocker::BetterCandidate {
+        kind,
+        option: promotion_option(observed, *ordinal, set),
+        additional: set.subtract(kept),
+    })
 }
 
-fn sentence(intro: &str, commands: &[String]) -> String {
-    match commands.is_empty() {
-        true => String::new(),
-        false => format!(". {intro}{}", commands.join(" or")),
+/// Offers a promotion that accepts data loss. `None` if no instance has data.
+pub(crate) fn to_accept(observed: &Observed) -> Option<ApprovalOffer> {
+    promotion_options(observed).map(ApprovalOffer::AcceptLoss)
+}
+
+/// Offers a choice between diverged replicas.
+pub(crate) fn to_choose(observed: &Observed) -> Option<ApprovalOffer> {
+    promotion_options(observed).map(ApprovalOffer::Choose)
+}
+
+/// Offers to reconstruct a lost HA record (R4).
+pub(crate) fn to_adopt(observed: &Observed, rebuilt: &Rebuilt) -> ApprovalOffer {
+    ApprovalOffer::Adopt {
+        value: adopt_value(observed, rebuilt),
     }
-}
-
-/// Suggests `accept-loss`; empty if no instance has data.
-pub(crate) fn to_accept(observed: &Observed) -> String {
-    sentence(
-        "If what is missing will never come back, this goes on without it",
-        &primaries(observed, Kind::AcceptLoss),
-    )
-}
-
-/// Suggests `choose` for diverged instances.
-pub(crate) fn to_choose(observed: &Observed) -> String {
-    sentence(
-        "One of them wins by this, and what only the others have stays out of the cluster with them",
-        &primaries(observed, Kind::Choose),
-    )
-}
-
-/// Suggests `adopt` for a lost HA record (R4).
-pub(crate) fn to_adopt(observed: &Observed, rebuilt: &Rebuilt) -> String {
-    format!(
-        "Restore status.ha of the resource from a newer copy; where there is none, this rebuilds it from what the agents know: {}",
-        command(observed, Kind::Adopt, &adopt_value(observed, rebuilt))
-    )
 }
 
 fn adopt_value(observed: &Observed, rebuilt: &Rebuilt) -> String {
@@ -133,17 +115,12 @@ fn adopt_value(observed: &Observed, rebuilt: &Rebuilt) -> String {
     )
 }
 
-/// The command that approves saving and rolling back errant transactions.
-pub(crate) fn discard_command(
+/// Returns the annotation value that approves discarding these errant transactions.
+pub(crate) fn discard_value(
     observed: &Observed,
     ordinal: Ordinal,
     errant: &GtidSet,
 ) -> Option<String> {
-    let value = discard_value(observed, ordinal, errant)?;
-    Some(command(observed, Kind::Discard, &value))
-}
-
-fn discard_value(observed: &Observed, ordinal: Ordinal, errant: &GtidSet) -> Option<String> {
     let uuid = observed.agent(ordinal).and_then(Agent::addressee)?;
     Some(format!(
         "instance={} uuid={uuid} gtids={}",

@@ -3,6 +3,7 @@
 use gtid::GtidSet;
 
 use super::{Consent, Kind, Subject};
+use crate::reason::ApprovalSyntaxError;
 use crate::record::Ordinal;
 
 /// Parses one approval annotation of the named cluster.
@@ -10,11 +11,11 @@ pub fn parse(cluster: &str, kind: Kind, text: &str) -> Consent {
     Consent {
         kind,
         text: text.split_whitespace().collect::<Vec<_>>().join(" "),
-        subject: subject(cluster, kind, text),
+        subject: subject(cluster, kind, text).map_err(|error| error.to_string()),
     }
 }
 
-fn subject(cluster: &str, kind: Kind, text: &str) -> Result<Subject, String> {
+fn subject(cluster: &str, kind: Kind, text: &str) -> Result<Subject, ApprovalSyntaxError> {
     let wanted: &[&str] = match kind {
         Kind::AcceptLoss | Kind::Choose => &["epoch", "instance", "gtids"],
         Kind::Discard => &["instance", "uuid", "gtids"],
@@ -26,40 +27,42 @@ fn subject(cluster: &str, kind: Kind, text: &str) -> Result<Subject, String> {
             .split_once('=')
             .is_some_and(|(name, _)| wanted.contains(&name));
         if !known {
-            return Err(format!(
-                "`{word}` is none of its words {}=",
-                wanted.join("=, ")
-            ));
+            return Err(ApprovalSyntaxError::UnknownField {
+                word: word.to_owned(),
+                expected: wanted,
+            });
         }
     }
-    let word = |name: &str| {
+    let word = |name: &'static str| {
         let mut found = text
             .split_whitespace()
             .filter_map(|word| word.strip_prefix(name)?.strip_prefix('='));
         match (found.next(), found.next()) {
             (Some(value), None) => Ok(value),
-            (None, _) => Err(format!("it needs the word {name}=")),
-            (Some(_), Some(_)) => Err(format!("it has the word {name}= twice")),
+            (None, _) => Err(ApprovalSyntaxError::MissingField(name)),
+            (Some(_), Some(_)) => Err(ApprovalSyntaxError::DuplicateField(name)),
         }
     };
     let named = match kind {
         Kind::AcceptLoss | Kind::Choose | Kind::Discard | Kind::Rebuild => word("instance")?,
         Kind::Adopt => word("primary")?,
     };
-    let number = |name: &str| {
+    let number = |name: &'static str| {
         let text = word(name)?;
-        text.parse()
-            .map_err(|_| format!("{name}={text} is no {name}"))
+        text.parse().map_err(|_| invalid_value(name, text))
     };
     let server = || {
         let text = word("uuid")?;
-        text.parse().map_err(|_| format!("uuid={text} is no uuid"))
+        text.parse().map_err(|_| invalid_value("uuid", text))
     };
     let instance = named
         .strip_prefix(cluster)
         .and_then(|rest| rest.strip_prefix('-')?.parse().ok())
         .map(Ordinal)
-        .ok_or_else(|| format!("{named} is no instance of {cluster}"))?;
+        .ok_or_else(|| ApprovalSyntaxError::UnknownInstance {
+            name: named.to_owned(),
+            cluster: cluster.to_owned(),
+        })?;
     match kind {
         Kind::AcceptLoss | Kind::Choose => Ok(Subject::Primary {
             epoch: number("epoch")?,
@@ -83,7 +86,14 @@ fn subject(cluster: &str, kind: Kind, text: &str) -> Result<Subject, String> {
     }
 }
 
-fn set(text: &str) -> Result<GtidSet, String> {
-    text.parse()
-        .map_err(|error| format!("gtids= cannot be read: {error}"))
+fn set(text: &str) -> Result<GtidSet, ApprovalSyntaxError> {
+    text.parse::<GtidSet>()
+        .map_err(|error| ApprovalSyntaxError::InvalidGtids(error.to_string()))
+}
+
+fn invalid_value(field: &'static str, value: &str) -> ApprovalSyntaxError {
+    ApprovalSyntaxError::InvalidValue {
+        field,
+        value: value.to_owned(),
+    }
 }

@@ -1,6 +1,7 @@
 //! Forced mysqld settings (section 15) that were changed on a running server.
 
 use super::{Access, Observed};
+use crate::reason::ExternalChange;
 use crate::record::Ordinal;
 
 /// A variable that differs from its forced value.
@@ -16,25 +17,10 @@ pub struct Drift {
     pub dynamic: bool,
 }
 
-impl std::fmt::Display for Drift {
-    fn fmt(&self, to: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(to, "{} is {}, not {}", self.name, self.have, self.want)
-    }
-}
-
 impl Drift {
     /// Whether this drift makes the primary reject writes.
     pub fn closes(&self) -> bool {
         matches!(self.name.as_str(), "read_only" | "super_read_only")
-    }
-
-    /// The supported alternative to changing the variable.
-    pub fn instead(&self) -> &'static str {
-        match self.name.as_str() {
-            "sync_relay_log" => "set spec.durability.acknowledge instead",
-            _ if self.closes() => "to take an instance out of service: kubectl katazuke fence",
-            _ => "no field of the spec changes it, for the guarantees rest on it",
-        }
     }
 }
 
@@ -46,32 +32,12 @@ impl Observed {
         servers.flat_map(|(of, server)| server.drift.iter().map(move |drift| (of, drift)))
     }
 
-    /// Describes a drifted variable and how it will be reverted.
-    pub fn drift_sentence(&self, of: Ordinal, drift: &Drift) -> String {
-        let name = self.name(of);
-        let next = match drift.dynamic {
-            true => "it is put back".to_owned(),
-            false => format!(
-                "a running server does not take it back: delete the Pod {name}, which starts it as forced"
-            ),
-        };
-        format!(
-            "a forced setting of {name} was changed: {drift}; {next}; {}",
-            drift.instead()
-        )
-    }
-
     /// Reports a writable primary that waits for fewer acknowledgements than recorded. Only a
     /// manual change causes this, because the operator weakens the record first (R3).
-    pub fn acknowledges_alone(&self) -> Option<String> {
+    pub fn acknowledges_alone(&self) -> Option<ExternalChange> {
         let (server, k) = (self.primary_server()?, self.record.k);
         let waits_for = server.semi_sync.unwrap_or(0);
         let alone = server.access == Access::Writes && waits_for < k;
-        let name = self.name(self.record.primary_ordinal()?);
-        alone.then(|| {
-            format!(
-                "semi-synchronous replication of {name} was changed: a commit waits for {waits_for} ackers, not {k}; it is put back; no field of the spec changes it, for the guarantees rest on it"
-            )
-        })
+        alone.then_some(ExternalChange::SemiSyncWeakened { actual: waits_for })
     }
 }

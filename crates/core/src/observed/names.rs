@@ -17,14 +17,4 @@ impl Observed {
             .collect::<Vec<_>>()
             .join(", ")
     }
-
-    /// The command that rebuilds an instance on a new PVC.
-    pub(crate) fn rebuild_command(&self, ordinal: Ordinal) -> String {
-        format!(
-            "kubectl katazuke rebuild {} {} --namespace {} --yes",
-            self.cluster,
-            self.name(ordinal),
-            self.namespace
-        )
-    }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use gtid::{GtidSet, Uuid};
 
 use super::Drift;
+use crate::reason::PromotionBlocker;
 use crate::record::Ordinal;
 
 /// The state of a running server.
@@ -139,9 +140,10 @@ impl Server {
     }
 
     /// The applier's error, if received transactions remain unapplied.
-    pub(crate) fn hindrance(&self) -> Option<String> {
+    pub(crate) fn hindrance(&self) -> Option<PromotionBlocker> {
         let error = self.broken_applier()?;
-        (!self.executed.contains(&self.received())).then(|| error.to_owned())
+        (!self.executed.contains(&self.received()))
+            .then(|| PromotionBlocker::ApplierError(error.to_owned()))
     }
 
     /// The replica status, if the receiver is connected to this source.

@@ -5,6 +5,7 @@ use super::{Steps, failover};
 use crate::action::Directive;
 use crate::consent::Accepted;
 use crate::observed::{Agent, Mysqld, Observed};
+use crate::reason::DemotionCause;
 use crate::record::{Deposed, Kind, Member, Ordinal, Record, Step, Transition};
 use crate::semisync::{FencedMember, fenced_member, k_wanted, others};
 
@@ -66,20 +67,20 @@ fn record(
     let old = observed.record.primary.as_ref()?;
     let next = accepted.remember(observed.record.next());
     let (epoch, kept) = (next.epoch, accepted.everything());
-    let deposed = |uuid: gtid::Uuid, why: &str| Deposed {
+    let deposed = |uuid: gtid::Uuid, cause: DemotionCause| Deposed {
         uuid,
         epoch,
         kept: kept.clone(),
         strict: false,
         unasked: false,
-        why: format!("{why} in epoch {epoch}"),
+        why: cause.to_string(),
     };
     let mut all = next.deposed.clone();
-    all.push(deposed(old.uuid, "left by consent"));
+    all.push(deposed(old.uuid, DemotionCause::ForcedPromotion { epoch }));
     let to = fenced.member.clone();
     let has_record = next.deposed(to.uuid).is_some();
     if has_record || to.uuid == old.uuid || lacks_something(observed, kept) {
-        all.push(deposed(to.uuid, "accepted with less than is known"));
+        all.push(deposed(to.uuid, DemotionCause::PromotedWithLoss { epoch }));
     }
     Some(Record {
         k: k_of_the_next_epoch(observed, to.ordinal),

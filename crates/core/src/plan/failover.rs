@@ -5,10 +5,12 @@ use super::Steps;
 use crate::action::Directive;
 use crate::consent::accepted;
 use crate::election::{Candidate, Election, elect};
+use crate::message::Render;
 use crate::observed::{Mysqld, Observed};
 use crate::primary::{
     PrimaryView, Suspicion, answered_without, provable, resumable, suspicion, view,
 };
+use crate::reason::DemotionCause;
 use crate::record::{Deposed, Kind, Member, Record, Step, Transition};
 use crate::semisync::{Fenced, as_good_as_members, fenced_member, reachable_life};
 use crate::situation::Situation;
@@ -125,7 +127,7 @@ fn go_on(observed: &Observed, fenced: &Fenced, steps: &mut Steps) {
         Election::Diverged(_)
         | Election::AckedDataMissing(_)
         | Election::ApplierBroken(_)
-        | Election::Nobody(_) => {}
+        | Election::Nobody => {}
     }
 }
 
@@ -140,9 +142,9 @@ fn record(observed: &Observed, candidate: &Candidate) -> Option<Record> {
         strict: next.k >= 1,
         unasked: false,
         why: match suspicion(observed, old) {
-            Suspicion::Lost(why) | Suspicion::Unclear(why) => why,
+            Suspicion::Lost(failure) | Suspicion::Unclear(failure) => failure.render(observed),
             // The old primary returned after the quorum was fenced.
-            Suspicion::None => format!("failover of epoch {}", next.epoch),
+            Suspicion::None => DemotionCause::Failover { epoch: next.epoch }.to_string(),
         },
     };
     let to = candidate.member.member.clone();

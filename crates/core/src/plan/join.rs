@@ -8,6 +8,7 @@ use crate::action::{Action, Directive};
 use crate::by_hand;
 use crate::consent;
 use crate::observed::{Access, Observed, Rebuild, Seen};
+use crate::reason::PodDeletionCause;
 use crate::record::{Member, Ordinal, Record, Step};
 use crate::semisync::attached;
 use crate::standing::{Ground, Standing, standing};
@@ -291,11 +292,14 @@ fn on_old_generation(observed: &Observed, ordinal: Ordinal) -> Option<Action> {
         .claim
         .present()
         .is_some_and(|claim| claim.deleting || observed.record.given_up(&claim.uid).is_some());
-    let becomes = if given_up { "deleted" } else { "kept" };
+    let cause = PodDeletionCause::Rebuild {
+        generation: wanted,
+        deletes_pvc: given_up,
+    };
     old.then(|| Action::DeletePod {
         ordinal,
         uid: pod.uid.clone(),
-        why: format!("it is rebuilt on volume generation {wanted}; the old volume is {becomes}"),
+        why: cause.to_string(),
     })
 }
 

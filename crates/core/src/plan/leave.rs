@@ -9,10 +9,12 @@ use crate::action::{Action, Directive};
 use crate::by_hand;
 use crate::disposal::{Disposal, disposal};
 use crate::last_use;
-use crate::observed::{Mysqld, Observed, OnScaleDown, Seen};
+use crate::message::Render;
+use crate::observed::{Mysqld, Observed, Seen};
+use crate::reason::{PodDeletionCause, Reason, RemovalReason, RemovalWait, ScaleDownStep};
 use crate::record::{Ordinal, Record, Step, Transition};
 use crate::semisync::k_wanted;
-use crate::situation::{Judgement, Situation};
+use crate::situation::{Judgement, Situation, reports_reason};
 use crate::standing::{Standing, standing};
 
 /// The k to converge to. A surplus primary needs at least 1, because no switchover is possible with
@@ -89,7 +91,10 @@ pub(super) fn plan(observed: &Observed) -> Steps {
             steps.push(Action::DeletePod {
                 ordinal,
                 uid: pod.uid.clone(),
-                why: format!("spec.replicas is {}", observed.spec.replicas),
+                why: PodDeletionCause::ScaleDown {
+                    replicas: observed.spec.replicas,
+                }
+                .to_string(),
             });
         }
     }
@@ -115,13 +120,13 @@ pub(super) fn hold(observed: &Observed) -> Steps {
 }
 
 /// Describes what an instance's removal is waiting for.
-pub(crate) fn leaves_when(observed: &Observed, ordinal: Ordinal) -> String {
+pub(crate) fn leaves_when(observed: &Observed, ordinal: Ordinal) -> ScaleDownStep {
     let record = &observed.record;
     if by_hand::is_out(observed, ordinal) {
-        return ": its Pod and its volume stay until it is unfenced".to_owned();
+        return ScaleDownStep::ManuallyFenced;
     }
     if record.primary_ordinal() == Some(ordinal) {
-        return ": it hands over first".to_owned();
+        return ScaleDownStep::Waiting(RemovalWait::Switchover);
     }
     if record.acker(ordinal).is_none()
         && let Some(waits) = last_use::leaves_when(observed, ordinal)
@@ -129,33 +134,23 @@ pub(crate) fn leaves_when(observed: &Observed, ordinal: Ordinal) -> String {
         return waits;
     }
     let Some(member) = record.acker(ordinal) else {
-        let volume = match observed.spec.on_scale_down {
-            OnScaleDown::Retain => "is kept",
-            OnScaleDown::Delete => "is deleted if the primary holds everything that is on it",
+        return match disposal(observed, ordinal) {
+            Disposal::NotYet => ScaleDownStep::AwaitingAgent,
+            Disposal::Delete | Disposal::Keep { .. } => ScaleDownStep::Stopping,
         };
-        let waits = match disposal(observed, ordinal) {
-            Disposal::NotYet => "; its agent, which does not answer, is waited for",
-            Disposal::Delete | Disposal::Keep { .. } => "",
-        };
-        return format!(": it is stopped, and its volume {volume}{waits}");
     };
-    super::reconfigure::waits_for(observed, ordinal)
-        .or_else(|| super::reconfigure::kept_because(observed, member))
-        .map_or_else(
-            || ": it leaves the acker set first".to_owned(),
-            |why| format!(": {why}"),
-        )
+    let wait = super::reconfigure::waits_for(observed, ordinal)
+        .or_else(|| super::reconfigure::kept_because(observed, member));
+    ScaleDownStep::Waiting(wait.unwrap_or(RemovalWait::AckerRemoval))
 }
 
 /// Describes the removal of the first surplus instance.
-pub(crate) fn first_that_leaves(observed: &Observed) -> Option<String> {
+pub(crate) fn first_that_leaves(observed: &Observed) -> Option<RemovalReason> {
     let mut extra = observed.instances.keys().copied();
     let extra = extra.find(|ordinal| observed.is_extra(*ordinal))?;
-    Some(format!(
-        "{} is more than spec.replicas={} asks for and leaves{}",
-        observed.name(extra),
-        observed.spec.replicas,
-        leaves_when(observed, extra)
+    Some(RemovalReason::ScaleDown(
+        extra,
+        leaves_when(observed, extra),
     ))
 }
 
@@ -177,11 +172,8 @@ pub fn waits_to_leave(observed: &Observed, judgement: &Judgement) -> Option<Stri
         return None;
     }
     if judgement.situation.serves() {
-        return first_that_leaves(observed).filter(|words| !judgement.why.contains(words));
+        let reason = Reason::from(first_that_leaves(observed)?);
+        return (!reports_reason(observed, &reason)).then(|| reason.render(observed));
     }
-    Some(format!(
-        "spec.replicas is {}: {} leave when the cluster serves again, not before",
-        observed.spec.replicas,
-        observed.names(all)
-    ))
+    Some(RemovalReason::ScaleDownDeferred(all).render(observed))
 }

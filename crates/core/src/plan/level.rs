@@ -5,8 +5,9 @@
 //! share a version (R2).
 
 use crate::observed::{Observed, RelayLog, Server};
+use crate::reason::{PendingChange, Reason};
 use crate::record::Acknowledge::{self, Fsynced, Received};
-use crate::record::{Member, Record};
+use crate::record::{Member, Ordinal, Record};
 
 /// The next record change toward the level in the spec.
 pub(super) fn change(observed: &Observed) -> Option<Record> {
@@ -54,28 +55,20 @@ pub(super) fn is_to_hear(record: &Record, server: &Server) -> bool {
 }
 
 /// Describes a pending level change; `None` if the level matches the spec.
-pub(crate) fn lacks(observed: &Observed) -> Option<String> {
+pub(crate) fn lacks(observed: &Observed) -> Option<Vec<Reason>> {
     let (spec, record) = (&observed.spec, &observed.record);
     if spec.acknowledge == record.acknowledge && spec.acknowledge == record.enforce {
         return None;
     }
-    let waits: Vec<String> = record
+    let pending: Vec<Ordinal> = record
         .ackers
         .iter()
         .filter(|member| !fsyncs(observed, member))
-        .map(|member| observed.name(member.ordinal))
+        .map(|member| member.ordinal)
         .collect();
-    let why = match (spec.acknowledge, waits.is_empty()) {
-        (Acknowledge::Fsynced, false) => format!(
-            "; {} must fsync what is received, and apply what was received before",
-            waits.join(", ")
-        ),
-        (Acknowledge::Received | Acknowledge::Fsynced, _) => String::new(),
-    };
-    Some(format!(
-        "spec.durability.acknowledge asks for {}; recorded is {}, the servers are told {}{why}",
-        spec.acknowledge.name(),
-        record.acknowledge.name(),
-        record.enforce.name()
-    ))
+    let mut reasons = vec![PendingChange::DurabilityLevel.into()];
+    if spec.acknowledge == Fsynced && !pending.is_empty() {
+        reasons.push(PendingChange::RelayLogFsync(pending).into());
+    }
+    Some(reasons)
 }

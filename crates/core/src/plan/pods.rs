@@ -7,6 +7,7 @@ use crate::adoption::{newest_volume, takes_over};
 use crate::by_hand;
 use crate::last_use;
 use crate::observed::{Mysqld, Observed, Pod, Seen};
+use crate::reason::PodDeletionCause;
 use crate::record::Ordinal;
 use crate::standing::{Standing, standing};
 
@@ -66,17 +67,17 @@ pub(super) fn offline(observed: &Observed) -> Steps {
         if running {
             steps.order(observed, *ordinal, Directive::Stop);
         } else if !pod.deleting {
-            steps.push(delete(*ordinal, pod, "spec.offline is true"));
+            steps.push(delete(*ordinal, pod, PodDeletionCause::Offline));
         }
     }
     steps
 }
 
-fn delete(ordinal: Ordinal, pod: &Pod, why: &str) -> Action {
+fn delete(ordinal: Ordinal, pod: &Pod, cause: PodDeletionCause) -> Action {
     Action::DeletePod {
         ordinal,
         uid: pod.uid.clone(),
-        why: why.to_owned(),
+        why: cause.to_string(),
     }
 }
 
@@ -96,7 +97,7 @@ pub(super) fn restarts(observed: &Observed) -> Steps {
     if let Some((ordinal, pod)) = next
         && others_are_well(observed, ordinal)
     {
-        steps.push(delete(ordinal, pod, "its spec changed"));
+        steps.push(delete(ordinal, pod, PodDeletionCause::Outdated));
     }
     steps
 }
@@ -106,7 +107,7 @@ pub(super) fn repairs(observed: &Observed) -> Steps {
     let mut steps = ended(observed);
     let ill = outdated(observed).find(|(ordinal, pod)| is_ill(observed, *ordinal, pod));
     if let Some((ordinal, pod)) = ill {
-        steps.push(delete(ordinal, pod, "its spec changed and it was not well"));
+        steps.push(delete(ordinal, pod, PodDeletionCause::OutdatedAndUnhealthy));
     }
     steps
 }
@@ -122,7 +123,7 @@ pub(super) fn revivals(observed: &Observed) -> Steps {
             steps.push(delete(
                 ordinal,
                 pod,
-                "its spec changed and it does not start",
+                PodDeletionCause::OutdatedAndNotStarting,
             ));
         }
     }
@@ -156,7 +157,7 @@ fn ended(observed: &Observed) -> Steps {
         else {
             continue;
         };
-        steps.push(delete(*ordinal, pod, "its containers have ended"));
+        steps.push(delete(*ordinal, pod, PodDeletionCause::Terminated));
     }
     steps
 }

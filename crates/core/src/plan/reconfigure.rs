@@ -8,6 +8,7 @@
 
 use crate::by_hand;
 use crate::observed::{Access, Agent, Observed, Seen, Volume};
+use crate::reason::RemovalWait;
 use crate::record::{Kind, Member, Ordinal, Record, Step, Transition};
 use crate::room::Room;
 use crate::semisync::{LockedOut, attached, holds};
@@ -89,42 +90,34 @@ pub(crate) fn is_worth_nothing(observed: &Observed, member: &Member, agent: &Age
 }
 
 /// The reason why a member cannot leave K yet; `None` if it can.
-pub(crate) fn kept_because(observed: &Observed, member: &Member) -> Option<String> {
+pub(crate) fn kept_because(observed: &Observed, member: &Member) -> Option<RemovalWait> {
     let record = &observed.record;
     let k = k_without(observed, member.ordinal);
     if record.ackers.len() <= k {
-        let waits = match k > record.k as usize {
-            true => "is to wait",
-            false => "waits",
-        };
-        return Some(format!(
-            "it stays an acker: without it there would be {}, and a commit {waits} for {k}",
-            record.ackers.len() - 1
-        ));
+        return Some(RemovalWait::TooFewRemaining {
+            remaining: record.ackers.len() - 1,
+            required: k,
+        });
     }
     let others = attached(observed)
         .into_iter()
         .filter(|acker| *acker != member.ordinal);
     if others.count() < k {
-        return Some(format!(
-            "it stays an acker until {k} of the others acknowledge"
-        ));
+        return Some(RemovalWait::OtherAckers { required: k });
     }
     if observed.is_fenced_by_hand(member.ordinal) && is_the_one_to_take_over(observed, member) {
-        return Some(
-            "it stays an acker until another one keeps up with the primary, and so could take over"
-                .to_owned(),
-        );
+        return Some(RemovalWait::OnlyCandidate);
     }
     let Some(server) = observed.primary_server() else {
-        return Some("it stays an acker until the primary answers".to_owned());
+        return Some(RemovalWait::PrimaryUnreachable);
     };
     if server.access != Access::Writes {
-        return Some("it stays an acker until the primary is open".to_owned());
+        return Some(RemovalWait::PrimaryNotWritable);
     }
-    server.open_to.is_none().then(|| {
-        "it stays an acker until the agent of the primary says whose accounts are open".to_owned()
-    })
+    server
+        .open_to
+        .is_none()
+        .then_some(RemovalWait::AccountsUnknown)
 }
 
 /// The number of members that must remain. A manual fence can wait until the k for the spec is met;
@@ -268,15 +261,12 @@ pub(super) fn needs_order(observed: &Observed) -> bool {
 }
 
 /// Describes what a removal in progress is waiting for.
-pub(crate) fn waits_for(observed: &Observed, ordinal: Ordinal) -> Option<String> {
+pub(crate) fn waits_for(observed: &Observed, ordinal: Ordinal) -> Option<RemovalWait> {
     let transition = removing(observed)?;
     let member = observed.record.acker(ordinal)?;
     if !observed.record.leaves(ordinal) {
         return None;
     }
-    let why = LockedOut::proven_by(observed, member, transition.since).err();
-    Some(why.map_or_else(
-        || "it leaves the acker set when enough others hold everything".to_owned(),
-        |why| format!("it leaves the acker set: {why}"),
-    ))
+    let wait = LockedOut::proven_by(observed, member, transition.since).err();
+    Some(wait.unwrap_or(RemovalWait::OthersCatchingUp))
 }

@@ -8,6 +8,9 @@ use crate::action::Directive;
 use crate::by_hand;
 use crate::observed::{Access, Observed, Seen, Server};
 use crate::primary::{PrimaryView, answered_without, provable, view};
+use crate::reason::{
+    CandidateDefect, DemotionCause, SwitchoverBlocker, SwitchoverReason, SwitchoverTrigger,
+};
 use crate::record::{Deposed, Kind, Member, Ordinal, Record, Step, Transition};
 use crate::request;
 use crate::room::Room;
@@ -35,12 +38,12 @@ struct Wish {
 }
 
 /// The ID prefixes of automatic switchovers, and their causes.
-const OWN: [(&str, &str); 5] = [
-    (LEAVING, "the Pod of the primary is being deleted"),
-    (SCALE_DOWN, "spec.replicas leaves the primary out"),
-    (FENCE, "the primary is to be fenced by hand"),
-    (FULL, "the volume of the primary is full"),
-    (ROLLOUT, "the primary is to be restarted for a changed spec"),
+const OWN: [(&str, SwitchoverTrigger); 5] = [
+    (LEAVING, SwitchoverTrigger::PodDeleted),
+    (SCALE_DOWN, SwitchoverTrigger::ScaleDown),
+    (FENCE, SwitchoverTrigger::ManualFence),
+    (FULL, SwitchoverTrigger::DiskFull),
+    (ROLLOUT, SwitchoverTrigger::RollingUpdate),
 ];
 const LEAVING: &str = "leaving";
 const SCALE_DOWN: &str = "scale-down";
@@ -54,7 +57,11 @@ pub fn wanted_because(id: &str) -> String {
         version.parse::<u64>().ok()?;
         OWN.into_iter().find(|(own, _)| *own == what)
     });
-    own.map_or_else(|| format!("request {id}"), |(_, why)| why.to_owned())
+    own.map_or_else(
+        || SwitchoverTrigger::Request(id.to_owned()),
+        |(_, trigger)| trigger,
+    )
+    .to_string()
 }
 
 impl Wish {
@@ -140,7 +147,7 @@ pub(super) fn begin(observed: &Observed) -> Option<Record> {
 }
 
 /// The reason why a pending switchover cannot start, if any.
-pub(crate) fn hindrance(observed: &Observed) -> Option<String> {
+pub(crate) fn hindrance(observed: &Observed) -> Option<SwitchoverReason> {
     let wish = wish(observed)?;
     if wish.to.is_some() && wish.to == observed.record.primary_ordinal() {
         return None;
@@ -148,7 +155,10 @@ pub(crate) fn hindrance(observed: &Observed) -> Option<String> {
     put_off(observed, &wish)
         .and_then(|()| candidate(observed, &wish))
         .err()
-        .map(|why| format!("switchover {} waits: {why}", wish.id))
+        .map(|blocker| SwitchoverReason::Blocked {
+            id: wish.id,
+            blocker,
+        })
 }
 
 /// Whether the ID belongs to the user's current request.
@@ -159,23 +169,18 @@ fn is_asked(observed: &Observed, id: &str) -> bool {
 
 /// Delays an automatic switchover after a failed attempt, so that it does not freeze the primary on
 /// every pass.
-fn put_off(observed: &Observed, wish: &Wish) -> Result<(), String> {
+fn put_off(observed: &Observed, wish: &Wish) -> Result<(), SwitchoverBlocker> {
     if is_ending(observed) || is_asked(observed, &wish.id) || !froze_in_vain(observed) {
         return Ok(());
     }
-    let primary = observed.record.primary_ordinal();
-    let name = primary.map_or_else(String::new, |of| observed.name(of));
-    Err(format!(
-        "a long transaction on {name}, or a lock there, did not let it stop taking writes, \
-         or the next primary did not get to have everything in time; it is tried again within {} s. \
-         The event TransitionAborted says which",
-        FREEZE_AGAIN_AFTER_MILLISECONDS / 1000
-    ))
+    Err(SwitchoverBlocker::RetryBackoff {
+        seconds: FREEZE_AGAIN_AFTER_MILLISECONDS / 1000,
+    })
 }
 
 /// Selects the switchover target (so-1).
-fn candidate(observed: &Observed, wish: &Wish) -> Result<Ordinal, String> {
-    provable(observed)?;
+fn candidate(observed: &Observed, wish: &Wish) -> Result<Ordinal, SwitchoverBlocker> {
+    provable(observed).map_err(SwitchoverBlocker::Unsafe)?;
     let mut refusals = Vec::new();
     let mut fit: Vec<Ordinal> = Vec::new();
     for member in &observed.record.ackers {
@@ -184,8 +189,8 @@ fn candidate(observed: &Observed, wish: &Wish) -> Result<Ordinal, String> {
         }
         match fitness(observed, member.ordinal) {
             Ok(()) if is_attached(observed, member) => fit.push(member.ordinal),
-            Ok(()) => refusals.push(format!("{} is not attached", observed.name(member.ordinal))),
-            Err(why) => refusals.push(format!("{} {why}", observed.name(member.ordinal))),
+            Ok(()) => refusals.push((member.ordinal, CandidateDefect::Disconnected)),
+            Err(defect) => refusals.push((member.ordinal, defect)),
         }
     }
     // Prefer the lowest MySQL version (a source must not be newer than its replicas), then no
@@ -198,20 +203,18 @@ fn candidate(observed: &Observed, wish: &Wish) -> Result<Ordinal, String> {
     });
     match (fit.first(), wish.to) {
         (Some(ordinal), _) => Ok(*ordinal),
-        (None, Some(to)) if refusals.is_empty() => {
-            Err(format!("{} is not an acker", observed.name(to)))
-        }
-        (None, None) if refusals.is_empty() => Err("there is no acker".to_owned()),
-        (None, _) => Err(refusals.join("; ")),
+        (None, Some(to)) if refusals.is_empty() => Err(SwitchoverBlocker::TargetNotAcker(to)),
+        (None, None) if refusals.is_empty() => Err(SwitchoverBlocker::NoAckers),
+        (None, _) => Err(SwitchoverBlocker::NoCandidate(refusals)),
     }
 }
 
-fn fitness(observed: &Observed, ordinal: Ordinal) -> Result<(), String> {
+fn fitness(observed: &Observed, ordinal: Ordinal) -> Result<(), CandidateDefect> {
     if observed.is_extra(ordinal) {
-        return Err("is more than spec.replicas asks for".to_owned());
+        return Err(CandidateDefect::ScalingDown);
     }
     if by_hand::is_left_alone(observed, ordinal) {
-        return Err("is fenced by hand".to_owned());
+        return Err(CandidateDefect::ManuallyFenced);
     }
     let instance = observed.instances.get(&ordinal);
     if instance.is_some_and(|instance| instance.pod.is_absent())
@@ -222,29 +225,31 @@ fn fitness(observed: &Observed, ordinal: Ordinal) -> Result<(), String> {
             .agent(ordinal)
             .is_some_and(|agent| agent.terminating)
     {
-        return Err("is about to restart".to_owned());
+        return Err(CandidateDefect::Restarting);
     }
     if observed
         .agent(ordinal)
         .is_some_and(|agent| agent.room != Room::Enough)
     {
-        return Err("has no room left on its volume".to_owned());
+        return Err(CandidateDefect::LowDiskSpace);
     }
-    if let Some(why) = standing(observed, ordinal).unfit() {
-        return Err(why.to_owned());
+    if let Some(defect) = standing(observed, ordinal).unfit() {
+        return Err(defect);
     }
     let replication = observed
         .server(ordinal)
         .and_then(|server| server.replication.as_ref());
     if let Some(unsent) = unsent(observed, ordinal) {
-        return Err(format!("lacks {unsent}, which the primary does not send"));
+        return Err(CandidateDefect::MissingUnlogged(unsent));
     }
     match replication {
-        None => Err("does not replicate".to_owned()),
-        Some(r) if !r.applier => Err("does not apply".to_owned()),
+        None => Err(CandidateDefect::NotReplicating),
+        Some(r) if !r.applier => Err(CandidateDefect::ApplierStopped),
         // Omit the actual lag, which would change the status on every pass.
         Some(r) if r.lag_seconds.is_some_and(|lag| lag > lag_max(observed)) => {
-            Err(format!("is more than {} s behind", lag_max(observed)))
+            Err(CandidateDefect::Lagging {
+                seconds: lag_max(observed),
+            })
         }
         Some(_) => Ok(()),
     }
@@ -440,7 +445,10 @@ fn hand_over(
         kept: chosen.received.clone(),
         strict: strict && next.k >= 1,
         unasked: false,
-        why: format!("switchover {}", transition.id),
+        why: DemotionCause::Switchover {
+            id: transition.id.clone(),
+        }
+        .to_string(),
     };
     Some(Record {
         epoch: next.epoch + 1,

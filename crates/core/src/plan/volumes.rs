@@ -4,7 +4,9 @@
 use super::{Steps, leave};
 use crate::action::Action;
 use crate::disposal::{Deletable, Disposal, disposal, kept_for_seconds};
+use crate::message::Render;
 use crate::observed::{Claim, KeptBecause, LeftVolume, Mysqld, Observed, Seen};
+use crate::reason::{PvcRetentionCause, StorageReason};
 use crate::record::{GivenUp, Ordinal, Record};
 
 /// Records a scaled-down PVC as pending deletion before its Pod is deleted (R1). The same write
@@ -98,7 +100,7 @@ pub(super) fn plan(observed: &Observed) -> Steps {
                 generation: claim.generation,
                 uid: claim.uid.clone(),
                 gtids,
-                why,
+                why: why.render(observed),
             });
         }
     }
@@ -132,11 +134,8 @@ fn left(observed: &Observed, volume: &LeftVolume) -> Option<Action> {
     let newest = observed.record.generation(*ordinal);
     let why = match (*generation < newest, observed.is_extra(*ordinal)) {
         (true, _) => KeptBecause::Replaced(newest).to_string(),
-        (false, true) => format!(
-            "spec.replicas is {}, and its Pod was gone before what is on it was compared",
-            observed.spec.replicas
-        ),
-        (false, false) => "no instance uses it".to_owned(),
+        (false, true) => PvcRetentionCause::NotCompared.render(observed),
+        (false, false) => PvcRetentionCause::Unused.render(observed),
     };
     kept.is_none().then(|| Action::KeepVolume {
         ordinal: *ordinal,
@@ -148,14 +147,14 @@ fn left(observed: &Observed, volume: &LeftVolume) -> Option<Action> {
 }
 
 /// Describes the first PVC that is pending deletion.
-pub(crate) fn is_being_deleted(observed: &Observed) -> Option<String> {
+pub(crate) fn is_being_deleted(observed: &Observed) -> Option<StorageReason> {
     let GivenUp {
         instance,
         generation,
         volume: _,
     } = observed.record.given_up.first()?;
-    Some(format!(
-        "the volume of {}, generation {generation}, was given up and is being deleted",
-        observed.name(*instance)
-    ))
+    Some(StorageReason::PendingDeletion {
+        instance: *instance,
+        generation: *generation,
+    })
 }

@@ -1,121 +1,82 @@
 //! Detects a stale or lost HA record (R4) and explains how to recover.
 
-use super::{Judgement, Situation, judged};
-use crate::adoption::{
-    made_to_be_heard, newest, newest_volume, rebuilt, takes_over, volume_of_later,
-};
+use super::{Diagnosis, Situation};
+use crate::adoption::{newest, newest_volume, rebuilt, takes_over, volume_of_later};
 use crate::consent::to_adopt;
 use crate::observed::{Memory, Mode, Observed, Volume};
+use crate::reason::{AdoptionReason, Reason};
 use crate::record::Ordinal;
 
 /// Returns `StatusBehind` if an agent or a volume is newer than the record.
-pub(super) fn status_behind(observed: &Observed) -> Option<Judgement> {
+pub(super) fn status_behind(observed: &Observed) -> Option<Diagnosis> {
     let version = observed.record.version;
     if version == 0
         && let Some(ordinal) = volume_of_nobody(observed)
     {
-        let name = observed.name(ordinal);
-        if observed.spec.adopts {
-            let why = format!(
-                "the volume of {name} is not of the cluster that spec.adopt names, or tells of no record. Nothing is done. \
-                 Make the resource anew, with the label mysql.katazuke.dev/cluster-uid of the volumes that it is to go on with"
-            );
-            return Some(judged(Situation::StatusBehind, why));
-        }
-        let why = format!(
-            "the volume of {name} holds data and status.ha is empty: the resource was created again over kept volumes, or its status was lost. \
-             Nothing is done. Give the cluster another name, remove the kept PersistentVolumeClaims, \
-             make the resource anew with spec.adopt to go on with them, or restore status.ha"
-        );
-        return Some(judged(Situation::StatusBehind, why));
+        let reason = match observed.spec.adopts {
+            true => AdoptionReason::ForeignVolume(ordinal),
+            false => AdoptionReason::UnexpectedData(ordinal),
+        };
+        return Some(Diagnosis::new(Situation::StatusBehind, reason));
     }
     let Some((witness, seen)) = newest(observed).filter(|(_, seen)| *seen > version) else {
         return made_later(observed);
     };
     if takes_over(observed) {
-        return Some(judged(Situation::StatusBehind, goes_on(observed)));
+        return Some(Diagnosis::new(Situation::StatusBehind, goes_on(observed)));
     }
-    let next = match rebuilt(observed) {
-        Ok(rebuilt) => to_adopt(observed, &rebuilt),
-        Err(why) => format!(
-            "It is not rebuilt from what the agents know: {why}. Otherwise restore status.ha of the resource from a newer copy"
-        ),
+    let next: Reason = match rebuilt(observed) {
+        Ok(rebuilt) => to_adopt(observed, &rebuilt).into(),
+        Err(blocker) => AdoptionReason::CannotReconstruct(blocker).into(),
     };
-    let why = format!(
-        "{} has seen version {seen} of the record and status.ha holds version {version}: status was lost or restored from an older copy. \
-         Nothing is done. {next}",
-        observed.name(witness)
-    );
-    Some(judged(Situation::StatusBehind, why))
+    let summary = AdoptionReason::NewerVersion {
+        instance: witness,
+        version: seen,
+    };
+    Some(Diagnosis::new(Situation::StatusBehind, summary).with([next]))
 }
 
 /// Detects a stale record from a PVC's generation, before its agent has reported.
-fn made_later(observed: &Observed) -> Option<Judgement> {
+fn made_later(observed: &Observed) -> Option<Diagnosis> {
     let volume = volume_of_later(observed).filter(|_| !takes_over(observed))?;
-    let next = match observed.is_needed(volume.ordinal) {
-        false => format!(
-            "Write {} into spec.replicas: {} is made on that volume, and heard",
-            volume.ordinal.0 + 1,
-            observed.name(volume.ordinal)
-        ),
-        true => made_to_be_heard(observed, volume.ordinal),
+    let reason = AdoptionReason::NewerVolume {
+        volume: volume.clone(),
+        is_needed: observed.is_needed(volume.ordinal),
     };
-    let why = format!(
-        "the volume {} was made after what status.ha holds, which is version {} and names generation {} of it: status was lost or restored from an older copy. \
-         Nothing else is done. {next}. Otherwise restore status.ha of the resource from a newer copy; where nobody needs what is on that volume, delete the claim, \
-         or mark it as one that is kept: kubectl -n {} annotate pvc {} mysql.katazuke.dev/kept-since=\"$(date -u +%FT%TZ)\"",
-        observed.claim_name(volume),
-        observed.record.version,
-        observed.record.generation(volume.ordinal),
-        observed.namespace,
-        observed.claim_name(volume),
-    );
-    Some(judged(Situation::StatusBehind, why))
+    Some(Diagnosis::new(Situation::StatusBehind, reason))
 }
 
 /// The progress of `spec.adopt` after agents have reported their stored records.
-fn goes_on(observed: &Observed) -> String {
+fn goes_on(observed: &Observed) -> AdoptionReason {
     if let Some(lacking) = lacking(observed) {
         return lacking;
     }
     let rebuilt = match rebuilt(observed) {
         Ok(rebuilt) => rebuilt,
-        Err(why) => return format!("spec.adopt: the volumes are not gone on with: {why}"),
+        Err(blocker) => return AdoptionReason::CannotAdopt(blocker),
     };
-    let held = match observed.spec.mode {
-        Mode::Paused => "; nothing is done until spec.paused is false",
-        Mode::Run | Mode::Offline | Mode::Deleting => "",
-    };
-    format!(
-        "spec.adopt: {} becomes primary, as the volumes name it in version {}{held}",
-        observed.name(rebuilt.primary().ordinal),
-        rebuilt.version()
-    )
+    let (primary, version) = (rebuilt.primary().ordinal, rebuilt.version());
+    match observed.spec.mode {
+        Mode::Paused => AdoptionReason::Paused { primary, version },
+        Mode::Run | Mode::Offline | Mode::Deleting => AdoptionReason::Adopting { primary, version },
+    }
 }
 
 /// The progress of `spec.adopt` before any agent has reported.
-pub(super) fn taking_over(observed: &Observed) -> String {
+pub(super) fn taking_over(observed: &Observed) -> AdoptionReason {
     if observed.left.present().is_none() {
-        return "spec.adopt: which volumes there are is not known yet".to_owned();
+        return AdoptionReason::ListingPvcs;
     }
-    lacking(observed).unwrap_or_else(|| {
-        "spec.adopt: waiting for the agents to say what is on the volumes".to_owned()
-    })
+    lacking(observed).unwrap_or(AdoptionReason::AwaitingAgents)
 }
 
 /// Reports desired instances that have no volume to adopt.
-fn lacking(observed: &Observed) -> Option<String> {
+fn lacking(observed: &Observed) -> Option<AdoptionReason> {
     let wanted = (0..observed.spec.replicas).map(Ordinal);
     let lacks = |ordinal: &Ordinal| newest_volume(observed, *ordinal).is_none();
-    let names: Vec<String> = wanted.filter(lacks).map(|of| observed.name(of)).collect();
+    let missing: Vec<Ordinal> = wanted.filter(lacks).collect();
     let known = observed.left.present().is_some();
-    (known && !names.is_empty()).then(|| {
-        format!(
-            "spec.adopt: the former cluster left no volume of {}. Nothing is made anew in its place. \
-             Write into spec.replicas how many instances left one; the cluster's uid is the label mysql.katazuke.dev/cluster-uid of their claims",
-            names.join(", ")
-        )
-    })
+    (known && !missing.is_empty()).then_some(AdoptionReason::MissingPvcs(missing))
 }
 
 /// An instance that has data but no stored record of this cluster.

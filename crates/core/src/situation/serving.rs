@@ -3,9 +3,10 @@
 
 use std::fmt;
 
-use super::{Judgement, Situation, hindrances, judged};
+use super::{Diagnosis, Situation, hindrances};
 use crate::flush::commits_hang;
 use crate::observed::{Access, Observed, Reads, Server, WhenShort};
+use crate::reason::{OpeningReason, PrimaryReason, Reason, ServingReason, StorageReason};
 use crate::record::Ordinal;
 use crate::semisync::{
     ackers_before_raising, acknowledging, attached, everything_held, heard, k_wanted, may_be_enough,
@@ -75,34 +76,29 @@ impl fmt::Display for Situation {
 }
 
 /// Describes read access on a primary that does not accept writes yet (section 9).
-fn readers(observed: &Observed, access: Access) -> &'static str {
+fn readers(observed: &Observed, access: Access) -> Option<OpeningReason> {
     match (observed.spec.reads, access) {
-        (Reads::Strict, _) => "; reads wait as well (spec.reads is Strict)",
-        (Reads::Available, Access::Reads) => {
-            "; reads are let through: a row that is read now may vanish with this server"
-        }
-        (Reads::Available, Access::Closed | Access::Writes | Access::Opening) => "",
+        (Reads::Strict, _) => Some(OpeningReason::ReadsBlocked),
+        (Reads::Available, Access::Reads) => Some(OpeningReason::ReadsAllowed),
+        (Reads::Available, Access::Closed | Access::Writes | Access::Opening) => None,
     }
 }
 
 /// Describes a full primary volume and whether a switchover is possible.
-fn no_room(observed: &Observed, primary: Ordinal) -> String {
-    let name = observed.name(primary);
+fn no_room(observed: &Observed, primary: Ordinal) -> Diagnosis {
     let hindrance = crate::plan::switchover_hindrance(observed);
     let next = match (hindrance, crate::plan::hands_over_when_full(observed)) {
-        (Some(hindrance), _) => hindrance,
-        (None, true) => "An acker that has room takes over".to_owned(),
-        (None, false) => "No acker has room to take over".to_owned(),
+        (Some(blocked), _) => Reason::from(blocked),
+        (None, true) => StorageReason::SwitchingToFreeSpace.into(),
+        (None, false) => StorageReason::NoReplicaWithSpace.into(),
     };
-    format!(
-        "the volume {} of {name} is full: writes fail or wait, or soon will; reads go on. {next}. Enlarge the volume{}",
-        observed.claim_of(primary),
-        hindrances(observed)
-    )
+    Diagnosis::new(Situation::DiskFull, StorageReason::PrimaryFull(primary))
+        .with([next])
+        .with(hindrances(observed))
 }
 
 /// Explains why a running primary does not accept writes yet.
-fn opening(observed: &Observed, name: &str, server: &Server) -> Judgement {
+fn opening(observed: &Observed, server: &Server) -> Diagnosis {
     let attached = attached(observed).len();
     let (k, wanted) = (observed.record.k, k_wanted(observed.spec.replicas));
     let why = match (
@@ -110,129 +106,101 @@ fn opening(observed: &Observed, name: &str, server: &Server) -> Judgement {
         attached >= k as usize,
         everything_held(observed, server),
     ) {
-        (false, _, _) => format!(
-            "{name} is opened when a commit waits for ackers: {wanted} wanted, {k} recorded, {attached} attached"
-        ),
-        (true, false, _) => {
-            format!("{name} is opened with ackers attached: {k} needed, {attached} so far")
-        }
-        (true, true, false) => {
-            format!("{name} is opened when everything it has is held by enough ackers: {k} needed")
-        }
-        (true, true, true) => format!("{name} is being opened"),
+        (false, _, _) => OpeningReason::SemiSyncPending {
+            desired: wanted,
+            connected: attached,
+        },
+        (true, false, _) => OpeningReason::TooFewReplicas {
+            connected: attached,
+        },
+        (true, true, false) => OpeningReason::ReplicasCatchingUp,
+        (true, true, true) => OpeningReason::EnablingWrites,
     };
-    let readers = readers(observed, server.access);
-    judged(
-        Situation::Opening,
-        format!("{why}{readers}{}", hindrances(observed)),
-    )
+    Diagnosis::new(Situation::Opening, why)
+        .with(readers(observed, server.access))
+        .with(hindrances(observed))
 }
 
 /// Describes waiting commits while attached members receive no heartbeats.
-fn cut_off(observed: &Observed, name: &str) -> String {
+fn cut_off(observed: &Observed) -> ServingReason {
     let heard = heard(observed);
     let ackers = acknowledging(observed).into_iter();
-    let silent = observed.names(ackers.filter(|acker| !heard.contains(acker)));
-    format!(
-        "{name} serves, but commits wait for ackers: {} needed; {silent} heard nothing from it for {} s",
-        observed.record.k,
-        observed.spec.silence_milliseconds / 1000
-    )
+    ServingReason::Partitioned(ackers.filter(|acker| !heard.contains(acker)).collect())
 }
 
 /// Warns that k is still 0 in a multi-instance cluster. After a change from `Continue` to `Block`,
 /// commits wait only once replicas are attached, because the record looks like a scale-up from one
 /// instance.
-fn still_alone(observed: &Observed, name: &str) -> String {
+fn still_alone(observed: &Observed) -> Option<ServingReason> {
     if observed.record.k > 0 || k_wanted(observed.spec.replicas) == 0 {
-        return String::new();
+        return None;
     }
-    format!(
-        "commits wait for no acker until {} of the others acknowledge and have caught up, whatever spec.durability.whenShort is: \
-         an OK is worth {name} alone, and there is no automatic failover; ",
-        ackers_before_raising(observed)
-    )
-}
-
-/// Describes stalled commits with no known cause.
-fn stalled(observed: &Observed, name: &str) -> String {
-    format!(
-        "{name} serves, but commits wait, and none has ended for seconds, though {} call themselves attached. \
-         If it stays so, delete the Pod {name}: another instance takes over, and no acknowledged write is lost",
-        observed.names(heard(observed))
-    )
+    Some(ServingReason::SemiSyncPending {
+        required: ackers_before_raising(observed),
+    })
 }
 
 /// Classifies a cluster whose recorded primary is running.
-pub(super) fn serving(observed: &Observed) -> Judgement {
+pub(super) fn serving(observed: &Observed) -> Diagnosis {
     let (Some(primary), Some(server)) = (&observed.record.primary, observed.primary_server())
     else {
-        return judged(
-            Situation::PrimaryUnclear,
-            "the recorded primary was not seen",
-        );
+        return Diagnosis::new(Situation::PrimaryUnclear, PrimaryReason::NotObserved);
     };
-    let name = observed.name(primary.ordinal);
+    let with_causes = |situation, summary: ServingReason| {
+        Diagnosis::new(situation, summary)
+            .with(steady::missing_ackers(observed))
+            .with(hindrances(observed))
+    };
     let attached = attached(observed).len();
     let k = observed.record.k;
     if server.access != Access::Writes {
-        return opening(observed, &name, server);
+        return opening(observed, server);
     }
     if observed.is_full(primary.ordinal) {
-        return judged(Situation::DiskFull, no_room(observed, primary.ordinal));
+        return no_room(observed, primary.ordinal);
     }
     if commits_hang(observed) {
-        return judged(
-            Situation::WritesWaiting,
-            format!(
-                "{name} serves, but commits wait for its volume{}{}",
-                steady::missing_ackers(observed),
-                hindrances(observed)
-            ),
-        );
+        return with_causes(Situation::WritesWaiting, ServingReason::SlowVolume);
     }
     let acknowledging = acknowledging(observed).len();
     if k == 0 && observed.spec.when_short == WhenShort::Continue && observed.record.epoch > 1 {
         let wanted = k_wanted(observed.spec.replicas);
         if wanted > 0 {
-            return judged(
-                Situation::Unprotected,
-                format!(
-                    "{name} serves alone, as spec.durability.whenShort: Continue asks: an OK is worth this one server, \
-                     and there is no automatic failover; ackers that acknowledge: {acknowledging}, {wanted} end this{}{}",
-                    steady::missing_ackers(observed),
-                    hindrances(observed)
-                ),
-            );
+            let summary = ServingReason::Unprotected {
+                desired: wanted,
+                connected: acknowledging,
+            };
+            return with_causes(Situation::Unprotected, summary);
         }
     }
     if !may_be_enough(observed, acknowledging) {
-        return judged(
-            Situation::WritesWaiting,
-            format!(
-                "{name} serves, but commits wait for ackers: {k} needed, {acknowledging} attached{}{}",
-                steady::missing_ackers(observed),
-                hindrances(observed)
-            ),
-        );
+        let summary = ServingReason::TooFewReplicas {
+            connected: acknowledging,
+        };
+        return with_causes(Situation::WritesWaiting, summary);
     }
     if !may_be_enough(observed, heard(observed).len()) {
-        return judged(Situation::WritesWaiting, cut_off(observed, &name));
+        return Diagnosis::new(Situation::WritesWaiting, cut_off(observed));
     }
     if server.stalled {
-        return judged(Situation::WritesWaiting, stalled(observed, &name));
+        return Diagnosis::new(
+            Situation::WritesWaiting,
+            ServingReason::Stalled(heard(observed)),
+        );
     }
     match steady::first_shortcoming(observed) {
-        Some(why) => judged(
-            Situation::Degraded,
-            format!("{}{why}", still_alone(observed, &name)),
-        ),
-        None => judged(
+        Some(reasons) => {
+            let unprotected = still_alone(observed).map(Reason::from);
+            Diagnosis {
+                situation: Situation::Degraded,
+                reasons: unprotected.into_iter().chain(reasons).collect(),
+            }
+        }
+        None => Diagnosis::new(
             Situation::Healthy,
-            format!(
-                "{name} is primary of epoch {}, attached ackers: {attached}, a commit waits for {k}",
-                observed.record.epoch
-            ),
+            ServingReason::Healthy {
+                connected: attached,
+            },
         ),
     }
 }

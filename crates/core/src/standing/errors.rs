@@ -1,6 +1,7 @@
 //! Recognizes MySQL and kubelet errors that a simple retry would not fix.
 
 use crate::observed::{Pod, Server};
+use crate::reason::PodFailure;
 
 /// ER_SERVER_SOURCE_FATAL_ERROR_READING_BINLOG: the source has purged the required binlogs.
 pub(super) fn purged_at_source(server: &Server) -> Option<String> {
@@ -34,32 +35,6 @@ pub(super) fn damaged_relay_logs(server: &Server) -> Option<String> {
     is_relay_log_damage(error).then(|| error.clone())
 }
 
-/// mysqld's error codes for an invalid option name, value or suffix (`mysys_err.h`).
-const OF_SETTINGS: [&str; 14] = [
-    "MY-000058",
-    "MY-000067",
-    "MY-000068",
-    "MY-000069",
-    "MY-000070",
-    "MY-000071",
-    "MY-000072",
-    "MY-000073",
-    "MY-000074",
-    "MY-000075",
-    "MY-000076",
-    "MY-000077",
-    "MY-000078",
-    "MY-000079",
-];
-
-/// A hint to check `spec.config` if a startup error concerns an option; otherwise empty.
-pub(crate) fn remedy(error: &str) -> &'static str {
-    match OF_SETTINGS.iter().any(|code| error.contains(code)) {
-        true => " (correct it in spec.config, from which my.cnf is made)",
-        false => "",
-    }
-}
-
 /// The kubelet's reasons for an image that cannot be pulled.
 const OF_IMAGES: [&str; 4] = [
     "ErrImagePull",
@@ -68,12 +43,12 @@ const OF_IMAGES: [&str; 4] = [
     "InvalidImageName",
 ];
 
-/// The Kubernetes message for a Pod that is not running, with a hint for image errors.
-pub(crate) fn trouble_of(pod: &Pod) -> Option<String> {
+/// Classifies the failure that Kubernetes reports for a Pod that is not running.
+pub(crate) fn trouble_of(pod: &Pod) -> Option<PodFailure> {
     let trouble = pod.trouble.as_ref()?;
     let reason = pod.trouble_reason.as_deref().unwrap_or_default();
     Some(match OF_IMAGES.contains(&reason) {
-        true => format!("{trouble} (correct spec.image, or set it back)"),
-        false => trouble.clone(),
+        true => PodFailure::ImagePull(trouble.clone()),
+        false => PodFailure::Other(trouble.clone()),
     })
 }

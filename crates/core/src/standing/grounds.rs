@@ -3,8 +3,9 @@
 use gtid::GtidSet;
 
 use super::Standing;
-use crate::consent::discard_command;
+use crate::consent::discard_value;
 use crate::observed::Observed;
+use crate::reason::{RollbackBlocker, TruncationBlocker};
 use crate::record::Ordinal;
 
 /// Why errant transactions may be rolled back.
@@ -18,36 +19,22 @@ pub enum Ground {
     Begun,
 }
 
-impl Ground {
-    /// The phrase used in status messages.
-    pub(crate) fn words(self) -> &'static str {
-        match self {
-            Ground::Proved => "is proved to be unacknowledged",
-            Ground::Consented => "is let go by consent",
-            Ground::Begun => "is being undone",
-        }
-    }
-}
-
 /// The state for errant transactions that need a discard approval (re-4).
 pub(super) fn unproven(
     observed: &Observed,
     ordinal: Ordinal,
     errant: GtidSet,
-    why: &str,
+    blocker: RollbackBlocker,
 ) -> Standing {
-    let command = discard_command(observed, ordinal, &errant);
-    let command = command.map_or_else(String::new, |command| {
-        format!(". What this names goes, after it is archived: {command}")
-    });
     Standing::ErrantUnproven {
-        why: format!("{why}{command}"),
+        approval: discard_value(observed, ordinal, &errant),
+        why: blocker,
         errant,
     }
 }
 
 /// The agent's message, if it rejected the binlog truncation.
-pub(super) fn refused_trim(observed: &Observed, ordinal: Ordinal) -> Option<String> {
+pub(super) fn refused_trim(observed: &Observed, ordinal: Ordinal) -> Option<TruncationBlocker> {
     let refusal = observed.instances.get(&ordinal)?.refusal.as_ref()?;
-    (refusal.act == "Trim").then(|| refusal.message.clone())
+    (refusal.act == "Trim").then(|| TruncationBlocker::AgentError(refusal.message.clone()))
 }

@@ -11,12 +11,5 @@ pub(super) fn standing(observed: &Observed, ordinal: Ordinal, server: &Server) -
     if observed.record.deposed(server.uuid).is_some() {
         return Standing::ToKill;
     }
-    Standing::TakesWrites(format!(
-        "it takes writes and is not the primary: super_read_only is off there. Its mysqld is killed, \
-         and starts again read-only when its data was compared; no field of the spec opens a replica. \
-         To write there make it the primary: kubectl katazuke switchover {} --id <an id of your own> --to {} --namespace {}",
-        observed.cluster,
-        observed.name(ordinal),
-        observed.namespace
-    ))
+    Standing::TakesWrites(crate::message::writable_replica(observed, ordinal))
 }

@@ -3,6 +3,7 @@
 use super::Standing;
 use super::errors::damaged_relay_logs;
 use crate::observed::Server;
+use crate::reason::CandidateDefect;
 
 /// Detects a server that has less data than its GTIDs indicate.
 pub(super) fn holds_less(server: &Server) -> Option<Standing> {
@@ -15,12 +16,12 @@ impl Standing {
     /// The data fault that disqualifies a member, if any. An errant member must leave K while the
     /// primary is alive, because an election cannot distinguish errant transactions from
     /// application writes with explicit GTIDs.
-    pub(crate) fn unfit(&self) -> Option<&'static str> {
+    pub(crate) fn unfit(&self) -> Option<CandidateDefect> {
         match self {
-            Self::RelayLogsDamaged(_) => Some("cannot read what it received"),
-            Self::LacksRows(_) => Some("lacks rows that it received"),
+            Self::RelayLogsDamaged(_) => Some(CandidateDefect::RelayLogsDamaged),
+            Self::LacksRows(_) => Some(CandidateDefect::MissingRows),
             Self::ErrantUnproven { .. } | Self::ErrantInRelayLogs(_) => {
-                Some("holds what the primary has not")
+                Some(CandidateDefect::ErrantTransactions)
             }
             Self::NoPod
             | Self::PodTrouble(_)

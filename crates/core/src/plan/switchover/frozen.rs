@@ -2,6 +2,7 @@
 
 use crate::observed::{Access, Observed, Server};
 use crate::primary::provable;
+use crate::reason::{SwitchoverReason, SwitchoverWait};
 use crate::record::{Ordinal, Step, Transition};
 use crate::semisync::Fenced;
 use crate::waits::{FROZEN_FOR_MILLISECONDS, is_frozen_for_long};
@@ -66,37 +67,30 @@ pub(super) fn approaches(candidate: &Server, primary: &Server) -> bool {
 
 /// Describes what a frozen primary is waiting for, or why the switchover aborts. `None` if it is
 /// not frozen or the switchover can complete.
-pub(crate) fn waits_for(observed: &Observed) -> Option<String> {
+pub(crate) fn waits_for(observed: &Observed) -> Option<SwitchoverReason> {
     let transition = demoting(observed).filter(|_| is_frozen(observed))?;
     let (to, server) = (transition.to?, observed.primary_server()?);
-    if let Err(why) = provable(observed) {
-        return Some(format!("given up: {why}"));
+    if let Err(blocker) = provable(observed) {
+        return Some(SwitchoverReason::Unsafe(blocker));
     }
-    let name = observed.name(to);
     let Some(candidate) = observed.server(to) else {
-        return Some(format!("given up: {name} does not answer"));
+        return Some(SwitchoverReason::TargetUnreachable(to));
     };
-    let what = if candidate.executed.contains(&server.executed) {
+    let wait = if candidate.executed.contains(&server.executed) {
         let missing = Fenced::proven_by(observed, transition.since).err()?.missing;
         let missing = missing.into_iter().map(|(of, _)| of);
-        format!("{} to stop receiving", observed.names(missing))
+        SwitchoverWait::ReceiversToStop(missing.collect())
     } else if approaches(candidate, server) {
-        format!("{name} to apply what it received{}", lock(candidate))
+        let replication = candidate.replication.as_ref();
+        let lock = replication.and_then(|replication| replication.applier_waits.clone());
+        SwitchoverWait::TargetToApply { target: to, lock }
     } else {
-        return Some(format!("given up: {name} does not receive or apply"));
+        return Some(SwitchoverReason::TargetNotReplicating(to));
     };
-    let bound = FROZEN_FOR_MILLISECONDS / 1000;
+    let seconds = FROZEN_FOR_MILLISECONDS / 1000;
     Some(match (is_ending(observed), is_late(observed)) {
-        (true, _) => format!("writes wait for {what}"),
-        (false, false) => format!("writes wait, for {bound} s at most, for {what}"),
-        (false, true) => format!("given up: writes have waited {bound} s for {what}"),
-    })
-}
-
-fn lock(candidate: &Server) -> String {
-    let replication = candidate.replication.as_ref();
-    let lock = replication.and_then(|it| it.applier_waits.as_ref());
-    lock.map_or_else(String::new, |lock| {
-        format!(", where the applier says \"{lock}\": end the session there that holds it")
+        (true, _) => SwitchoverReason::Waiting(wait),
+        (false, false) => SwitchoverReason::WaitingUpTo { seconds, wait },
+        (false, true) => SwitchoverReason::TimedOut { seconds, wait },
     })
 }

@@ -218,7 +218,7 @@ fn a_consent_is_read_from_the_annotation_of_its_kind() {
             (
                 consent::Kind::Rebuild,
                 "instance=shop-9",
-                &Err("it needs the word volume=".to_owned()),
+                &Err("the field volume= is missing".to_owned()),
             ),
         ]
     );

@@ -1,0 +1,342 @@
+//! Messages about the cluster's lifecycle and a running primary.
+
+use std::fmt;
+
+use super::command::rebuild_offer;
+use super::instance::missing_rows;
+use super::{Render, primary_name, semi_sync_replicas};
+use crate::observed::{Drift, Observed};
+use crate::reason::{
+    ConditionDetail, ExternalChange, LifecycleReason, OpeningReason, PendingChange,
+    PodDeletionCause, ServingReason,
+};
+
+impl Render for LifecycleReason {
+    fn render(&self, observed: &Observed) -> String {
+        let replicas = observed.spec.replicas;
+        match self {
+            Self::Deleting => {
+                "The MySQLCluster is being deleted, and its Pods are shutting down.".to_owned()
+            }
+            Self::Paused(actual) => format!(
+                "The operator makes no changes and performs no failover while spec.paused is \
+                 true. The underlying situation is {actual}."
+            ),
+            Self::Offline => {
+                "The instances are stopped because spec.offline is true. Their PVCs are \
+                 retained."
+                    .to_owned()
+            }
+            Self::Initializing(instance) => format!(
+                "The data directory of {} is being initialized.",
+                observed.name(*instance)
+            ),
+            Self::AwaitingEmptyVolumes => format!(
+                "The cluster is initialized once every instance reports an empty volume \
+                 (spec.replicas is {replicas})."
+            ),
+        }
+    }
+}
+
+impl Render for OpeningReason {
+    fn render(&self, observed: &Observed) -> String {
+        let primary = primary_name(observed);
+        let k = observed.record.k;
+        match self {
+            Self::SemiSyncPending { desired, connected } => format!(
+                "The primary {primary} accepts writes once semi-sync is enabled, which requires \
+                 {} ({connected} connected).",
+                semi_sync_replicas(desired)
+            ),
+            Self::TooFewReplicas { connected } => format!(
+                "The primary {primary} needs {} before it accepts writes ({connected} \
+                 connected).",
+                semi_sync_replicas(k)
+            ),
+            Self::ReplicasCatchingUp => format!(
+                "The primary {primary} accepts writes once all its transactions have reached \
+                 {}.",
+                semi_sync_replicas(k)
+            ),
+            Self::EnablingWrites => {
+                format!("The operator is enabling writes on the primary {primary}.")
+            }
+            Self::ReadsBlocked => "Reads are also blocked because spec.reads is Strict.".to_owned(),
+            Self::ReadsAllowed => {
+                "Reads are allowed, but may return rows that would be lost if this server \
+                 failed."
+                    .to_owned()
+            }
+        }
+    }
+}
+
+impl Render for ServingReason {
+    fn render(&self, observed: &Observed) -> String {
+        let primary = primary_name(observed);
+        let k = observed.record.k;
+        let epoch = observed.record.epoch;
+        let timeout = observed.spec.silence_milliseconds / 1000;
+        let cluster = &observed.cluster;
+        match self {
+            Self::Healthy { connected } => format!(
+                "{primary} is the primary (epoch {epoch}) with {} connected ({k} required).",
+                semi_sync_replicas(connected)
+            ),
+            Self::SlowVolume => {
+                format!("Commits on the primary {primary} are stalled by slow disk writes.")
+            }
+            Self::TooFewReplicas { connected } => format!(
+                "Commits on the primary {primary} are blocked: they require {} ({connected} \
+                 connected).",
+                semi_sync_replicas(k)
+            ),
+            Self::Partitioned(cut_off) => format!(
+                "Commits on the primary {primary} are blocked waiting for {}. {} received no \
+                 heartbeat from it for {timeout} s. Check the network between the instances.",
+                semi_sync_replicas(k),
+                observed.names(cut_off.iter().copied())
+            ),
+            Self::Stalled(connected) => format!(
+                "Commits on the primary {primary} have been stalled for several seconds. \
+                 Replication still appears connected on {}. If this persists, delete Pod \
+                 {primary}: another instance takes over without losing acknowledged writes.",
+                observed.names(connected.iter().copied())
+            ),
+            Self::Unprotected { desired, connected } => format!(
+                "{primary} confirms commits without a replica copy, and automatic failover is \
+                 off. This is allowed because spec.durability.whenShort is Continue. Protection \
+                 resumes with {} caught up ({connected} connected).",
+                semi_sync_replicas(desired)
+            ),
+            Self::SemiSyncPending { required } => format!(
+                "{primary} confirms commits without a replica copy, and automatic failover is \
+                 off. Regardless of spec.durability.whenShort, protection starts with {} caught \
+                 up.",
+                semi_sync_replicas(required)
+            ),
+            Self::TooFewReachable { reachable } => format!(
+                "The operator sees {} acknowledging ({k} required), so commits may block. \
+                 {primary} reports no stalled commits.",
+                semi_sync_replicas(reachable)
+            ),
+            Self::ServiceNotRouted => format!(
+                "New clients cannot reach the primary {primary} because Service \
+                 {cluster}-primary does not route to it. Kubernetes has not updated the \
+                 endpoints, and the operator could not add a fallback EndpointSlice. Check \
+                 kube-controller-manager."
+            ),
+            Self::StaleEndpoint(former) => format!(
+                "Service {cluster}-primary still routes to {} as well as to the primary \
+                 {primary}. Clients routed to the stale endpoint are rejected and must reconnect. \
+                 Check kube-controller-manager.",
+                observed.name(*former)
+            ),
+        }
+    }
+}
+
+impl Render for PendingChange {
+    fn render(&self, observed: &Observed) -> String {
+        let primary = primary_name(observed);
+        let k = observed.record.k;
+        let replicas = observed.spec.replicas;
+        match self {
+            Self::RollingUpdate { outdated } => format!(
+                "A rolling update is in progress, with {outdated} of {replicas} instances left \
+                 to restart."
+            ),
+            Self::Restart(instance) => format!(
+                "{} is running with an outdated spec and will be restarted.",
+                observed.name(*instance)
+            ),
+            Self::RestartAfterUnfence { instance, fenced } => format!(
+                "{} is running with an outdated spec and will be restarted after {} is \
+                 unfenced.",
+                observed.name(*instance),
+                observed.name(*fenced)
+            ),
+            Self::PodRecreation(instance) => format!(
+                "Pod {} was deleted, but its agent is still running. The Pod is recreated once \
+                 the old processes have exited.",
+                observed.name(*instance)
+            ),
+            Self::RequiredAcks { desired, ackers } => format!(
+                "The number of required acknowledgements changes from {k} to {desired} with {} \
+                 caught up.",
+                semi_sync_replicas(ackers)
+            ),
+            Self::DurabilityLevel => format!(
+                "The durability level is changing to {}, as set in spec.durability.acknowledge. \
+                 {} is guaranteed now, and the servers are being configured for {}.",
+                observed.spec.acknowledge.name(),
+                observed.record.acknowledge.name(),
+                observed.record.enforce.name()
+            ),
+            Self::RelayLogFsync(pending) => format!(
+                "{} must first enable relay log fsync and apply the earlier relay logs.",
+                observed.names(pending.iter().copied())
+            ),
+            Self::AppAccount => {
+                "The application's MySQL account has not been created yet.".to_owned()
+            }
+            Self::RecordDelivery => format!(
+                "The primary {primary} has not received status.ha version {} yet.",
+                observed.record.version
+            ),
+            Self::RoleLabel(instance) => format!(
+                "The role label of Pod {} has not been updated yet.",
+                observed.name(*instance)
+            ),
+        }
+    }
+}
+
+impl Render for ExternalChange {
+    fn render(&self, observed: &Observed) -> String {
+        let primary = primary_name(observed);
+        let k = observed.record.k;
+        match self {
+            Self::Setting(instance, drift) => setting_drift(&observed.name(*instance), drift),
+            Self::SemiSyncWeakened { actual } => format!(
+                "Semi-sync was changed on {primary}: commits wait for {actual} acknowledgements \
+                 instead of {k}. The operator is reverting it. {NOT_CONFIGURABLE}"
+            ),
+            Self::ExternalAcker { source, account } => format!(
+                "An external replica acknowledged commits on {}, so a failover could lose them. \
+                 Its account {account} has been locked. To replicate asynchronously, run `STOP \
+                 REPLICA IO_THREAD; SET GLOBAL rpl_semi_sync_replica_enabled=OFF; START REPLICA \
+                 IO_THREAD` on that replica, then `ALTER USER {account} ACCOUNT UNLOCK` on the \
+                 primary.",
+                observed.name(*source)
+            ),
+            Self::PrimaryReplicates => format!(
+                "The primary {primary} is replicating from an external source, as in a \
+                 migration. You must configure this again after a restart or change of primary. \
+                 When the migration is complete, run `STOP REPLICA; RESET REPLICA ALL` on \
+                 {primary}."
+            ),
+            Self::ReplicationFilter { instance, filter } => {
+                missing_rows(observed, *instance, filter)
+            }
+            Self::UnloggedImport {
+                gtids,
+                affected,
+                first,
+            } => format!(
+                "Data imported on the primary {primary} bypassed the binary log and would be \
+                 lost in a failover. {gtids} cannot replicate to {}. The usual cause is mysqldump \
+                 without --set-gtid-purged=OFF. After the import, rebuild these replicas one at a \
+                 time. {}",
+                observed.names(affected.iter().copied()),
+                rebuild_offer(observed, *first)
+            ),
+        }
+    }
+}
+
+impl Render for ConditionDetail {
+    fn render(&self, observed: &Observed) -> String {
+        let primary = primary_name(observed);
+        let k = observed.record.k;
+        let replicas = observed.spec.replicas;
+        match self {
+            Self::Joined(joined) => {
+                format!("{joined} of {replicas} instances have joined the cluster.")
+            }
+            Self::Writable => "The primary is accepting and committing writes.".to_owned(),
+            Self::Unprotected => "Committed transactions may exist only on the primary because \
+                 spec.durability.whenShort is Continue."
+                .to_owned(),
+            Self::TooFewCopies { desired } => format!(
+                "Committed transactions are guaranteed on only {} of the desired {desired} \
+                 servers.",
+                k + 1
+            ),
+            Self::SingleCopy => {
+                "Committed transactions are stored on a single volume because spec.replicas is \
+                 1."
+                .to_owned()
+            }
+            Self::Replicated => format!(
+                "Every committed transaction is stored on at least {} servers.",
+                k + 1
+            ),
+            Self::NoReplica => {
+                "There is no replica to fail over to because spec.replicas is 1.".to_owned()
+            }
+            Self::FailoverPossible => {
+                "Enough semi-sync replicas are reachable for a lossless failover.".to_owned()
+            }
+            Self::PrimaryNotServing => format!(
+                "mysqld on the primary {primary} is running but does not receive client traffic \
+                 yet."
+            ),
+            Self::PrimaryStopped => format!(
+                "mysqld on the primary {primary} has exited and is waiting for the operator to \
+                 start it."
+            ),
+            Self::PrimaryDataLost => format!(
+                "The volume of the primary {primary} no longer contains the recorded server's \
+                 data."
+            ),
+        }
+    }
+}
+
+impl fmt::Display for PodDeletionCause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Offline => f.write_str("spec.offline is true"),
+            Self::ScaleDown { replicas } => {
+                write!(f, "the cluster is scaling down to spec.replicas={replicas}")
+            }
+            Self::Outdated => f.write_str("its spec changed"),
+            Self::OutdatedAndUnhealthy => f.write_str("its spec changed and it is unhealthy"),
+            Self::OutdatedAndNotStarting => f.write_str("its spec changed and it fails to start"),
+            Self::Terminated => f.write_str("its containers have terminated"),
+            Self::Rebuild {
+                generation,
+                deletes_pvc,
+            } => write!(
+                f,
+                "it is being rebuilt on volume generation {generation}; the old PVC is {}",
+                if *deletes_pvc { "deleted" } else { "retained" }
+            ),
+        }
+    }
+}
+
+const NOT_CONFIGURABLE: &str =
+    "The durability guarantees depend on this setting, so no field of the spec overrides it.";
+
+impl fmt::Display for Drift {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} is {}, not {}", self.name, self.have, self.want)
+    }
+}
+
+impl Drift {
+    /// Returns the supported alternative to changing this variable, as a sentence.
+    pub fn instead(&self) -> &'static str {
+        match self.name.as_str() {
+            "sync_relay_log" => "To change it, set spec.durability.acknowledge.",
+            _ if self.closes() => {
+                "To take an instance out of service, use `kubectl katazuke fence`."
+            }
+            _ => NOT_CONFIGURABLE,
+        }
+    }
+}
+
+fn setting_drift(name: &str, drift: &Drift) -> String {
+    let action = match drift.dynamic {
+        true => "The operator is reverting it".to_owned(),
+        false => format!("It cannot be reverted at runtime, so delete Pod {name} to restore it"),
+    };
+    format!(
+        "An enforced setting on {name} was changed: {drift}. {action}. {}",
+        drift.instead()
+    )
+}

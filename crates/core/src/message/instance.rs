@@ -1,0 +1,287 @@
+//! Messages about individual instances.
+
+use gtid::GtidSet;
+
+use super::command::{discard_offer, rebuild_offer, switchover_command};
+use super::{NO_ERROR_LOGGED, Render, applier_lock, optional, primary_name, terminated};
+use crate::observed::{Observed, Rebuild};
+use crate::reason::{
+    ContactFailure, FailedStarts, InstanceReason, PodFailure, RollbackBlocker, TransientState,
+    TruncationBlocker,
+};
+use crate::record::Ordinal;
+use crate::standing::{Ground, Standing, is_want_of_room};
+
+impl Render for TransientState {
+    fn render(&self, observed: &Observed) -> String {
+        let primary = primary_name(observed);
+        match self {
+            Self::Job(job) => format!("is running a job ({job})."),
+            Self::Starting => "is starting mysqld.".to_owned(),
+            Self::VolumeLocked => {
+                "is waiting for a previous process to release its volume.".to_owned()
+            }
+            Self::AwaitingPrimary => "is waiting for the primary to become reachable.".to_owned(),
+            Self::NoPrimary => "is waiting for a primary to be chosen.".to_owned(),
+            Self::ComparingGtids => "is being checked for errant transactions.".to_owned(),
+            Self::Connecting {
+                error,
+                logins_blocked,
+            } => format!(
+                "cannot connect to the primary {primary}. Receiver thread: {}{}",
+                terminated(error.as_deref().unwrap_or("no response yet")),
+                optional(logins_blocked.then(|| LOGINS_BLOCKED.to_owned()))
+            ),
+        }
+    }
+}
+
+impl Render for PodFailure {
+    fn render(&self, _: &Observed) -> String {
+        match self {
+            Self::ImagePull(error) => {
+                format!("Cause: {} Correct or revert spec.image.", terminated(error))
+            }
+            Self::Other(error) => format!("Cause: {}", terminated(error)),
+        }
+    }
+}
+
+impl Render for InstanceReason {
+    fn render(&self, observed: &Observed) -> String {
+        let primary = primary_name(observed);
+        let timeout = observed.spec.silence_milliseconds / 1000;
+        match self {
+            Self::State(instance, state) => replica_state(observed, *instance, state),
+            Self::JobFailed(_, error) => {
+                format!("The last attempt failed: {}", mysqld_error(error))
+            }
+            Self::NoHeartbeat(instance) => format!(
+                "{} has had no heartbeat from the primary {primary} for {timeout} s and is not \
+                 acknowledging commits. Check the network between them.",
+                observed.name(*instance)
+            ),
+            Self::Lagging {
+                instance,
+                seconds,
+                lock,
+            } => format!(
+                "Replication lag on {} exceeds {seconds} s, so it serves stale reads. It still \
+                 acknowledges commits, but must catch up before it can be promoted. {}",
+                observed.name(*instance),
+                lock.as_deref().map_or(LAG_ADVICE.to_owned(), applier_lock)
+            ),
+        }
+    }
+}
+
+const LOGINS_BLOCKED: &str = "An account management statement is waiting for an \
+    acknowledgement and blocks all logins, so the operator is restarting mysqld on the primary.";
+const LAG_ADVICE: &str =
+    "Check it for a long transaction or a disk that is slower than the primary's.";
+
+fn replica_state(observed: &Observed, instance: Ordinal, state: &Standing) -> String {
+    let name = observed.name(instance);
+    let predicate: &str = match state {
+        Standing::Acker => "is a semi-sync replica.",
+        Standing::NoPod => "has no Pod.",
+        Standing::PodTrouble(failure) => &format!("is not running. {}", failure.render(observed)),
+        Standing::Unreachable(cause) => &format!("is unreachable. Cause: {}", terminated(cause)),
+        Standing::ApplierStopped(error) => &applier_stopped(error),
+        Standing::RelayLogsDamaged(error) => &format!(
+            "has corrupt relay logs. Error: {} Once it has left the semi-sync replicas, the \
+             relay logs are fetched again.",
+            terminated(error)
+        ),
+        Standing::Busy(state) => &state.render(observed),
+        Standing::LacksRows(filter) => return missing_rows(observed, instance, filter),
+        Standing::VolumeUnreadable(error) => {
+            &format!("cannot read its volume. Error: {}", terminated(error))
+        }
+        Standing::ToClone => "has an empty volume and is waiting to be cloned.",
+        Standing::ToBoot => "is waiting for mysqld to be started.",
+        Standing::StartFails(FailedStarts { attempts, error }) => &format!(
+            "cannot start mysqld (failed attempts: {attempts}). Error: {}",
+            mysqld_error(error.as_deref().unwrap_or(NO_ERROR_LOGGED))
+        ),
+        Standing::Fenced(contact) => &manually_fenced(observed, &name, contact.as_ref()),
+        Standing::TakesWrites(message) => return message.clone(),
+        Standing::ToStop => "is manually fenced, and its mysqld is being stopped.",
+        Standing::ToKill => "is being stopped because it may have errant transactions.",
+        Standing::ToDetach => {
+            "is replicating from a server other than the primary. The operator is stopping \
+             replication to check for errant transactions."
+        }
+        Standing::ToFollow => "is waiting for replication from the primary to be started.",
+        Standing::BeyondBinlogs(error) => &format!(
+            "needs binary logs that the primary has purged. Error: {} {}",
+            terminated(error),
+            reclone(observed, instance)
+        ),
+        Standing::ErrantInRelayLogs(errant) => &format!(
+            "has unacknowledged errant transactions in its relay logs. Once it is no \
+                      longer a semi-sync replica, {errant} is saved to a file and the relay logs \
+                      are reset."
+        ),
+        Standing::ToTrim { errant, ground, .. } => &rollback_by_truncation(errant, *ground),
+        Standing::ToDiscard {
+            errant,
+            why,
+            ground,
+            ..
+        } => &rollback_by_clone(observed, instance, errant, why, *ground),
+        Standing::ErrantUnproven {
+            errant,
+            why,
+            approval,
+        } => &errant_unproven(observed, errant, why, approval.as_deref()),
+        Standing::Full(pvc) => &format!("is out of disk space for replication. Expand PVC {pvc}."),
+        Standing::CatchingUp => "is catching up with the primary.",
+        Standing::Admissible => "is being added to the semi-sync replicas.",
+        Standing::Reincarnated => "restarted and is rejoining the semi-sync replicas.",
+        Standing::ToAdmit => "is waiting for semi-sync acknowledgements to be enabled.",
+        Standing::StillReached => "serves reads once the primary Service stops routing to it.",
+        Standing::ToServe => "is waiting for reads to be enabled.",
+    };
+    format!("{name} {predicate}")
+}
+
+fn applier_stopped(error: &str) -> String {
+    let (cause, action) = match is_want_of_room(error) {
+        true => (
+            "ran out of disk space",
+            "The applier is restarted within 30 s once space is available.",
+        ),
+        false => ("failed", "Fix the cause of the error on this instance."),
+    };
+    format!(
+        "is not applying transactions because its applier thread {cause}. Error: {} It still \
+         acknowledges commits. {action}",
+        terminated(error)
+    )
+}
+
+fn manually_fenced(observed: &Observed, name: &str, contact: Option<&ContactFailure>) -> String {
+    let contact = contact.map(|cause| format!("Its agent is unreachable: {}", terminated(cause)));
+    format!(
+        "is manually fenced and stays stopped, with its data unchanged.{} To return it to \
+         service, run `kubectl katazuke unfence {} {name} --namespace {}`.",
+        optional(contact),
+        observed.cluster,
+        observed.namespace
+    )
+}
+
+/// Describes a replica on which `super_read_only` was turned off.
+pub(crate) fn writable_replica(observed: &Observed, instance: Ordinal) -> String {
+    format!(
+        "{} accepts writes although it is not the primary: super_read_only is off. The operator \
+         kills its mysqld, checks for errant transactions and restarts it read-only; no field of \
+         the spec makes a replica writable. To make it the primary, run {}.",
+        observed.name(instance),
+        switchover_command(observed, Some(instance))
+    )
+}
+
+pub(super) fn missing_rows(observed: &Observed, instance: Ordinal, filter: &str) -> String {
+    format!(
+        "{} is missing rows because a replication filter skipped them. Its GTID set does not \
+         show this (filter: {filter}). It serves as a semi-sync replica or primary only while no \
+         other instance can, and needs a fresh copy after that. {}",
+        observed.name(instance),
+        reclone(observed, instance)
+    )
+}
+
+const RECLONE: &str = "The operator will re-clone the instance.";
+
+fn reclone(observed: &Observed, instance: Ordinal) -> String {
+    match observed.spec.rebuild {
+        Rebuild::Auto => RECLONE.to_owned(),
+        Rebuild::Manual => format!(
+            "The instance is not re-cloned automatically because spec.rebuild.policy is Manual. \
+             {}",
+            rebuild_offer(observed, instance)
+        ),
+    }
+}
+
+fn rollback_summary(basis: Ground) -> &'static str {
+    match basis {
+        Ground::Proved => "has errant transactions that were never confirmed to a client.",
+        Ground::Consented => "has errant transactions whose removal was approved.",
+        Ground::Begun => "is rolling back errant transactions.",
+    }
+}
+
+fn rollback_by_truncation(errant: &GtidSet, basis: Ground) -> String {
+    match errant.is_empty() {
+        true => "is being verified after its binary log was truncated.".to_owned(),
+        false => format!(
+            "{} The agent saves {errant} to a file and truncates the binary log.",
+            rollback_summary(basis)
+        ),
+    }
+}
+
+fn rollback_by_clone(
+    observed: &Observed,
+    instance: Ordinal,
+    errant: &GtidSet,
+    blocker: &TruncationBlocker,
+    basis: Ground,
+) -> String {
+    let action = match basis {
+        // An approval overrides `spec.rebuild.policy`.
+        Ground::Consented => RECLONE.to_owned(),
+        Ground::Proved | Ground::Begun => reclone(observed, instance),
+    };
+    let saved = (!errant.is_empty())
+        .then(|| format!("A rollback saves {errant} to a file and requires a re-clone."));
+    format!(
+        "{} Binary log truncation cannot remove them: {}{} {action}",
+        rollback_summary(basis),
+        terminated(blocker),
+        optional(saved)
+    )
+}
+
+fn errant_unproven(
+    observed: &Observed,
+    errant: &GtidSet,
+    blocker: &RollbackBlocker,
+    approval: Option<&str>,
+) -> String {
+    format!(
+        "has errant transactions that may have been confirmed to clients. Its data is left \
+         unchanged until you decide whether to discard the transactions {errant}. {}{}",
+        blocker.render(observed),
+        optional(approval.map(|value| discard_offer(observed, value)))
+    )
+}
+
+/// mysqld's errors for an invalid name, value or suffix in its option file (`mysys_err.h`).
+const OPTION_FILE_ERRORS: [&str; 14] = [
+    "MY-000058",
+    "MY-000067",
+    "MY-000068",
+    "MY-000069",
+    "MY-000070",
+    "MY-000071",
+    "MY-000072",
+    "MY-000073",
+    "MY-000074",
+    "MY-000075",
+    "MY-000076",
+    "MY-000077",
+    "MY-000078",
+    "MY-000079",
+];
+
+/// Quotes an error of mysqld, and points to `spec.config` if it concerns an option.
+fn mysqld_error(error: &str) -> String {
+    match OPTION_FILE_ERRORS.iter().any(|code| error.contains(code)) {
+        true => format!("{} Correct the option in spec.config.", terminated(error)),
+        false => terminated(error),
+    }
+}

@@ -1,0 +1,125 @@
+//! Reasons about approvals and other requests made by annotation.
+
+use gtid::{GtidSet, Uuid};
+
+use super::{AdoptionBlocker, PromotionBlocker};
+use crate::consent::{Asked, Kind};
+use crate::record::{Member, Ordinal};
+use crate::situation::Situation;
+
+/// A recovery action that needs the user's approval.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ApprovalOffer {
+    AcceptLoss(Vec<PromotionOption>),
+    Choose(Vec<PromotionOption>),
+    Adopt { value: String },
+}
+
+/// Why the value of an approval annotation cannot be parsed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ApprovalSyntaxError {
+    UnknownField {
+        word: String,
+        expected: &'static [&'static str],
+    },
+    MissingField(&'static str),
+    DuplicateField(&'static str),
+    InvalidValue {
+        field: &'static str,
+        value: String,
+    },
+    UnknownInstance {
+        name: String,
+        cluster: String,
+    },
+    InvalidGtids(String),
+}
+
+/// Why an approval cannot be applied to the instance that it names.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TargetBlocker {
+    NotFound,
+    IsFailedPrimary,
+    IsPrimary,
+    ManuallyFenced,
+    Unreachable,
+    RollingBack,
+    Starting,
+    NoData,
+    GtidsUnknown,
+    GtidMismatch { actual: GtidSet, approved: GtidSet },
+    NeededAsAcker { required: u32 },
+    PvcMismatch { actual: String, approved: String },
+    OnlyCopy(GtidSet),
+    AlreadyRebuilding,
+    UnlistedGtids(GtidSet),
+}
+
+/// Why an approval is ignored. Rendered as a clause, followed by details.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ApprovalBlocker {
+    Malformed(String),
+    WrongKind,
+    WrongEpoch(u64),
+    WrongSituation(Situation),
+    OmitsAcknowledged(GtidSet),
+    Target(Ordinal, TargetBlocker),
+    BetterCandidate {
+        kind: Kind,
+        option: PromotionOption,
+        additional: GtidSet,
+    },
+    StatusCurrent,
+    WrongVersion {
+        approved: u64,
+        newest: u64,
+    },
+    WrongPrimary {
+        instance: Ordinal,
+        uuid: Uuid,
+        recorded: Member,
+    },
+    CannotReconstruct(AdoptionBlocker),
+    Paused,
+    Deleting,
+}
+
+/// Why an annotation, or one entry of it, is ignored.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum AnnotationProblem {
+    UnknownKey(String),
+    Approval(Kind, ApprovalBlocker),
+    FenceTargetNotFound(String),
+    FenceOnlyInstance(Ordinal),
+    SwitchoverIdReused {
+        id: String,
+        previous: String,
+        target: String,
+    },
+    SwitchoverTargetNotFound(Ordinal),
+    SwitchoverMalformed(String),
+}
+
+impl AnnotationProblem {
+    /// Returns the kind of request that the ignored annotation makes.
+    pub fn request_kind(&self) -> Asked {
+        match self {
+            Self::UnknownKey(_) => Asked::Unknown,
+            Self::Approval(kind, _) => Asked::Consent(*kind),
+            Self::FenceTargetNotFound(_) | Self::FenceOnlyInstance(_) => Asked::Fence,
+            Self::SwitchoverIdReused { .. }
+            | Self::SwitchoverTargetNotFound(_)
+            | Self::SwitchoverMalformed(_) => Asked::Switchover,
+        }
+    }
+}
+
+/// An instance that the user may force to become primary.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PromotionOption {
+    pub instance: Ordinal,
+    /// The annotation value that approves the promotion.
+    pub value: String,
+    /// What must be repaired before the instance can serve.
+    pub blocker: Option<PromotionBlocker>,
+}

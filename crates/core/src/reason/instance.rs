@@ -1,0 +1,47 @@
+//! Reasons about individual instances.
+
+use crate::record::Ordinal;
+use crate::standing::Standing;
+
+/// A state of an instance that normally ends without intervention. Rendered as a predicate.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TransientState {
+    Job(String),
+    Starting,
+    VolumeLocked,
+    AwaitingPrimary,
+    NoPrimary,
+    ComparingGtids,
+    Connecting {
+        error: Option<String>,
+        logins_blocked: bool,
+    },
+}
+
+/// Why a Pod is not running, as reported by Kubernetes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum PodFailure {
+    ImagePull(String),
+    Other(String),
+}
+
+/// A problem with one instance.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum InstanceReason {
+    State(Ordinal, Standing),
+    JobFailed(Ordinal, String),
+    NoHeartbeat(Ordinal),
+    Lagging {
+        instance: Ordinal,
+        seconds: u64,
+        lock: Option<String>,
+    },
+}
+
+/// Consecutive starts in which mysqld exited before accepting connections.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FailedStarts {
+    pub attempts: u32,
+    /// The last ERROR line of the error log.
+    pub error: Option<String>,
+}

@@ -1,0 +1,37 @@
+//! Reasons about the rollback of errant transactions.
+
+use gtid::{GtidSet, Uuid};
+
+use crate::record::Ordinal;
+
+/// Why errant transactions cannot be proven to be unacknowledged (re-3).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum RollbackBlocker {
+    WrittenOnReplica,
+    NotFromFormerPrimary(Uuid),
+    FromExternalServer(Uuid),
+    KeptAtFailover { uuid: Uuid, gtids: GtidSet },
+    EpochNotStrict { uuid: Uuid, epoch: u64 },
+    ReportedByOwnAgent { epoch: u64 },
+    ReportedByAgent { instance: Ordinal, epoch: u64 },
+    InstanceRemoved { epoch: u64 },
+    AgentUnreachable { instance: Ordinal, epoch: u64 },
+    InOlderBinlogs,
+    CleanShutdown,
+}
+
+/// Why errant transactions cannot be removed by truncating the binary log.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TruncationBlocker {
+    NoBinlog,
+    OnlyInRelayLogs,
+    Replicated(GtidSet),
+    OutsideLastBinlog(GtidSet),
+    AlreadyRecovered,
+    TaggedGtids,
+    OrderUnknown,
+    NotAtEnd,
+    RecloneStarted,
+    StartFailed { attempts: u32 },
+    AgentError(String),
+}

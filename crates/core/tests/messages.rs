@@ -1,0 +1,110 @@
+//! Checks the style of the messages that every scenario produces.
+
+#![expect(clippy::unwrap_used, reason = "a failed setup fails the test")]
+#![expect(clippy::disallowed_methods, reason = "the scenarios are files")]
+
+use std::path::Path;
+
+use katazuke_core::{Observed, annotations, conditions, judge, notation, waits_to_leave};
+
+const SUMMARY_CHARS_MAX: usize = 120;
+
+/// Each suggestion that can lose data, with the start of its warning.
+const DESTRUCTIVE_SUGGESTIONS: [(&str, &str); 6] = [
+    ("/accept-loss=", "WARNING: A forced promotion"),
+    ("/choose=", "WARNING: A forced promotion"),
+    ("/discard=", "WARNING: Discarding"),
+    ("kubectl katazuke rebuild", "WARNING: A rebuild"),
+    ("delete that PVC", "WARNING: Deleting a PVC"),
+    ("delete the retained PVCs", "WARNING: Deleting a PVC"),
+];
+
+fn scenarios() -> impl Iterator<Item = Observed> {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scenarios");
+    std::fs::read_dir(directory).unwrap().map(|entry| {
+        let text = std::fs::read_to_string(entry.unwrap().path()).unwrap();
+        let (input, _) = text.split_once("\n---\n").unwrap();
+        notation::observed(input).unwrap()
+    })
+}
+
+fn all_messages() -> Vec<String> {
+    let mut messages = Vec::new();
+    for observed in scenarios() {
+        let judgement = judge(&observed);
+        let cluster = conditions::conditions(&observed, &judgement);
+        messages.extend(cluster.into_iter().map(|condition| condition.message));
+        let reports = conditions::instances(&observed);
+        messages.extend(reports.into_iter().map(|report| report.message));
+        let ignored = annotations::refused(&observed, judgement.situation);
+        messages.extend(ignored.into_iter().map(|annotation| annotation.why));
+        messages.extend(waits_to_leave(&observed, &judgement));
+        messages.push(judgement.why);
+    }
+    messages.retain(|message| !message.is_empty());
+    messages
+}
+
+#[test]
+fn status_starts_with_short_summary() {
+    for observed in scenarios() {
+        let message = judge(&observed).why;
+        let summary = message.split_inclusive(". ").next().unwrap().trim_end();
+        assert!(summary.chars().count() <= SUMMARY_CHARS_MAX, "{summary}");
+        assert!(!summary.starts_with("It"), "no subject: {summary}");
+    }
+}
+
+#[test]
+fn messages_are_sentences_on_one_line() {
+    for message in all_messages() {
+        let starts_with_name = message.starts_with("shop-") || message.starts_with("mysqld");
+        assert!(
+            starts_with_name || !message.starts_with(char::is_lowercase),
+            "{message}"
+        );
+        assert!(message.ends_with('.'), "{message}");
+        for flaw in ["\n", "  ", "..", " .", "()"] {
+            assert!(!message.contains(flaw), "{message}");
+        }
+    }
+}
+
+#[test]
+fn warning_precedes_every_destructive_suggestion() {
+    let messages = all_messages();
+    for (suggestion, warning) in DESTRUCTIVE_SUGGESTIONS {
+        let mut is_covered = false;
+        for message in &messages {
+            for (position, _) in message.match_indices(suggestion) {
+                let nearest = message[..position].rfind("WARNING: ");
+                assert!(
+                    nearest.is_some_and(|start| message[start..].starts_with(warning)),
+                    "{message}"
+                );
+                is_covered = true;
+            }
+        }
+        assert!(is_covered, "no scenario suggests {suggestion}");
+    }
+}
+
+#[test]
+fn commands_are_enclosed_in_backticks() {
+    for message in all_messages() {
+        assert_eq!(message.matches('`').count() % 2, 0, "{message}");
+        let mut prose = message.split('`').step_by(2);
+        assert!(prose.all(|text| !text.contains("kubectl")), "{message}");
+    }
+}
+
+/// The operator searches `status.why` for these messages to avoid repeating their events.
+#[test]
+fn status_quotes_ignored_annotations_verbatim() {
+    for observed in scenarios() {
+        let judgement = judge(&observed);
+        for annotation in annotations::refused(&observed, judgement.situation) {
+            assert!(judgement.why.contains(&annotation.why), "{}", judgement.why);
+        }
+    }
+}
