@@ -1,6 +1,6 @@
-//! `cargo xtask bench rejoin`: a former primary with waiters that nobody
-//! acknowledged returns, by trim and, in the same run on the same data, by
-//! re-clone. Real mysqlds on loopback; nothing is left behind.
+//! `cargo xtask bench rejoin`: measures how long a former primary with unacknowledged transactions
+//! takes to rejoin, first by binlog truncation and then by re-cloning the same data. Uses temporary
+//! mysqld processes on loopback.
 
 #![allow(
     clippy::unwrap_used,
@@ -75,7 +75,8 @@ async fn measure(megabytes: u64) {
         bytes / 1_000_000
     );
     println!(
-        "trim:     {trim:.2?} (archived and cut after {answered:.2?}, looked at after {runs:.2?})"
+        "truncate: {trim:.2?} (saved and truncated after {answered:.2?}, verified after \
+         {runs:.2?})"
     );
     println!("re-clone: {clone:.2?} (emptied after {emptied:.2?}, cloned after {cloned:.2?})");
 }

@@ -1,60 +1,59 @@
-//! The border between one life of a controller and the world: every call of it
-//! comes past here, is numbered, and may be the last one. A life that has ended
-//! here reaches nothing any more, whatever of it still runs.
+//! Records a controller's external calls and simulates a crash at a chosen one. After the crash,
+//! all calls from its remaining tasks hang.
 
 use std::future::pending;
 use std::sync::{Arc, Mutex};
 
 use tokio_util::sync::CancellationToken;
 
-/// On which side of a call the life ends.
+/// When the crash occurs relative to a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Side {
-    /// The call never arrives.
+    /// The request is never delivered.
     Before,
-    /// The call is done; its answer never arrives.
+    /// The request takes effect, but the response is never delivered.
     After,
 }
 
-/// Whether a call counts.
+/// Selects calls by their description.
 type Kind = fn(&str) -> bool;
 
 #[derive(Default)]
 struct Inner {
     calls: Vec<String>,
-    /// So many more calls of this kind, and on which side of the last.
+    /// The number of matching calls left before the crash, its timing, and the filter.
     crash: Option<(usize, Side, Kind)>,
 }
 
-/// One life's border.
+/// Intercepts the external calls of one controller process.
 #[derive(Clone, Default)]
 pub struct Border {
     inner: Arc<Mutex<Inner>>,
     ended: CancellationToken,
 }
 
-/// A call that has come in.
+/// A call that has started but not returned.
 pub struct Passage {
     last: bool,
 }
 
 impl Border {
-    /// The life ends at this call, counted from 0 from now on.
+    /// Schedules a crash at the given call, where 0 is the next one.
     pub fn crash_at(&self, call: usize, side: Side) {
         self.crash_at_one_of(|_| true, call, side);
     }
 
-    /// The same, where only calls of this kind are counted.
+    /// Schedules a crash, counting only calls that match the filter.
     pub fn crash_at_one_of(&self, kind: Kind, call: usize, side: Side) {
         self.inner.lock().unwrap().crash = Some((call, side, kind));
     }
 
-    /// What was called, in order.
+    /// Returns the descriptions of all calls, in order.
     pub fn calls(&self) -> Vec<String> {
         self.inner.lock().unwrap().calls.clone()
     }
 
-    /// Ended, by a crash or by the test.
+    /// Terminates the simulated process.
     pub fn end(&self) {
         self.ended.cancel();
     }
@@ -63,12 +62,12 @@ impl Border {
         self.ended.is_cancelled()
     }
 
-    /// Waits for the end.
+    /// Waits until the process is terminated.
     pub async fn ended(&self) {
         self.ended.cancelled().await;
     }
 
-    /// A call comes in; does not return where the life ends before it.
+    /// Records the start of a call. Never returns if the process terminates before the call.
     pub async fn arrive(&self, what: impl FnOnce() -> String) -> Passage {
         if self.ended.is_cancelled() {
             pending::<()>().await;
@@ -96,7 +95,7 @@ impl Border {
         }
     }
 
-    /// The answer goes out; does not return where the life ends after the call.
+    /// Completes a call. Never returns if the process terminates before the response.
     pub async fn leave(&self, passage: Passage) {
         if passage.last {
             self.end();

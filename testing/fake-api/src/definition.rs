@@ -1,15 +1,15 @@
-//! The definition of a resource at work, as apiextensions has it: what its schema does not
-//! know is taken out of the status, or the write is refused where it asks for that. It is
-//! the published document, which a test puts; without one everything is known.
+//! CRD schema pruning. Unknown status fields are dropped, or rejected under strict field
+//! validation. The schema comes from an OpenAPI document that the test stores; without one, all
+//! fields are accepted.
 
 use serde_json::Value;
 
 use super::store::{Place, Store};
 
-/// Where the published documents are stored.
+/// The pseudo-resource under which OpenAPI documents are stored.
 pub const PLURAL: &str = "openapi";
 
-/// Takes out what is not known; the paths of it.
+/// Removes unknown status fields and returns their paths.
 pub(crate) fn prune(store: &Store, place: &Place, object: &mut Value) -> Vec<String> {
     let mut unknown = Vec::new();
     let published = store.all().find(|(place, _)| place.plural == PLURAL);

@@ -1,9 +1,8 @@
-//! What may go wrong between a controller and the API server. Decided per call
-//! by a test or by a seed; never by the store.
+//! Faults that a test can inject between a controller and the API server.
 
 use std::time::Duration;
 
-/// One call, as a fault is decided by.
+/// The request attributes that a fault policy can inspect.
 pub struct Call<'a> {
     pub method: &'a http::Method,
     pub plural: &'a str,
@@ -17,32 +16,32 @@ impl Call<'_> {
     }
 }
 
-/// What happens to it.
+/// A fault injected into one request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
-    /// Refused with this code; nothing happened.
+    /// The request is rejected with this HTTP status code.
     Refuse(u16),
-    /// Refused, since the namespace is being deleted.
+    /// The request is rejected because the namespace is terminating.
     NamespaceEnds,
-    /// It never arrives: a connection error.
+    /// The connection fails before the request is delivered.
     Cut,
-    /// It is done, and the answer is a connection error.
+    /// The request takes effect, but the client gets a connection error.
     LoseAnswer,
-    /// It never arrives, and nobody says so.
+    /// The request is never delivered and never returns.
     Hang,
-    /// It takes so long.
+    /// The request is delayed.
     Delay(Duration),
 }
 
-/// What goes wrong with watches and lists of one API server.
+/// Faults in the lists and watches of one API server.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Lag {
-    /// Lists and watches show the world as it was so long ago.
+    /// How stale lists and watches are.
     pub behind: Duration,
-    /// Every event of a watch is told twice.
+    /// Whether every watch event is delivered twice.
     pub twice: bool,
-    /// A watch misses every n-th event; 0: none. Such a watch ends as one that
-    /// is gone, the next time that it is told to.
+    /// Drops every n-th watch event; 0 drops none. Tests must expire such a watch to force a
+    /// relist.
     pub misses: u32,
 }
 

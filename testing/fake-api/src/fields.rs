@@ -1,7 +1,6 @@
-//! Who owns which field, as far as the operator leans on it: maps are merged by
-//! key, everything else (lists too) is one field. An apply conflicts with a
-//! field that another manager set to another value, and removes what its
-//! manager no longer names.
+//! Simplified field ownership for server-side apply. Maps merge by key; all other values, including
+//! lists, are atomic. An apply conflicts with fields that another manager set to a different value,
+//! and removes fields that its manager no longer specifies.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +11,7 @@ type Path = Vec<String>;
 #[derive(Debug, Clone, Default)]
 pub struct Owners(BTreeMap<String, BTreeSet<Path>>);
 
-/// Of the API server itself, or the object's name: nobody's.
+/// Metadata fields that no field manager owns.
 const NOBODYS: [&str; 8] = [
     "name",
     "namespace",
@@ -25,7 +24,7 @@ const NOBODYS: [&str; 8] = [
 ];
 
 impl Owners {
-    /// A create, an update or a merge by this manager.
+    /// Records the ownership changes of a create, update or merge patch.
     pub(crate) fn update(&mut self, former: &Value, object: &Value, by: &str) {
         let (before, after) = (leaves(former), leaves(object));
         let touched = |path: &Path| before.get(path) != after.get(path);
@@ -36,7 +35,7 @@ impl Owners {
         own.extend(after.keys().filter(|path| touched(path)).cloned());
     }
 
-    /// The object after an apply, or the fields and the managers in its way.
+    /// Returns the applied object, or the conflicting fields and their managers.
     pub(crate) fn apply(
         &mut self,
         former: &Value,
@@ -122,7 +121,7 @@ fn take_out(object: &mut Value, path: &[String]) {
     }
 }
 
-/// RFC 7386; without `removes`, a null is a field that is not set.
+/// JSON merge patch (RFC 7386). Nulls are ignored unless `removes` is set.
 pub(crate) fn merge(into: &mut Value, patch: &Value, removes: bool) {
     let Value::Object(patch) = patch else {
         *into = patch.clone();

@@ -1,7 +1,6 @@
-//! An API server in memory, as a tower service: one store, two servers in front
-//! of it, of which either may lag. Reads of one object are quorum reads; lists
-//! and watches are as old as their server is behind. For tests; never linked into a
-//! program.
+//! An in-memory Kubernetes API server for tests, as a tower service. Two servers share one store,
+//! and either may lag. Single-object reads are always current; lists and watches are subject to the
+//! lag.
 
 #![allow(
     missing_docs,
@@ -44,14 +43,14 @@ pub type Hook = Box<dyn FnMut(&Change) + Send>;
 #[derive(Clone, Default)]
 struct Server {
     lag: Lag,
-    /// Its watches end when this is cancelled; `true`: as gone (410).
+    /// Cancelling this closes the server's watches, with 410 Gone if `gone` is set.
     watches: CancellationToken,
     gone: bool,
 }
 
 struct Shared {
     store: Mutex<Store>,
-    /// A watch channel would wake its receivers by chance; this one does in order.
+    /// `Notify` wakes waiters in a deterministic order, unlike a watch channel.
     changed: Notify,
     decide: Mutex<Option<Decide>>,
     servers: Mutex<[Server; 2]>,
@@ -80,7 +79,7 @@ impl FakeApi {
         }))
     }
 
-    /// A look at the store, or a change of it by somebody else.
+    /// Gives direct access to the store and notifies watches of any changes.
     pub fn with<T>(&self, f: impl FnOnce(&mut Store) -> T) -> T {
         let mut store = self.0.store.lock().unwrap();
         let before = store.history.len();
@@ -96,12 +95,12 @@ impl FakeApi {
         result
     }
 
-    /// Sees every change at the moment when it is made.
+    /// Sets a hook that is called synchronously for every change.
     pub fn set_hook(&self, hook: Hook) {
         *self.0.hook.lock().unwrap() = Some(hook);
     }
 
-    /// Writes that the store got so far, without leases and events.
+    /// Returns the write requests so far, excluding Leases and Events.
     pub fn writes(&self) -> Vec<String> {
         let all = self.0.writes.lock().unwrap();
         let noisy = ["leases/", "events/"];
@@ -109,7 +108,7 @@ impl FakeApi {
         all.iter().filter(quiet).cloned().collect()
     }
 
-    /// The same with events.
+    /// Returns the write requests so far, excluding Leases.
     pub fn writes_and_events(&self) -> Vec<String> {
         let all = self.0.writes.lock().unwrap();
         all.iter()
@@ -126,7 +125,7 @@ impl FakeApi {
         self.0.servers.lock().unwrap()[server].lag = lag;
     }
 
-    /// The watches of a server end: cut, or gone, so that they have to list again.
+    /// Closes a server's watches. With `gone`, they fail with 410 Gone, which forces a relist.
     pub fn break_watches(&self, server: usize, gone: bool) {
         let former = {
             let server = &mut self.0.servers.lock().unwrap()[server];
@@ -156,7 +155,7 @@ impl FakeApi {
         })
     }
 
-    /// Somebody makes an object.
+    /// Creates an object as an external client.
     pub fn put(&self, group_version: &str, plural: &str, object: Value) {
         let text = |field: &str| {
             object["metadata"][field]
@@ -174,7 +173,7 @@ impl FakeApi {
             .unwrap();
     }
 
-    /// Somebody deletes an object, as one asks for it.
+    /// Requests the deletion of an object as an external client.
     pub fn delete(&self, plural: &str, name: &str) {
         self.with(|store| {
             if let Some(place) = store.find(plural, name).cloned() {
@@ -183,7 +182,7 @@ impl FakeApi {
         });
     }
 
-    /// Somebody changes an object.
+    /// Updates an object as an external client.
     pub fn change(&self, plural: &str, name: &str, change: impl FnOnce(&mut Value)) {
         self.with(|store| {
             let Some(place) = store.find(plural, name).cloned() else {
@@ -200,7 +199,7 @@ impl FakeApi {
     }
 }
 
-/// One life's way to one of the servers.
+/// A controller process's connection to one of the servers.
 #[derive(Clone)]
 pub struct Door {
     pub api: FakeApi,

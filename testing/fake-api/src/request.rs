@@ -1,4 +1,4 @@
-//! A request read, and answered from the store as the API server would.
+//! Parses Kubernetes API requests and serves them from the store.
 
 use std::time::Duration;
 
@@ -13,12 +13,12 @@ use super::fault::Call;
 use super::fields::merge;
 use super::store::{CONFLICT, Change, NOT_FOUND, Place, Refused, Store};
 
-/// What is asked for.
+/// A parsed API request.
 #[derive(Clone)]
 pub(crate) struct Asked {
     method: Method,
     pub(crate) place: Place,
-    /// `status`, `eviction`; empty for the whole.
+    /// `status`, `eviction`, or empty for the main resource.
     subresource: String,
     query: Vec<(String, String)>,
     apply: bool,
@@ -75,7 +75,7 @@ impl Asked {
         self.method == Method::GET && self.place.name.is_empty()
     }
 
-    /// The labels and the fields that are selected.
+    /// Whether the object matches the label and field selectors.
     pub(crate) fn selects(&self, object: &Value) -> bool {
         let wanted = |selector: &str| {
             let all = self.query(selector).unwrap_or_default().split(',');
@@ -89,7 +89,7 @@ impl Asked {
         wanted("labelSelector").all(label) && wanted("fieldSelector").all(field)
     }
 
-    /// `PATCH pods/shop-0 katazuke/routing`.
+    /// Describes the request, such as `PATCH pods/shop-0 katazuke/routing`.
     pub(crate) fn words(&self) -> String {
         let verb = match (self.is_watch(), self.apply) {
             (true, _) => "WATCH",
@@ -112,8 +112,8 @@ impl Asked {
     }
 }
 
-/// `/apis/<group>/<version>/namespaces/<namespace>/<plural>/<name>/status`, or a published
-/// document.
+/// Parses `/apis/<group>/<version>/namespaces/<namespace>/<plural>/<name>/status` or an OpenAPI
+/// path.
 fn parse(path: &str) -> (Place, String) {
     if let Some(document) = path.strip_prefix("/openapi/v3/") {
         let place = Place {
@@ -163,7 +163,7 @@ pub(crate) fn status(code: u16, reason: &str, message: &str) -> (u16, Value) {
     )
 }
 
-/// As a patch is refused that asks for it; the whole object is quoted.
+/// The strict field validation error, which quotes the whole object.
 fn not_known(object: &Value, unknown: &[String]) -> (u16, Value) {
     let each = unknown
         .iter()
@@ -180,7 +180,7 @@ fn success() -> Value {
     json!({"kind": "Status", "apiVersion": "v1", "status": "Success"})
 }
 
-/// What the admission plugin NamespaceLifecycle answers.
+/// The error returned by the NamespaceLifecycle admission plugin.
 pub(crate) fn namespace_ends() -> (u16, Value) {
     let message = "unable to create new content in namespace db because it is being terminated";
     let (code, mut answer) = status(403, "Forbidden", message);
@@ -189,7 +189,7 @@ pub(crate) fn namespace_ends() -> (u16, Value) {
     (code, answer)
 }
 
-/// The newest version that a server shows that is so far behind.
+/// The newest resource version visible on a server with the given lag.
 pub(crate) fn visible(store: &Store, behind: Duration) -> u64 {
     if behind.is_zero() {
         return store.version();
@@ -200,7 +200,7 @@ pub(crate) fn visible(store: &Store, behind: Duration) -> u64 {
     newest.map_or(0, |change| change.version)
 }
 
-/// A list as old as its server is behind.
+/// Lists objects as seen by a server with the given lag.
 pub(crate) fn list(store: &Store, asked: &Asked, behind: Duration) -> (u16, Value) {
     let version = visible(store, behind);
     let then = store.at(version, &asked.place);
@@ -239,7 +239,7 @@ pub(crate) fn answer(store: &mut Store, asked: &Asked) -> (u16, Value) {
     done.unwrap_or_else(|(code, reason)| status(code, reason, reason))
 }
 
-/// The uid and the version that a write names must be the object's.
+/// Checks the request's UID and resource version against the stored object.
 fn fits(found: &Value, asked: &Value) -> Result<(), Refused> {
     let other = |field: &str| !asked[field].is_null() && asked[field] != found["metadata"][field];
     if other("uid") || other("resourceVersion") {

@@ -1,7 +1,6 @@
-//! What is stored, and its history: optimistic concurrency, preconditions,
-//! finalizers, graceful deletion of Pods, garbage collection by owner, and who
-//! owns which field. Every change is kept, so that a list or a watch may be
-//! served as an API server that lags would. Never decides about a fault.
+//! The object store, with optimistic concurrency, preconditions, finalizers, graceful Pod deletion,
+//! garbage collection and field ownership. It keeps all changes so that it can serve stale lists
+//! and watches.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +9,7 @@ use tokio::time::Instant;
 
 use super::fields::Owners;
 
-/// Where an object is stored.
+/// Identifies a stored object.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
     pub group_version: String,
@@ -28,14 +27,14 @@ pub struct Change {
     /// `ADDED`, `MODIFIED`, `DELETED`.
     pub kind: &'static str,
     pub object: Value,
-    /// As it was before; null, where it was not there.
+    /// The object before the change, or null if it did not exist.
     pub former: Value,
 }
 
-/// A mutating admission policy: the kind, and the object as it is about to be stored.
+/// A mutating admission hook. It receives the resource's plural name and the object to store.
 pub type Admission = fn(&str, &mut Value);
 
-/// What was made and removed, per object.
+/// Create and delete counts per object.
 pub type Counts = BTreeMap<(&'static str, String), u32>;
 
 #[derive(Default)]
@@ -43,16 +42,16 @@ pub struct Store {
     objects: BTreeMap<Place, (Value, Owners)>,
     version: u64,
     pub history: Vec<Change>,
-    /// Changes up to here can no longer be watched from.
+    /// Watches cannot start before this resource version.
     pub compacted: u64,
     pub counts: Counts,
-    /// What rewrites objects that are written.
+    /// Mutates objects before they are stored.
     pub admission: Option<Admission>,
-    /// Whose deletion was asked for, in order.
+    /// Objects whose deletion was requested, in order.
     pub deleted: Vec<String>,
 }
 
-/// A status code and the reason beside it.
+/// An HTTP status code and reason.
 pub type Refused = (u16, &'static str);
 
 pub const CONFLICT: Refused = (409, "Conflict");
@@ -71,18 +70,18 @@ impl Place {
     }
 }
 
-/// An object with its place, as a picture keeps it.
+/// An entry in a store snapshot.
 pub type Kept = (Place, Value, Owners);
 
 impl Store {
-    /// Everything that is there.
+    /// Returns a copy of all objects.
     pub fn copy(&self) -> Vec<Kept> {
         let all = self.objects.iter();
         all.map(|(place, (object, owners))| (place.clone(), object.clone(), owners.clone()))
             .collect()
     }
 
-    /// Begins with these, as if nothing had been before.
+    /// Loads a snapshot and resets the history.
     pub fn fill(&mut self, objects: Vec<Kept>) {
         for (place, object, owners) in objects {
             let version = object["metadata"]["resourceVersion"].as_str();
@@ -141,7 +140,7 @@ impl Store {
         then
     }
 
-    /// A new object.
+    /// Creates an object.
     pub fn create(&mut self, place: Place, mut object: Value, by: &str) -> Result<Value, Refused> {
         if self.objects.contains_key(&place) {
             return Err((409, "AlreadyExists"));
@@ -163,7 +162,7 @@ impl Store {
         Ok(self.put(place, object, owners, "ADDED"))
     }
 
-    /// The object becomes this one; nothing happens where it is already.
+    /// Replaces an object. An identical object causes no change.
     pub fn update(&mut self, place: &Place, object: Value, by: &str) -> Option<Value> {
         let (former, mut owners) = self.objects.get(place).cloned()?;
         owners.update(&former, &object, by);
@@ -238,8 +237,7 @@ impl Store {
         });
     }
 
-    /// Deletion as it is asked for: what has finalizers, and a Pod, which ends
-    /// first, is only marked.
+    /// Handles a delete request. Pods and objects with finalizers are only marked as terminating.
     pub fn delete(&mut self, place: &Place, body: &Value) -> Result<(), Refused> {
         let found = self.get(place).cloned().ok_or(NOT_FOUND)?;
         let asked = &body["preconditions"];
@@ -271,20 +269,20 @@ impl Store {
         Ok(())
     }
 
-    /// Somebody has to do something before it is gone.
+    /// Whether a finalizer or PVC protection blocks removal.
     fn is_held(&self, place: &Place, object: &Value) -> bool {
         let finalizers = object["metadata"]["finalizers"].as_array();
         finalizers.is_some_and(|finalizers| !finalizers.is_empty())
             || (place.plural == "persistentvolumeclaims" && self.is_used(&place.name))
     }
 
-    /// As the finalizer `kubernetes.io/pvc-protection` has it.
+    /// Whether a Pod mounts the PVC, as checked by `kubernetes.io/pvc-protection`.
     fn is_used(&self, claim: &str) -> bool {
         self.all()
             .any(|(_, object)| claims(object).any(|used| used == claim))
     }
 
-    /// It is gone.
+    /// Removes an object immediately.
     pub fn remove(&mut self, place: &Place) {
         let Some((former, _)) = self.objects.remove(place) else {
             return;
@@ -295,9 +293,8 @@ impl Store {
         self.tell(place.clone(), "DELETED", (former, object));
     }
 
-    /// The garbage collector: what has owners, none of which exists or all of
-    /// which wait for it. A claim stays as long as a Pod uses it, or a policy forbids it
-    /// (deploy/25-protection.yaml).
+    /// Deletes objects whose owners are all missing or in foreground deletion. Skips PVCs that are
+    /// mounted or protected (deploy/25-protection.yaml).
     pub fn collect(&mut self) {
         let uids: BTreeSet<&str> = self
             .all()
@@ -338,7 +335,7 @@ impl Store {
         self.end_foreground();
     }
 
-    /// Whoever waited for its dependents goes when none is left.
+    /// Removes objects in foreground deletion that have no dependents left.
     fn end_foreground(&mut self) {
         let has_dependents = |uid: &Value| {
             let mut owners = self.all().flat_map(|(_, object)| {
@@ -362,7 +359,7 @@ impl Store {
     }
 }
 
-/// The finalizer of whoever asked to wait for the dependents.
+/// The finalizer for foreground deletion.
 pub const FOREGROUND: &str = "foregroundDeletion";
 
 fn waits_for_dependents(object: &Value) -> bool {
@@ -371,7 +368,7 @@ fn waits_for_dependents(object: &Value) -> bool {
     waits && !object["metadata"]["deletionTimestamp"].is_null()
 }
 
-/// The claims that a Pod mounts.
+/// The names of the PVCs that a Pod mounts.
 pub fn claims(pod: &Value) -> impl Iterator<Item = &str> {
     let volumes = pod["spec"]["volumes"].as_array().into_iter().flatten();
     volumes.filter_map(|volume| volume["persistentVolumeClaim"]["claimName"].as_str())

@@ -1,5 +1,4 @@
-//! Watches: every change since a version, as late as its server is behind, some
-//! of them twice or not at all, until the watch is cut or gone.
+//! Watch streams, with optional lag, duplicated or dropped events, disconnects and expiry.
 
 use bytes::Bytes;
 use futures::stream;
@@ -25,7 +24,7 @@ struct Watching {
     over: bool,
 }
 
-/// What comes next.
+/// The next step of a watch stream.
 enum Next {
     Tell(Bytes),
     Skip,
@@ -96,8 +95,8 @@ impl Watching {
         }
     }
 
-    /// What is not in the history any more cannot be told. A server that is
-    /// behind has kept what it has just listed.
+    /// Whether the start version has been compacted. A lagging server still accepts the version
+    /// that it just listed.
     fn is_too_old(&self) -> bool {
         let behind = self.api.0.servers.lock().unwrap()[self.server].lag.behind;
         let old = |store: &mut Store| self.since < store.compacted.min(visible(store, behind));
@@ -108,8 +107,8 @@ impl Watching {
         !change.former.is_null() && self.asked.selects(&change.former)
     }
 
-    /// What a watch with a selector tells: an object that is selected no more is
-    /// told as deleted, as it was before (apiserver, `cacher/cache_watcher.go`).
+    /// Builds the event for a watch with a selector. An object that stops matching is reported as
+    /// deleted, with its previous state (apiserver, `cacher/cache_watcher.go`).
     fn as_selected(&self, change: &Change) -> Value {
         let is = self.asked.selects(&change.object);
         let (kind, object) = match (self.selected(change), is) {

@@ -1,6 +1,5 @@
-//! No operator (clustering.md, section 12): what agents do by themselves, and
-//! what they leave. Looks at them as a client, a peer or a probe does: whoever
-//! follows the watch stream is an operator.
+//! Agent behavior without an operator (clustering.md, section 12). The tests observe agents as a
+//! client, peer or probe, because opening the watch stream counts as an operator connection.
 
 use std::time::{Duration, Instant};
 
@@ -142,7 +141,7 @@ async fn a_primary_without_k_followers_stays_closed_and_a_replica_boots_and_wait
     )
     .await;
     cluster.instances[1].start();
-    until_log_says(&cluster, 1, "no operator answers: mysqld boots").await;
+    until_log_says(&cluster, 1, "no operator is connected; starting mysqld").await;
     until_log_says(&cluster, 0, "instance 1 is stopped").await;
     stays(cluster.state(0).await, "0 do: instance 1 is stopped");
     let replica = cluster.until_server(1, "an answer", |_| true).await;
@@ -172,8 +171,8 @@ async fn the_only_instance_resumes_unless_an_order_stopped_it() {
     until_it_takes_writes(&cluster, 2).await;
 
     cluster.stop(0).await;
-    until_log_says(&cluster, 0, "an order stopped it").await;
-    stays(cluster.state(0).await, "an order stopped it");
+    until_log_says(&cluster, 0, "the operator stopped mysqld").await;
+    stays(cluster.state(0).await, "the operator stopped mysqld");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -216,7 +215,7 @@ async fn a_peer_gives_no_orders_and_the_operator_is_not_a_peer() {
         (status, body),
         (
             409,
-            format!("this agent serves cluster {}", crate::tier::CLUSTER_UID).into()
+            format!("this agent belongs to cluster {}", crate::tier::CLUSTER_UID).into()
         )
     );
     let (status, _) = asked

@@ -1,4 +1,4 @@
-//! From empty volumes to an open primary with replicas that acknowledge.
+//! Bootstrapping a writable primary and semi-sync replicas from empty volumes.
 
 use std::time::Instant;
 
@@ -156,7 +156,7 @@ async fn an_account_that_asks_for_tls_works_and_one_that_is_locked_is_written_on
     };
     let why = refused().await;
     assert!(
-        why.contains("as app, though") && why.contains("locked"),
+        why.contains("as app although") && why.contains("locked"),
         "{why}"
     );
     let executed = cluster.asked(0).await.executed;

@@ -1,6 +1,5 @@
-//! A change of the certificate authority without a restart (clustering.md,
-//! section 14): first both are trusted, then the leaf is the new one's, then
-//! the old one is forgotten. Agent and mysqld follow the mounted files.
+//! CA rotation without a restart (clustering.md, section 14): trust both CAs, replace the
+//! certificate, then remove the old CA. The agent and mysqld reload the mounted files.
 
 use std::{
     fs,

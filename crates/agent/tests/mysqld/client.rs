@@ -1,5 +1,4 @@
-//! `katazuke agent mysql`, with a program in the place of the client that tells what
-//! it was given, and with the real one.
+//! Tests `katazuke agent mysql` with the real client and with a stub that prints its input.
 
 use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
@@ -73,7 +72,7 @@ fn an_image_without_a_client_is_told_by_its_own_exit_code() {
         .unwrap();
     assert_eq!(told.status.code(), Some(i32::from(wire::NO_CLIENT)));
     let said = String::from_utf8(told.stderr).unwrap();
-    assert_eq!(said, "the image of mysqld has no no-such-client\n");
+    assert_eq!(said, "the MySQL image has no no-such-client\n");
 }
 
 /// The password of the tier has a quote and a backslash in it.

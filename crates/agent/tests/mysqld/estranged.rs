@@ -1,5 +1,4 @@
-//! Settings that are anybody's to choose, and change what statements mean: the agent's own
-//! mean the same under all of them.
+//! The agent's SQL works under user settings that change the semantics of statements.
 
 use crate::fence_at_source::locked_out;
 use crate::tier::Cluster;
@@ -47,7 +46,7 @@ async fn nobody_counts_as_locked_out_where_connections_cannot_be_seen() {
     let reply = cluster.order_for(0, &[], Act::Peers).await;
     let answer = format!("{:?}", reply.outcome);
     assert!(
-        answer.contains("nobody can tell who is connected"),
+        answer.contains("performance_schema does not list all connections"),
         "{answer}"
     );
 }

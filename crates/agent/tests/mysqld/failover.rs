@@ -1,4 +1,4 @@
-//! What is left of acknowledged writes when a primary dies, stops or is cut off.
+//! Acknowledged writes survive when the primary crashes, hangs or is disconnected.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! What a game day may ask of an agent, and who may ask.
+//! Game day fault injection in the agent, and its authorization.
 
 use std::{fs, path::PathBuf, sync::Arc, time::Instant};
 
@@ -256,9 +256,15 @@ async fn a_full_volume_is_emptied_whoever_is_left_to_do_it() {
     let free = 100 * disk.free_bytes / volume_bytes;
     let percent = u8::try_from(100 - free + 1).unwrap();
     let shared = is_not_filled(&cluster, &client, &server, [100, volume_bytes / 3]).await;
-    assert!(shared.contains("others seem to live there"), "{shared}");
+    assert!(
+        shared.contains("may be shared with other workloads"),
+        "{shared}"
+    );
     let full_already = is_not_filled(&cluster, &client, &server, [1, volume_bytes]).await;
-    assert!(full_already.contains("full already"), "{full_already}");
+    assert!(
+        full_already.contains("already more than 1% full"),
+        "{full_already}"
+    );
     let fault = |seconds| Fault::Fill {
         seconds,
         percent,

@@ -1,5 +1,5 @@
-//! R5 at the source (facts 22 and 24): a member that leaves is locked out by the
-//! living primary, and stays out until its own agent says that it is harmless.
+//! The primary fences a removed replica by locking its replication account until the replica has
+//! disabled acknowledgements (R5, facts 22 and 24).
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -17,7 +17,7 @@ fn running(state: AgentState) -> Server {
     }
 }
 
-/// Its receiver was refused because its account is locked; its ACKs are still on.
+/// Whether the receiver was rejected because its account is locked.
 pub(crate) fn locked_out(server: &Server) -> bool {
     server.replication.as_ref().is_some_and(|r| {
         let error = r.receiver_error.as_deref().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! What an agent says of a volume on which a write does not become durable.
+//! Fsync latency reporting when a write to the data volume hangs.
 
 use std::fs::{self, File};
 

@@ -1,4 +1,4 @@
-//! The start gate, accounts and certificates.
+//! mysqld startup, volume scanning and account security.
 
 use crate::tier::{Cluster, uuid_of};
 use mysql_async::prelude::Queryable;

@@ -1,5 +1,4 @@
-//! What an acknowledgement proves, changed on a running server and kept by every
-//! boot (section 3).
+//! Durability levels change at run time and persist across restarts (clustering.md, section 3).
 
 use crate::tier::Cluster;
 use mysql_async::prelude::Queryable;

@@ -1,4 +1,4 @@
-//! What the agent passes on of a real mysqld's logs, and how it is told to log more.
+//! Forwarding of mysqld's logs, and changing the log filter at run time.
 
 use std::{
     io::{Read, Write},
@@ -193,12 +193,12 @@ async fn the_filter_is_changed_at_a_socket_of_the_agent_alone() {
     assert!(ask("PUT", body).contains("debug, for another"));
     // Asked from its first moment on, mysqld takes a while to answer: that is told at this level.
     cluster.bootstrap().await;
-    let is_debug = |line: &Value| line["message"] == "mysqld does not answer yet";
+    let is_debug = |line: &Value| line["message"] == "mysqld is not accepting connections yet";
     until(&cluster, 1, is_debug).await;
     let body = r#"{"filter":"debug","seconds":1}"#;
     assert!(ask("PUT", body).contains("debug, for another"));
     until(&cluster, 1, |line| {
-        line["message"] == "the log's filter is as usual again"
+        line["message"] == "restored the log filter"
     })
     .await;
     assert!(ask("GET", "").ends_with("\r\n\r\ninfo\n"));

@@ -1,5 +1,5 @@
-//! The agent with real mysqld processes on loopback. One program, so that whoever waits
-//! leaves the processors to the others.
+//! Tests the agent with real mysqld processes on loopback. All tests share one binary so that they
+//! run concurrently.
 
 #![allow(
     clippy::unwrap_used,

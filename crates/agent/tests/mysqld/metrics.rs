@@ -1,4 +1,4 @@
-//! What Prometheus is told of a real mysqld, also while it hangs.
+//! Prometheus metrics of a real mysqld, including while it hangs.
 
 use std::time::{Duration, Instant};
 
@@ -146,8 +146,8 @@ async fn a_scrape_is_answered_while_commits_wait_and_while_mysqld_does_nothing_a
     until_scraped(&cluster.instances[0], "mysql_up", 1.0).await;
 }
 
-/// While mysqld believes that an acker is attached, its agent writes to end waits,
-/// on connections of its own.
+/// Waits until no semi-sync replica is connected. Before that, the agent may open extra connections
+/// to unblock waiting commits.
 pub(crate) async fn until_no_acker_is_attached(hand: &mut Conn) {
     let begun = Instant::now();
     let statement = "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_clients'";

@@ -1,5 +1,4 @@
-//! Somebody has the primary itself follow a server of their own, to move its data into
-//! the cluster.
+//! Migrating data into the cluster by making the primary replicate from an external source.
 
 use std::time::Duration;
 

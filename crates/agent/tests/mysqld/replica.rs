@@ -1,4 +1,4 @@
-//! What a replica does with what it received.
+//! Relay logs and the replication applier on replicas.
 
 use std::{
     ffi::OsStr,

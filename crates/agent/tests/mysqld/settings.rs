@@ -1,4 +1,4 @@
-//! Forced settings that somebody changes on a running server (section 15).
+//! Drift of enforced MySQL variables, and config validation (clustering.md, section 15).
 
 use crate::tier::Cluster;
 use mysql_async::prelude::Queryable;
@@ -217,7 +217,10 @@ async fn settings_are_looked_at_without_a_restart() {
         ("sql_mode = NOPE", "NOPE"),
         ("innodb_buffer_pool_size = 12Q", "12Q"),
         ("innodb_flush_method = NOPE", "innodb-flush-method"),
-        ("lower_case_table_names = 1", "the data was made with"),
+        (
+            "lower_case_table_names = 1",
+            "the data directory was initialized with",
+        ),
         (
             "server_uuid = 6ea42a78-0000-0000-0000-000000000000",
             "unknown variable",
@@ -233,7 +236,7 @@ async fn settings_are_looked_at_without_a_restart() {
         ),
         (
             "innodb_data_file_path = ibdata1:50M;ibdata2:50M:autoextend",
-            "the data was made with",
+            "the data directory was initialized with",
         ),
     ] {
         let refused = tried(&cluster, bad).await.expect(bad);

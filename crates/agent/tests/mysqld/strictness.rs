@@ -1,5 +1,5 @@
-//! Whose acknowledgements count, and how many of them: only instances' and k, whatever
-//! people do on the servers (section 16e).
+//! Commits require k acknowledgements from cluster instances, despite external replicas and manual
+//! changes (clustering.md, section 16e).
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! How a primary hands over or ends on purpose.
+//! Switchover and planned shutdown of a primary.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,5 @@
-//! A former primary's tail is cut off its binlog, and it returns with its data.
+//! A former primary rolls back unacknowledged transactions by truncating its binlog, and rejoins
+//! without a clone.
 
 use std::{
     fs,
@@ -200,7 +201,7 @@ async fn it_goes_when_it_is_old_enough(stuck: &Stuck) {
     for (act, why) in [
         (
             drop(&archive.name, &archive.gtids, 86_400),
-            "old by the clock here",
+            "old according to the agent's clock",
         ),
         (drop(&archive.name, &stuck.kept, 0), "holds"),
     ] {
@@ -229,7 +230,7 @@ async fn a_tail_that_was_recovered_or_shut_down_with_is_not_cut_off() {
     };
     assert!(!former.in_use && last.in_use && former.gtids.contains(&stuck.tail));
     let reply = stuck.trim().await;
-    assert!(refused(&reply.outcome).contains("is not in its last binlog alone"));
+    assert!(refused(&reply.outcome).contains("is not confined to the last binlog"));
     assert_eq!(on_disk(&reply.state).undo, None, "nothing was begun");
     assert_eq!(reply.state.archives, []);
     assert!(on_disk(&reply.state).binlog.contains(&stuck.tail));
@@ -280,17 +281,21 @@ async fn what_the_engine_had_committed_is_seen_after_the_boot_and_never_served()
         .await;
     let undo = on_disk(&state).undo.unwrap();
     assert!(
-        undo.why.contains("the engine had committed"),
+        undo.why.contains("InnoDB had already committed"),
         "{}",
         undo.why
     );
     assert_eq!(state.archives[0].gtids.count(), 5);
     // The volume has another uuid by now; an order is for the server that is undone or that one.
     let uuid = uuid_of(&state);
-    for act in [act, Act::Boot, Act::Resume] {
+    for (act, expected) in [
+        (act, "already being discarded"),
+        (Act::Boot, "a transaction rollback"),
+        (Act::Resume, "a transaction rollback"),
+    ] {
         let reply = cluster.order_as(0, uuid, cluster.stamp(), act).await;
         assert!(
-            refused(&reply.outcome).contains("undo"),
+            refused(&reply.outcome).contains(expected),
             "{:?}",
             reply.outcome
         );

@@ -1,6 +1,5 @@
-//! A status that is lost, or restored from an older copy, while the cluster runs:
-//! nothing is done on it, and by the command in `status.why` the record goes on
-//! from what the agents know of it (R4).
+//! When the status of a running cluster is lost or restored from an older copy, the operator takes
+//! no action. The command in `status.why` rebuilds the HA record from the agents' state (R4).
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
-//! Archived tails: in the status while they are there, told when they come and
-//! when they go, and gone when they are old enough.
+//! Status, events and expiry for archives of rolled-back transactions.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -62,7 +61,7 @@ async fn an_archive_is_in_the_status_told_once_and_nothing_is_written_while_it_l
     let [note] = told.as_slice() else {
         panic!("{told:?}")
     };
-    let read = format!("kubectl katazuke tail show shop shop-1 {A}-7 --namespace ");
+    let read = format!("kubectl katazuke rolled-back show shop shop-1 {A}-7 --namespace ");
     assert!(
         note.contains(&format!("{A}:7")) && note.contains(&read),
         "{note}"
@@ -109,7 +108,8 @@ async fn archives_that_are_old_enough_are_dropped_one_after_the_other_and_that_i
     let told = told_of_cluster(&scene, "TailDropped");
     assert_eq!(told.len(), 2, "{told:?}");
     for (note, number) in told.iter().zip([1, 2]) {
-        let what = format!("archive {A}-{number}, which held {A}:{number}, was dropped");
+        let what =
+            format!("Archive {A}-{number} of rolled-back transactions {A}:{number} was deleted");
         assert!(note.contains(&what), "{note}");
     }
 }
@@ -135,5 +135,8 @@ async fn archives_of_any_age_stay_for_ever_where_the_spec_says_so() {
         .await;
     scene.pass(SETTLES).await;
     let told = told_of_cluster(&scene, "TailDropped");
-    assert!(told.len() == 1 && told[0].contains("by hand"), "{told:?}");
+    assert!(
+        told.len() == 1 && told[0].contains("deleted manually"),
+        "{told:?}"
+    );
 }

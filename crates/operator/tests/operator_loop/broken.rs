@@ -1,5 +1,5 @@
-//! An operator that a game day breaks itself, while it has a Pod to make anew: clients do
-//! not notice, and afterwards all is as before.
+//! Game day faults injected into the operator while it recreates a Pod. Clients are unaffected and
+//! the cluster recovers.
 
 use std::time::Duration;
 
@@ -155,7 +155,7 @@ async fn another_cluster_that_loses_its_primary_has_its_operator_back_at_once() 
     scene.stage("mall", |stage| stage.kill_mysqld(former));
     let is_refused = |scene: &Scene| {
         let why = told(scene).unwilling;
-        why.is_some_and(|why| why.starts_with("db/mall is "))
+        why.is_some_and(|why| why.starts_with("MySQLCluster db/mall is "))
     };
     let soon = Duration::from_secs(10);
     scene.until("it says why it ends", soon, is_refused).await;

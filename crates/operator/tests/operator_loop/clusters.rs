@@ -1,4 +1,4 @@
-//! Whole clusters in virtual time: what is written, and what is not.
+//! Cluster lifecycle tests that check the operator's API writes, and shared test helpers.
 
 use std::time::Duration;
 
@@ -10,9 +10,9 @@ use crate::fake::scene::{NAMESPACE, Scene};
 use crate::fake::world::World;
 
 pub(crate) const LONG: Duration = Duration::from_mins(2);
-/// Sentences settle.
+/// Time for status messages to stabilize.
 pub(crate) const SETTLES: Duration = Duration::from_secs(12);
-/// Longer than any timer that would write by mistake.
+/// Longer than any timer that could cause a spurious write.
 pub(crate) const REST: Duration = Duration::from_secs(130);
 
 pub(crate) async fn begin(scene: &Scene, name: &str, replicas: u32) -> Life {
@@ -33,7 +33,7 @@ pub(crate) fn uids(scene: &Scene, plural: &str) -> Vec<Value> {
     all.iter().map(|o| o["metadata"]["uid"].clone()).collect()
 }
 
-/// Sentences settle; from then on nothing is written and nothing told.
+/// Lets the status stabilize, then asserts that no writes or events follow.
 pub(crate) async fn is_quiet(scene: &Scene) {
     scene.pass(SETTLES).await;
     let before = scene.api.writes_and_events().len();
@@ -161,7 +161,9 @@ async fn a_damaged_record_of_one_cluster_is_said_and_stops_no_other() {
     let status = scene.status("bad");
     let why = status["why"].as_str().unwrap();
     assert!(
-        why.starts_with("status.ha.watermark cannot be read: ") && why.contains("Nothing is done"),
+        why.starts_with(
+            "The HA record is invalid, so automatic failover and recovery are suspended"
+        ) && why.contains("failed to parse status.ha.watermark: "),
         "{why}"
     );
     assert_eq!(status["ha"]["watermark"], "torn", "what is there stays");
@@ -328,16 +330,18 @@ async fn a_pull_secret_that_does_not_exist_is_named_and_holds_nothing_back() {
     let named = |scene: &Scene| said(scene)["reason"] == "SecretMissing";
     scene.until("the Secret is named", LONG, named).await;
     let message = said(&scene)["message"].as_str().unwrap().to_owned();
-    let wanted = "Secret registry, which does not exist in namespace db";
+    let wanted = "Secret registry, referenced by spec.podTemplate.imagePullSecrets, does not exist in \
+         namespace db";
     assert!(message.contains(wanted), "{message}");
 }
 
-/// What events with this reason say, whatever they are about.
+/// Returns the messages of all events with this reason.
 pub(crate) fn told(scene: &Scene, reason: &str) -> Vec<String> {
     notes(scene, |event| event["reason"] == reason)
 }
 
-/// The same of the cluster alone: what is about an instance is told of its Pod as well.
+/// Returns the messages of MySQLCluster events with this reason. This excludes the copies that are
+/// published on Pods.
 pub(crate) fn told_of_cluster(scene: &Scene, reason: &str) -> Vec<String> {
     notes(scene, |event| {
         event["reason"] == reason && event["regarding"]["kind"] == "MySQLCluster"

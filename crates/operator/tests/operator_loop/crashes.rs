@@ -1,10 +1,9 @@
-//! A crash before and after every external call of the operator, enumerated:
-//! the call never arrives, or it is done and its answer is never seen. The next
-//! life must bring about what a life without a crash does: the same objects,
-//! each made and deleted as often, and then no more writes.
+//! Crashes the operator before and after each external call, so that either the request or the
+//! response is lost. After a restart the result must match a run without a crash: the same objects,
+//! the same create and delete counts, and no further writes.
 //!
-//! `KATAZUKE_CRASHES` is the number of calls sampled per scenario, or `all`
-//! (`cargo xtask crashes`). The default is one call.
+//! `KATAZUKE_CRASHES` is the number of calls sampled per scenario, or `all` (`cargo xtask
+//! crashes`). The default is one call.
 
 mod game_days;
 mod scaling;
@@ -23,27 +22,27 @@ use crate::fake::scene::{Picture, Scene};
 
 /// A run that has not ended after this time has not converged.
 const LONGEST: Duration = Duration::from_mins(4);
-/// Sentences and links may settle for this long.
+/// Time for status messages and agent connections to stabilize.
 const SETTLES: Duration = Duration::from_secs(12);
-/// Then nothing is written for so long.
+/// How long the operator must then stay idle.
 const QUIET: Duration = Duration::from_secs(20);
-/// A look at the whole scene costs as much as the operator's own work of this time.
+/// Polling is infrequent because checking all objects is expensive.
 const STEP: Duration = Duration::from_secs(1);
 
-/// What is done, and how one knows that it is over.
+/// A trigger and its completion condition.
 struct Story {
     name: &'static str,
     replicas: u32,
-    /// Begins with a Healthy cluster.
+    /// Whether to start from a Healthy cluster.
     healthy: bool,
-    /// Which has this primary.
+    /// The primary of that cluster.
     primary: Option<u32>,
     spec: Value,
     begin: fn(&Scene),
     is_over: fn(&Scene) -> bool,
 }
 
-/// What a run led to.
+/// The state after a run.
 #[derive(Debug, PartialEq)]
 struct End {
     objects: BTreeMap<String, Value>,
@@ -53,7 +52,7 @@ struct End {
 
 struct Run {
     end: Result<End, String>,
-    /// Calls of the first life since the story began.
+    /// Calls made by the first operator process after the trigger.
     calls: Vec<String>,
 }
 
@@ -72,7 +71,7 @@ fn is_healthy(scene: &Scene) -> bool {
     scene.is_healthy("shop")
 }
 
-/// A Healthy cluster, as a picture to begin from.
+/// Builds the Healthy cluster from which each run starts.
 async fn healthy(story: &Story) -> Picture {
     let scene = Scene::new(1, &[("shop", story.replicas)]);
     scene.create_cluster("shop", "uid-of-shop", &story.spec);
@@ -112,7 +111,7 @@ async fn run(story: &Story, from: Option<&Picture>, crash: Option<(usize, Side)>
     Run { end, calls }
 }
 
-/// To the end of the story, with a new life for one that ends.
+/// Runs the scenario to completion, restarting the operator if it crashes.
 async fn follow(story: &Story, scene: &Scene, life: &mut Life) -> Result<End, String> {
     let begun = Instant::now();
     let mut over: Option<Instant> = None;
@@ -176,8 +175,7 @@ fn end(scene: &Scene) -> End {
     }
 }
 
-/// Without what differs between two lives by nature: uids, versions, times,
-/// keys, and which instance has which role.
+/// Removes fields that vary between runs: UIDs, versions, timestamps, keys and roles.
 fn lasting(object: &Value) -> Value {
     let mut object = object.clone();
     let metadata = object["metadata"].as_object_mut().unwrap();
@@ -234,7 +232,7 @@ fn taken(calls: usize, story: &str) -> Vec<usize> {
     (first..calls).step_by(apart).collect()
 }
 
-/// Everything about one story.
+/// Crashes the scenario at each selected call and compares the result with a reference run.
 async fn enumerate(story: Story) {
     let picture = match story.healthy {
         true => Some(healthy(&story).await),

@@ -1,5 +1,5 @@
-//! A definition of MySQLCluster that is older than the operator, and a policy that rewrites
-//! the record: nothing rests on a record that is not stored whole.
+//! The operator does not act on an HA record that an outdated CRD or an admission policy would
+//! alter.
 
 use std::time::Duration;
 
@@ -63,7 +63,11 @@ async fn a_record_that_would_lose_a_field_is_not_written_and_what_to_apply_is_sa
     scene.pass(SETTLES).await;
     let record = scene.status("shop")["ha"].clone();
     define(&scene, Some("transition"));
-    waits_because(&scene, &["status.ha.transition:", "deploy/00-crd.yaml"]).await;
+    waits_because(
+        &scene,
+        &["lacks status.ha.transition, so", "deploy/00-crd.yaml"],
+    )
+    .await;
     assert_eq!(scene.status("shop")["ha"], record);
     let counted = r#"errors_total{step="act",reason="WriteRecord"}"#;
     assert!(life.metrics.text().contains(counted));
@@ -86,7 +90,7 @@ async fn a_policy_that_rewrites_the_record_is_told_and_not_fought_without_a_paus
             }
         });
     });
-    waits_because(&scene, &["admission webhook or policy rewrites status.ha"]).await;
+    waits_because(&scene, &["admission webhook or policy modified status.ha"]).await;
     scene.api.with(|store| store.admission = None);
     hands_over(&scene).await;
 }

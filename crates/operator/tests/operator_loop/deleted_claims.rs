@@ -1,5 +1,5 @@
-//! Claims that somebody deletes while Pods use them: Kubernetes waits for the last Pod,
-//! and no Pod of ours is that one before others hold everything.
+//! A terminating PVC exists only while its Pod does, so the operator keeps the Pod until other
+//! instances have all its data.
 
 use serde_json::{Value, json};
 

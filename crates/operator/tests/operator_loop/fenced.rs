@@ -1,5 +1,4 @@
-//! An instance that a person keeps out of service: it is stopped, what is its own
-//! stays, and it comes back when the person says so.
+//! A manually fenced instance stops, keeps its Pod and PVC, and rejoins when unfenced.
 
 use serde_json::{Value, json};
 

@@ -1,6 +1,5 @@
-//! Who may break a cluster on a game day: nobody, unless the operator's flag and the
-//! cluster's spec both say so; and nobody any more when one of them is taken back. No
-//! Pod is touched by either.
+//! Game day certificates exist only while both the operator flag and the cluster spec allow game
+//! days. Changing either leaves Pods untouched.
 
 use serde_json::{Value, json};
 
@@ -87,8 +86,9 @@ async fn an_operator_without_the_flag_takes_everything_back_and_says_so() {
     scene.until("that is said", LONG, refused).await;
     assert_eq!(
         said(&scene)["message"],
-        "spec.gameDays allows blast class 2, but no game day can break this cluster: the operator was not started for them. \
-         Remove spec.gameDays, or: kubectl --namespace katazuke-system set env deployment/katazuke-operator KATAZUKE_GAME_DAYS=true"
+        "Game days cannot run: spec.gameDays allows faults up to blast class 2, but game days \
+         are disabled in the operator. Remove spec.gameDays, or enable them: kubectl --namespace \
+         katazuke-system set env deployment/katazuke-operator KATAZUKE_GAME_DAYS=true"
     );
     assert!(scene.is_healthy("shop"));
     is_quiet(&scene).await;
@@ -104,7 +104,7 @@ async fn a_certificate_that_somebody_else_puts_back_is_taken_out_again() {
     let heard = |scene: &Scene| {
         let all = told(scene, "FieldPutBack");
         all.iter()
-            .any(|note| note.contains("Secret shop-tls-1: .data.gameday.crt"))
+            .any(|note| note.contains(".data.gameday.crt of Secret shop-tls-1"))
     };
     scene.until("that is told", LONG, heard).await;
     is_quiet(&scene).await;

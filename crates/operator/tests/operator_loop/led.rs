@@ -1,5 +1,5 @@
-//! Where the Service in front of the primary leads, when Kubernetes' own controller does
-//! not follow the label: here there is none.
+//! The fallback EndpointSlice routes to the primary while the Kubernetes EndpointSlice controller
+//! is not running.
 
 use std::time::Duration;
 

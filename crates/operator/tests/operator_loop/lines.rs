@@ -1,4 +1,4 @@
-//! What is logged of a pass says whose it is, and so does what is told of it.
+//! Log lines for reconciliation passes and events identify their cluster and pass.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +21,7 @@ async fn every_line_of_a_pass_and_every_event_can_be_found_by_cluster_and_pass()
     let lines = log::lines();
 
     let mut records = BTreeMap::new();
-    for line in said(&lines, "judged") {
+    for line in said(&lines, "cluster state evaluated") {
         for (field, value) in [
             ("namespace", NAMESPACE),
             ("cluster", "shop"),
@@ -40,7 +40,7 @@ async fn every_line_of_a_pass_and_every_event_can_be_found_by_cluster_and_pass()
 
     let mut told = BTreeSet::new();
     let mut tasks = BTreeMap::new();
-    for line in said(&lines, "told") {
+    for line in said(&lines, "event published") {
         assert_eq!(
             (&line["namespace"], &line["cluster"]),
             (&NAMESPACE.into(), &"shop".into())
@@ -88,7 +88,9 @@ async fn a_label_that_is_put_back_is_told_in_a_pass_of_its_own() {
     let told = |scene: &Scene| scene.api.all("events").iter().any(is_it);
     scene.until("it is told", LONG, told).await;
     let lines = log::lines();
-    let line = said(&lines, "told").find(|line| is_it(line)).unwrap();
+    let line = said(&lines, "event published")
+        .find(|line| is_it(line))
+        .unwrap();
     for (field, value) in [
         ("namespace", NAMESPACE),
         ("cluster", "shop"),

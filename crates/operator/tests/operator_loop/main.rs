@@ -1,6 +1,5 @@
-//! The real loop over a fake API server and the model's clusters: what it does,
-//! what it must not do, and what becomes of it when it dies, or when the API
-//! server does not behave.
+//! Runs the real operator against a fake API server and simulated clusters, including operator
+//! crashes and API server faults.
 
 #![allow(
     clippy::unwrap_used,

@@ -1,4 +1,4 @@
-//! What Prometheus can tell afterwards of what happened to a cluster.
+//! The operator's per-cluster Prometheus metrics.
 
 use serde_json::{Value, json};
 

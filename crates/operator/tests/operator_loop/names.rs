@@ -1,6 +1,4 @@
-//! Clusters of one namespace whose objects would have the same name, a switchover that
-//! nobody can read, a Pod without its mark, a namespace that ends: nothing is taken from
-//! another cluster, nothing is guessed, and nothing is written in vain.
+//! Name conflicts between clusters, malformed or missing annotations, and terminating namespaces.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -48,8 +46,9 @@ async fn the_later_one_makes_nothing(first: &str, later: &str, shared: &str) {
     let refused = |scene: &Scene| scene.condition(later, "Reconciled")["reason"] == "NameTaken";
     scene.until("the name is refused", LONG, refused).await;
     let said = format!(
-        "Service {shared} is taken by MySQLCluster {first}, and MySQLCluster {later} needs that name: \
-         nothing of it is made. Delete MySQLCluster {later} and create it under another name"
+        "MySQLCluster {later} needs Service {shared}, but MySQLCluster {first} already uses \
+         that name. The cluster cannot be provisioned. Delete MySQLCluster {later} and recreate \
+         it with a different name"
     );
     assert_eq!(scene.condition(later, "Reconciled")["message"], said);
     is_quiet(&scene).await;

@@ -1,5 +1,4 @@
-//! Others at work on our objects: what is put back, what is left to them, what is
-//! told, and that nobody is fought.
+//! External changes to owned objects are reverted or accepted, and reported, without update loops.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! A Secret `<cluster>-app` that was there before the cluster: it is used as it is.
+//! A user-provided `<cluster>-app` Secret is used with its credentials unchanged.
 
 use k8s_openapi::ByteString;
 use serde_json::{Value, json};
@@ -79,12 +79,14 @@ async fn a_secret_that_was_there_first_and_will_not_do_is_told_with_what_to_writ
         (
             72,
             vec![("user", "web")],
-            "Secret shop-app was there before this cluster and has no password, database: add them",
+            "User-provided Secret shop-app is missing keys (password, database), so the \
+             cluster's Pods cannot start. Add them",
         ),
         (
             73,
             vec![("user", "root"), ("password", "p"), ("database", "d")],
-            "Secret shop-app: user is root, an account of the server itself; correct it there",
+            "Secret shop-app is invalid: user is root, a reserved account name. The \
+             application's MySQL account is created from this Secret; correct the value",
         ),
     ] {
         let scene = Scene::new(seed, &[("shop", 1)]);

@@ -1,5 +1,4 @@
-//! `spec.paused`: people work on what belongs to the cluster, and nobody undoes it. Only
-//! Secrets are kept up to date.
+//! With `spec.paused`, the operator reconciles only Secrets and does not revert manual changes.
 
 use serde_json::{Value, json};
 

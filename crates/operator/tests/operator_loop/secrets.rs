@@ -1,5 +1,4 @@
-//! Secrets that somebody damages, and objects whose owner somebody takes away: what
-//! is put back, what is said, and that no instance is lost sight of meanwhile.
+//! Repair of damaged Secrets and removed owner references. Agents stay reachable throughout.
 
 use std::time::Duration;
 
@@ -144,7 +143,7 @@ async fn a_pod_that_an_orphaning_deletion_left_stays_while_its_claim_is_being_de
     scene.until("that is told", LONG, said).await;
     let message = scene.condition("shop", "Reconciled")["message"].to_string();
     assert!(
-        message.contains("somebody deleted data-shop-1-0"),
+        message.contains("its PVC data-shop-1-0 is terminating"),
         "{message}"
     );
     scene.pass(SETTLES).await;
@@ -238,7 +237,7 @@ async fn an_emptied_application_secret_is_filled_as_far_as_it_is_known_and_else_
     let names = |scene: &Scene| {
         let said = said(scene);
         let said = said.as_str().unwrap_or_default();
-        said.contains("Secret shop-app has no user, password, database")
+        said.contains("Secret shop-app is missing keys (user, password, database)")
     };
     scene.until("the keys are named", LONG, names).await;
     let now = data(&scene);
@@ -258,7 +257,7 @@ async fn another_authority_than_the_one_that_clients_trust_is_told() {
         secret["data"] = json!({"tls.crt": "", "tls.key": ""});
     });
     let _next = Life::begin(&scene, "operator-b", 0);
-    let words = ["Secret shop-app", "need it anew"];
+    let words = ["Secret shop-app", "must reload it"];
     let said = |scene: &Scene| heard(scene, "CertificateRenewed", &words);
     scene.until("that is told", LONG, said).await;
 }

@@ -1,4 +1,4 @@
-//! Settings that mysqld would not start with: it is asked before anything is restarted.
+//! mysqld validates `spec.config` before the operator restarts any instance.
 
 use std::time::Duration;
 
@@ -175,7 +175,7 @@ async fn settings_that_cannot_be_written_restart_nobody_before_they_are() {
 
 fn they_wait(scene: &Scene) -> bool {
     let why = scene.status("shop")["why"].to_string();
-    why.contains("spec.config waits: ConfigMap shop-config")
+    why.contains("ConfigMap shop-config does not contain the new spec.config yet")
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,6 +1,5 @@
-//! An operator that starts over an API server that lags: it sees a cluster of
-//! the same name that is gone, its deletion, its Pods. Nothing of the present
-//! one may be deleted for that.
+//! A lagging API server shows the operator outdated objects, such as a deleted cluster with the
+//! same name. This must not cause deletions in the current cluster.
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
-//! An API server that conflicts, refuses, loses answers, hangs, forgets its
-//! watches and shows old lists, and operators that come and go, by seed. While
-//! it lasts nothing is broken or deleted; afterwards the cluster is Healthy and
-//! nothing is written. `KATAZUKE_STORMS=<first>..<end>` runs other seeds.
+//! Seeded fault storms: API conflicts, errors, lost responses, hangs, broken watches, stale lists
+//! and operator restarts. No invariant may be violated and no Pod or PVC deleted. Afterwards the
+//! cluster must be Healthy and the operator idle. `KATAZUKE_STORMS=<first>..<end>` selects the
+//! seeds.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What Kubernetes says in events and in no status reaches whoever reads the cluster's.
+//! The cluster status includes failure reasons that Kubernetes reports only in Events.
 
 use serde_json::{Value, json};
 
@@ -49,7 +49,7 @@ async fn why_a_volume_is_not_made_is_said_as_long_as_it_is_not() {
     tell(&scene, &"uid-of-another".into(), "nothing of ours");
     let uid = claim(&scene).unwrap()["metadata"]["uid"].clone();
     tell(&scene, &uid, "no space left");
-    let said = format!("shop-0: claim {CLAIM} without a storage class is not bound: no space left");
+    let said = format!("shop-0: PVC {CLAIM} without a storage class is not bound: no space left");
     scene
         .until("it is said", LONG, |scene| says(scene, &said))
         .await;

@@ -1,5 +1,5 @@
-//! Sizes that Kubernetes refuses, and volumes that nobody uses: what becomes of the data
-//! waits for no size.
+//! PVC expansion, retention and deletion. A rejected expansion does not delay a change of deletion
+//! policy.
 
 use fake_api::fault::Fault;
 use manifests::labels::{KEPT_BECAUSE, KEPT_SINCE};
@@ -41,7 +41,7 @@ async fn a_policy_reaches_the_volumes_whose_new_size_is_refused() {
     let _life = begin(&scene, "shop", 2).await;
     set(&scene, &json!({"deletion": {"policy": "Delete"}}));
     let says = |scene: &Scene, what: &str| scene.status("shop")["onDeletion"] == what;
-    let goes = "the data is deleted: data-shop-0-0, data-shop-1-0";
+    let goes = "The data will be deleted: data-shop-0-0, data-shop-1-0.";
     scene
         .until("the data goes", LONG, |scene| says(scene, goes))
         .await;
@@ -53,7 +53,8 @@ async fn a_policy_reaches_the_volumes_whose_new_size_is_refused() {
 
     let policy = json!({"policy": "Retain", "protection": true});
     set(&scene, &json!({"deletion": policy}));
-    let stays = "refused, since spec.deletion.protection is true; without it the data stays: data-shop-0-0, data-shop-1-0";
+    let stays = "Deletion is blocked by spec.deletion.protection. Without protection: The data will be \
+         retained: data-shop-0-0, data-shop-1-0.";
     scene
         .until("the data stays", LONG, |scene| says(scene, stays))
         .await;
@@ -80,7 +81,7 @@ async fn what_a_deletion_takes_along_is_what_the_claims_say() {
         let said = scene.status("shop")["onDeletion"].to_string();
         said.contains(what)
     };
-    let goes = "the data is deleted: data-shop-0-0";
+    let goes = "The data will be deleted: data-shop-0-0";
     scene
         .until("the data goes", LONG, |scene| says(scene, goes))
         .await;
@@ -88,7 +89,8 @@ async fn what_a_deletion_takes_along_is_what_the_claims_say() {
         (call.writes() && call.plural == CLAIMS).then_some(Fault::Refuse(403))
     })));
     set(&scene, &json!({"deletion": {"policy": "Retain"}}));
-    let though = "data-shop-0-0, though spec.deletion.policy is Retain";
+    let though =
+        "data-shop-0-0. The cluster still owns these PVCs although spec.deletion.policy is Retain";
     scene
         .until("it still goes", LONG, |scene| says(scene, though))
         .await;
@@ -120,7 +122,8 @@ async fn only_volumes_in_use_grow_and_a_new_one_is_as_large_as_the_primarys() {
     let said = scene.condition("shop", "Reconciled");
     assert_eq!(said["reason"], "VolumesLarger");
     let message = said["message"].as_str().unwrap();
-    let wanted = "spec.storage.size is 2Gi, and a volume cannot shrink: data-shop-0-0 has 9Gi, data-shop-2-0 has 9Gi";
+    let wanted = "PVCs cannot shrink to spec.storage.size (2Gi) and keep their size: data-shop-0-0 has \
+         9Gi, data-shop-2-0 has 9Gi";
     assert!(message.starts_with(wanted), "{message}");
     assert_eq!(size(&scene, "data-shop-1-0"), "2Gi", "in use again");
 }
@@ -195,7 +198,9 @@ async fn a_volume_that_was_replaced_goes_after_its_time_whoever_leads_and_unless
     assert_eq!(scene.api.all(CLAIMS).len(), 3);
     let told = told_of_cluster(&scene, "VolumeGivenUp");
     let wanted = format!(
-        "{old} is to be deleted: it was replaced by generation 1, and was kept for 30d (the longer of keepOldVolumeFor and keepArchiveFor in spec.rebuild)"
+        "PVC {old} will be deleted: it was replaced by generation 1, and its retention period \
+         of 30d has expired (the longer of keepOldVolumeFor and keepArchiveFor in \
+         spec.rebuild)."
     );
     assert_eq!(told, [wanted]);
     assert_eq!(scene.violation(), None);

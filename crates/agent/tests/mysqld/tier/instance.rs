@@ -1,5 +1,4 @@
-//! One agent process with its directories and ports. Kills what it started,
-//! and nothing else.
+//! An agent process with its directories and ports. Dropping it kills the processes it started.
 
 use std::{
     fs,
@@ -39,9 +38,9 @@ pub struct Instance {
     pub mysql_port: u16,
     pub agent_port: u16,
     pub probe_port: u16,
-    /// What the orders to it say.
+    /// The durability level sent with commands.
     pub acknowledge: wire::Acknowledge,
-    /// Which volume it has.
+    /// The volume generation.
     pub generation: u32,
     /// A user id without an entry in passwd, for the agent and mysqld.
     pub uid: Option<u32>,
@@ -50,9 +49,8 @@ pub struct Instance {
     pub operator: Arc<ClientConfig>,
 }
 
-/// A port that nobody listens on, below those that the kernel gives to outgoing
-/// connections: one of those may be taken again before mysqld binds it, and
-/// while it is restarted.
+/// Finds a free port below the ephemeral range. An outgoing connection could take an ephemeral port
+/// before mysqld binds it, or during a restart.
 fn free_port() -> u16 {
     static TAKEN: AtomicU16 = AtomicU16::new(0);
     // Far from those of tests that were started together with this one.
@@ -69,15 +67,15 @@ fn free_port() -> u16 {
 const FIRST_PORT: u16 = 20_000;
 const PORTS: u16 = 12_000;
 
-/// Who runs it.
+/// The OS user that runs mysqld.
 #[derive(Clone, Copy)]
 enum User {
     Root,
     Other,
 }
 
-/// The root file system where every user can read it: as it is, or as a tree of
-/// links below the instance, for a cache is often its owner's alone.
+/// Returns a world-readable path to the MySQL root file system, hard-linking or copying it if it is
+/// in a private directory.
 fn within_reach(root: &Path, beside: &Path) -> PathBuf {
     let is_open = |path: &Path| {
         let mode = fs::metadata(path).unwrap().permissions().mode();
@@ -101,7 +99,7 @@ fn within_reach(root: &Path, beside: &Path) -> PathBuf {
     panic!("{} was not copied to {}", root.display(), linked.display());
 }
 
-/// A program that starts mysqld out of the root file system it was installed in.
+/// Writes a script that runs mysqld from its root file system and creates the test accounts.
 fn mysqld(directory: &Path, user: User) -> PathBuf {
     let root = std::env::var("KATAZUKE_MYSQL_ROOT").expect(
         "KATAZUKE_MYSQL_ROOT must name a root file system with mysqld in it; `cargo xtask test --tier mysqld` sets it",
@@ -257,7 +255,7 @@ impl Instance {
         self.process = Some(process);
     }
 
-    /// SIGKILL to the agent alone; mysqld becomes an orphan.
+    /// Kills only the agent, leaving mysqld orphaned.
     pub fn kill_agent(&mut self) {
         let mut process = self.process.take().unwrap();
         process.kill().unwrap();
@@ -337,7 +335,7 @@ impl Instance {
         serde_json::from_slice(&bytes).map_err(|error| error.to_string())
     }
 
-    /// Status and body of an answer.
+    /// Sends a POST request and returns the response status and body.
     pub async fn post(
         &self,
         client: &Arc<ClientConfig>,
@@ -375,7 +373,7 @@ impl Instance {
         self.watch().await?.next().await
     }
 
-    /// The agent may have been started this moment.
+    /// Returns the current state, waiting for the agent to start if necessary.
     pub async fn state(&self) -> AgentState {
         self.until("answer", |_| true).await
     }
@@ -422,7 +420,7 @@ impl Instance {
         lines[lines.len().saturating_sub(30)..].join("\n")
     }
 
-    /// A client, as the application.
+    /// Connects as the application user.
     pub async fn client(&self) -> Result<Conn, mysql_async::Error> {
         let password = fs::read_to_string(self.path("app/password")).unwrap();
         let options = OptsBuilder::default()
@@ -434,7 +432,7 @@ impl Instance {
         Conn::new(options).await
     }
 
-    /// Status code of a probe.
+    /// Requests `path` on the probe port and returns the response status and body.
     pub async fn probe(&self, path: &str) -> (u16, String) {
         let stream = TcpStream::connect(("127.0.0.1", self.probe_port))
             .await
@@ -469,7 +467,7 @@ impl Drop for Instance {
     }
 }
 
-/// The lines of a watch stream.
+/// Reads frames from the agent's watch stream.
 pub struct Watch {
     body: Incoming,
     buffer: Vec<u8>,

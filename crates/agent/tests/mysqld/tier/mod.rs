@@ -1,6 +1,5 @@
-//! The mysqld tier: real agents over real mysqlds on loopback, driven by orders
-//! as an operator drives them. Never skips: without mysqld it fails and says
-//! what is missing.
+//! Harness for the mysqld tier: runs real agents and mysqld processes on loopback and sends them
+//! operator commands. If mysqld is missing, tests fail instead of being skipped.
 
 #![allow(
     dead_code,
@@ -36,27 +35,27 @@ use pki::Authority;
 
 pub const CLUSTER_UID: &str = "5b1fe0a4-0000-4000-8000-000000000000";
 
-/// Long enough for a loaded machine; a wait that ends earlier ends at once.
+/// The timeout for all waits, sized for a loaded machine.
 pub const PATIENCE: Duration = Duration::from_secs(90);
 
-/// Instances of one cluster, and the versions that its operator would commit.
+/// A cluster's instances, and the HA record that its operator would maintain.
 pub struct Cluster {
     pub instances: Vec<Instance>,
     pub directory: TempDir,
     authority: Authority,
     version: AtomicU64,
     epoch: AtomicU64,
-    /// What orders tell of the record, if anything.
+    /// The topology sent with commands, if any.
     told: Mutex<Option<Topology>>,
 }
 
 impl Cluster {
-    /// Agents that are started, with empty volumes.
+    /// Starts `count` agents with empty volumes.
     pub async fn of(count: usize) -> Self {
         Self::of_user(count, None).await
     }
 
-    /// The same, as a user that passwd does not know.
+    /// Starts `count` agents with empty volumes, optionally as a user without a passwd entry.
     pub async fn of_user(count: usize, uid: Option<u32>) -> Self {
         let everybody = std::os::unix::fs::PermissionsExt::from_mode(0o755);
         let directory = tempfile::Builder::new()
@@ -90,12 +89,13 @@ impl Cluster {
         cluster
     }
 
-    /// A primary that is open with k = floor(N/2), its replicas admitted.
+    /// Starts a writable primary and its semi-sync replicas. Commits require one acknowledgement if
+    /// there are replicas.
     pub async fn open(count: usize) -> Self {
         Self::open_with(count, &[]).await
     }
 
-    /// The same, with these settings beside ours.
+    /// Starts a writable cluster with additional my.cnf settings.
     pub async fn open_with(count: usize, settings: &[&str]) -> Self {
         let cluster = Self::of(count).await;
         for instance in &cluster.instances {
@@ -123,7 +123,7 @@ impl Cluster {
         cluster
     }
 
-    /// Instance 0, from an empty volume to data.
+    /// Initializes the data directory of instance 0.
     pub async fn initialise(&self) -> AgentState {
         assert_eq!(
             self.order(0, Act::Initialise).await.outcome,
@@ -135,7 +135,7 @@ impl Cluster {
         .await
     }
 
-    /// Instance 0 initialised, booted and a source without acknowledgements.
+    /// Initializes, starts and promotes instance 0, with semi-sync disabled.
     pub async fn bootstrap(&self) {
         self.initialise().await;
         self.boot(0).await;
@@ -149,7 +149,7 @@ impl Cluster {
         .await;
     }
 
-    /// After its clone: boot, follow, admit.
+    /// Waits for the clone to finish, then starts the instance as a semi-sync replica.
     pub async fn join(&self, ordinal: usize, source: usize) {
         self.until(ordinal, "cloned data", |state| {
             assert_eq!(state.job_failure, None);
@@ -192,7 +192,7 @@ impl Cluster {
         .await
     }
 
-    /// From outside, and its agent has seen it.
+    /// Sends SIGKILL to mysqld and waits until the agent reports the exit.
     pub async fn kill_mysqld(&self, ordinal: usize) -> AgentState {
         self.instances[ordinal].signal_mysqld(nix::sys::signal::Signal::SIGKILL);
         self.until(ordinal, "the end of its mysqld", |state| {
@@ -201,8 +201,8 @@ impl Cluster {
         .await
     }
 
-    /// An INSERT into the new table `w` on instance 0 that instance 1 does not
-    /// acknowledge any more, and the primary while it waits.
+    /// Fences instance 1 and starts an INSERT into a new table `w` on instance 0. Returns the
+    /// blocked commit and the primary's state.
     pub async fn commit_that_waits(&self) -> (JoinHandle<Result<(), mysql_async::Error>>, Server) {
         let mut client = self.instances[0].client().await.unwrap();
         client
@@ -234,7 +234,7 @@ impl Cluster {
         }
     }
 
-    /// mysqld is ended in order, however long that takes.
+    /// Sends the stop command and waits for mysqld to exit.
     pub async fn stop(&self, ordinal: usize) -> AgentState {
         let outcome = self.order(ordinal, Act::Stop).await.outcome;
         assert!(matches!(outcome, Outcome::Done | Outcome::Started));
@@ -242,7 +242,7 @@ impl Cluster {
         self.until(ordinal, "the end of mysqld", is_ended).await
     }
 
-    /// Names of instances as peers.
+    /// Returns the peer names of the given instances.
     pub fn names(&self, ordinals: &[usize]) -> Vec<String> {
         let instances = ordinals.iter().map(|ordinal| &self.instances[*ordinal]);
         let name = |instance: &Instance| wire::peer_name(&instance.name, instance.generation);
@@ -262,7 +262,7 @@ impl Cluster {
         }
     }
 
-    /// Asked now: what the stream tells may be as old as a poll.
+    /// Makes the agent query mysqld now. The watch stream can be one poll behind.
     pub async fn asked(&self, ordinal: usize) -> Server {
         match self.done(ordinal, Act::Peers).await.mysqld {
             Mysqld::Running { server } => *server,
@@ -325,8 +325,8 @@ pub fn uuid_of(state: &AgentState) -> Option<Uuid> {
 }
 
 impl Cluster {
-    /// fo-1 to fo-6 on `new`, by orders at a new version; returns how long the
-    /// new primary's own steps took, from its fence to open.
+    /// Fences `new`, applies its relay logs and promotes it (fo-1 to fo-6). Returns the elapsed
+    /// time.
     pub async fn promote(&self, new: usize, k: u32) -> Duration {
         let begun = std::time::Instant::now();
         let fenced = self.done(new, Act::Fence).await;
@@ -352,7 +352,7 @@ impl Cluster {
         begun.elapsed()
     }
 
-    /// Takes the place of a receiver that follows `source` and acknowledges.
+    /// Starts replication from `source` and enables acknowledgements.
     pub async fn attach(&self, ordinal: usize, source: usize) {
         self.follow(ordinal, source).await;
         self.done(
@@ -368,13 +368,13 @@ impl Cluster {
         &self.authority
     }
 
-    /// Whether the operator's orders are taken from somebody else.
+    /// Returns a TLS client with the given common name and no organization.
     pub fn stranger(&self, common_name: &str) -> std::sync::Arc<rustls::ClientConfig> {
         self.authority.client(common_name)
     }
 }
 
-/// R of a server.
+/// Returns the union of the executed and retrieved GTID sets.
 pub fn received(server: &Server) -> GtidSet {
     match &server.replication {
         Some(replication) => server.executed.union(&replication.retrieved),
@@ -387,8 +387,7 @@ impl Cluster {
         self.told.lock().unwrap().clone()
     }
 
-    /// From now on orders tell this record; every agent is told at once, at a
-    /// version of its own.
+    /// Sets the topology for future commands and sends it to every agent with a new version.
     pub async fn tell(&self, primary: usize, k: u32, ackers: &[usize]) -> Topology {
         let mut members = Vec::new();
         for ordinal in ackers {
@@ -410,7 +409,7 @@ impl Cluster {
         topology
     }
 
-    /// From now on orders tell that so many instances are wanted.
+    /// Sets the desired instance count in the topology for future commands.
     #[allow(dead_code, reason = "not every test scales")]
     pub async fn tell_of_only(&self, instances: u32, ackers: &[usize]) {
         let topology = self.tell(0, 1, ackers).await;

@@ -1,4 +1,4 @@
-//! Orders, as the operator gives them.
+//! Sends commands to agents in place of the operator.
 
 use gtid::Uuid;
 use wire::{Act, AgentState, Order, Outcome, Reply, Stamp};
@@ -6,8 +6,7 @@ use wire::{Act, AgentState, Order, Outcome, Reply, Stamp};
 use super::{CLUSTER_UID, Cluster, uuid_of};
 
 impl Cluster {
-    /// An order at the present version, to the server that is there, with all
-    /// other instances as peers.
+    /// Sends a command with the current version and server UUID, and all other instances as peers.
     pub async fn order(&self, ordinal: usize, act: Act) -> Reply {
         let uuid = uuid_of(&self.state(ordinal).await);
         self.order_as(ordinal, uuid, self.stamp(), act).await
@@ -44,7 +43,7 @@ impl Cluster {
         self.instances[ordinal].order(&order).await
     }
 
-    /// An order that must be done.
+    /// Sends a command and asserts that it completes.
     pub async fn done(&self, ordinal: usize, act: Act) -> AgentState {
         let what = format!("{act:?}");
         let reply = self.order(ordinal, act).await;
@@ -57,19 +56,19 @@ impl Cluster {
         reply.state
     }
 
-    /// The same, with nobody allowed to replicate from there.
+    /// Executes a command, allowing no peers to replicate from the instance.
     pub async fn done_without_peers(&self, ordinal: usize, act: Act) {
         self.done_for(ordinal, &[], act).await;
     }
 
-    /// The same, with only these allowed to replicate from there.
+    /// Executes a command, allowing only `peers` to replicate from the instance.
     pub async fn done_for(&self, ordinal: usize, peers: &[usize], act: Act) -> AgentState {
         let reply = self.order_for(ordinal, peers, act).await;
         assert_eq!(reply.outcome, Outcome::Done);
         reply.state
     }
 
-    /// An order with only these allowed to replicate from there.
+    /// Sends a command, allowing only `peers` to replicate from the instance.
     pub async fn order_for(&self, ordinal: usize, peers: &[usize], act: Act) -> Reply {
         let uuid = uuid_of(&self.state(ordinal).await);
         self.give(ordinal, peers, (uuid, self.stamp()), act).await

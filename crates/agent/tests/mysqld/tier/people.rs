@@ -1,21 +1,21 @@
-//! Who logs in on a server itself: accounts of the tests' own, made by its script.
+//! Connections for the test-only MySQL accounts that the mysqld wrapper script creates.
 
 use mysql_async::{Conn, OptsBuilder};
 
 use super::instance::Instance;
 
 impl Instance {
-    /// Looks at what the application may not.
+    /// Connects with the global SELECT privilege.
     pub async fn auditor(&self) -> Result<Conn, mysql_async::Error> {
         self.local("auditor").await
     }
 
-    /// A person who may do everything.
+    /// Connects with all privileges.
     pub async fn hand(&self) -> Result<Conn, mysql_async::Error> {
         self.local("hand").await
     }
 
-    /// The password is the name.
+    /// Connects over the Unix socket, using the user name as the password.
     async fn local(&self, name: &str) -> Result<Conn, mysql_async::Error> {
         let options = OptsBuilder::default()
             .socket(Some(self.path("run/mysqld.sock").to_string_lossy()))

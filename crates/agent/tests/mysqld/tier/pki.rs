@@ -1,4 +1,4 @@
-//! Certificates as the operator issues them. Never reused between clusters.
+//! A per-cluster test CA that issues certificates like the operator's.
 
 use std::{fs, path::Path, sync::Arc};
 
@@ -27,7 +27,7 @@ impl Authority {
         Self { issuer }
     }
 
-    /// Certificate and key of a name.
+    /// Issues a certificate and returns it with its key, both as PEM.
     fn issue(&self, common_name: &str, organisation: Option<&str>) -> (String, String) {
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::default();
@@ -54,7 +54,7 @@ impl Authority {
         (certificate.pem(), key.serialize_pem())
     }
 
-    /// The mounted Secret of an instance.
+    /// Writes the files of an instance's TLS Secret to `directory`.
     pub fn mount(&self, directory: &Path, instance: &str) {
         let (certificate, key) = self.issue(instance, Some(layout::INSTANCE_ORGANISATION));
         fs::create_dir_all(directory).unwrap();
@@ -63,23 +63,23 @@ impl Authority {
         fs::write(directory.join(layout::TLS_KEY), key).unwrap();
     }
 
-    /// A client that calls itself so.
+    /// Returns a TLS client with the given common name.
     pub fn client(&self, common_name: &str) -> Arc<ClientConfig> {
         self.client_of(common_name, None)
     }
 
-    /// The same, of an organisation.
+    /// Returns a TLS client with the given common name and organization.
     pub fn client_of(&self, common_name: &str, organisation: Option<&str>) -> Arc<ClientConfig> {
         config(&self.pem(), self.issue(common_name, organisation))
     }
 
-    /// The same as `client`, with the certificate that it shows.
+    /// Returns a TLS client and its PEM certificate.
     pub fn client_shown(&self, common_name: &str) -> (Arc<ClientConfig>, String) {
         let (certificate, key) = self.issue(common_name, None);
         (config(&self.pem(), (certificate.clone(), key)), certificate)
     }
 
-    /// A client of this authority that trusts another one.
+    /// Returns a TLS client that is signed by this CA but trusts the `trusted` CA.
     pub fn client_trusting(&self, trusted: &str, common_name: &str) -> Arc<ClientConfig> {
         config(trusted, self.issue(common_name, None))
     }

@@ -1,5 +1,5 @@
-//! A primary whose commits wait for an acknowledgement that never comes, ended
-//! and deposed: instance 1 is the primary without them.
+//! Fixture in which instance 0 exited with unacknowledged transactions and instance 1 was promoted
+//! without them.
 
 use std::time::Duration;
 
@@ -13,16 +13,16 @@ use super::{Cluster, PATIENCE, uuid_of};
 
 pub struct Stuck {
     pub cluster: Cluster,
-    /// Instance 0 was it.
+    /// The server UUID of instance 0 before the failover.
     pub deposed: Uuid,
-    /// What waited: nobody got an OK for it.
+    /// The unacknowledged transactions.
     pub tail: GtidSet,
-    /// What stays.
+    /// The executed GTID set of the new primary.
     pub kept: GtidSet,
 }
 
 impl Stuck {
-    /// SIGKILLed with so many waiters.
+    /// Kills the primary with SIGKILL while `waiters` commits are blocked.
     pub async fn primary(waiters: u64) -> Self {
         Self::ended_by(waiters, Signal::SIGKILL).await
     }
@@ -32,7 +32,7 @@ impl Stuck {
         Self::of(cluster, waiters, signal).await
     }
 
-    /// Of a cluster of two that may hold anything.
+    /// Builds the fixture from an existing two-instance cluster.
     pub async fn of(cluster: Cluster, waiters: u64, signal: Signal) -> Self {
         let deposed = cluster.uuid(0).await;
         let mut client = cluster.instances[0].client().await.unwrap();
@@ -77,7 +77,7 @@ impl Stuck {
         }
     }
 
-    /// The order, at the present version, to whoever is on the volume.
+    /// Sends the binlog truncation command to instance 0.
     pub async fn trim(&self) -> Reply {
         let state = self.cluster.state(0).await;
         let undone = match &state.volume {
@@ -96,7 +96,7 @@ impl Stuck {
             .await
     }
 
-    /// What was booted was looked at.
+    /// Waits until mysqld has started and the agent has verified the rollback.
     pub async fn runs(&self) -> AgentState {
         self.cluster
             .until(0, "what was booted", |state| {
@@ -105,7 +105,8 @@ impl Stuck {
             .await
     }
 
-    /// As the operator does: the order again, until it runs; then it follows.
+    /// Repeats the truncation command until mysqld runs, as the operator does, then starts
+    /// replication.
     pub async fn trim_and_attach(&self) {
         let deadline = tokio::time::Instant::now() + PATIENCE;
         loop {

@@ -1,5 +1,5 @@
-//! Clients that write for as long as they are let, and remember what they were
-//! told. An error is not a "no": the row may be there.
+//! Concurrent clients that insert rows and record the acknowledged ones. A failed insert may still
+//! have committed.
 
 use std::{
     collections::BTreeSet,
@@ -15,13 +15,13 @@ use tokio::task::JoinHandle;
 pub struct Writers {
     stop: Arc<AtomicBool>,
     acknowledged: Arc<Mutex<BTreeSet<u64>>>,
-    /// What ended a client before it was told to end.
+    /// Errors that stopped a client early.
     errors: Arc<Mutex<Vec<String>>>,
     tasks: Vec<JoinHandle<()>>,
 }
 
 impl Writers {
-    /// Each with a connection of its own, into the table `w`.
+    /// Starts one task per connection, each inserting into table `w`.
     pub fn start(clients: Vec<Conn>) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
         let acknowledged = Arc::new(Mutex::new(BTreeSet::new()));
@@ -61,7 +61,7 @@ impl Writers {
         self.acknowledged.lock().unwrap().len()
     }
 
-    /// The rows that were answered OK.
+    /// Stops the clients and returns the IDs of the acknowledged rows.
     pub async fn end(self) -> BTreeSet<u64> {
         self.stop.store(true, Ordering::SeqCst);
         for task in self.tasks {
@@ -72,13 +72,13 @@ impl Writers {
     }
 }
 
-/// The rows that are there.
+/// Returns all IDs in table `w`.
 pub async fn rows(client: &mut Conn) -> BTreeSet<u64> {
     let rows: Vec<u64> = client.query("SELECT id FROM w").await.unwrap();
     rows.into_iter().collect()
 }
 
-/// None of these was lost.
+/// Asserts that every acknowledged row exists.
 pub async fn are_there(acknowledged: &BTreeSet<u64>, client: &mut Conn) {
     let present = rows(client).await;
     let lost: BTreeSet<_> = acknowledged.difference(&present).collect();

@@ -1,5 +1,4 @@
-//! Arming and disarming for game days, crashed at every call: no certificate is left
-//! where none may be, and none is missing.
+//! Operator crashes while enabling or disabling game days leave no stale or missing certificates.
 
 use serde_json::{Value, json};
 

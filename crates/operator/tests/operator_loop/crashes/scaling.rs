@@ -1,4 +1,4 @@
-//! Scaling down, by either policy, whatever call is the last.
+//! Operator crashes during a scale-down, under both deletion policies.
 
 use serde_json::{Value, json};
 

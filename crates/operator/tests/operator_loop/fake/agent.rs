@@ -1,5 +1,5 @@
-//! An agent with a model of one mysqld behind it, over real TLS. Knows the
-//! orders that a single instance needs on its way to serving.
+//! A fake agent served over real TLS. It supports only the commands that bootstrap a single
+//! instance.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -29,7 +29,7 @@ pub(crate) struct FakeAgent {
     state: Arc<Mutex<AgentState>>,
 }
 
-/// PEM texts of its Secret.
+/// The PEM contents of the instance's TLS Secret.
 pub(crate) struct Certificates {
     pub(crate) trust: String,
     pub(crate) certificate: String,

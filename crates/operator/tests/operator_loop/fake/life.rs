@@ -1,6 +1,5 @@
-//! One life of the whole operator over a scene: its client, its way to the
-//! agents, its border. It ends at its border or when it is dropped; what it
-//! knew dies with it.
+//! A simulated operator process, connected to the fake API server and simulated agents. It loses
+//! its in-memory state when it crashes or is dropped.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex};
@@ -33,9 +32,9 @@ use super::log;
 use super::scene::{Clock, Ground, Home, Scene};
 use super::wire::{self as words, Speaker};
 
-/// Between two frames of an agent.
+/// The maximum interval between watch frames.
 const FRAME: Duration = Duration::from_millis(wire::HEARTBEAT_MILLISECONDS);
-/// An agent looks so often whether something changed.
+/// How often a simulated agent checks for state changes.
 const LOOK: Duration = Duration::from_millis(100);
 
 /// A running operator.
@@ -46,7 +45,7 @@ pub(crate) struct Life {
 }
 
 impl Life {
-    /// Begins under a name that no other life has.
+    /// Starts an operator. `name` is its leader election identity and must be unique.
     pub(crate) fn begin(scene: &Scene, name: &str, server: usize) -> Self {
         log::install();
         let border = Border::default();
@@ -106,14 +105,14 @@ impl Drop for Life {
     }
 }
 
-/// The way to the agents, without TLS: what is tested is what is said.
+/// Connects to simulated agents in memory, without TLS.
 struct Streets {
     ground: Arc<Mutex<Ground>>,
     clock: Clock,
     border: Border,
 }
 
-/// One agent, as one life of the operator meets it.
+/// One operator connection to a simulated agent.
 #[derive(Clone)]
 struct Agent {
     ground: Arc<Mutex<Ground>>,
@@ -121,7 +120,7 @@ struct Agent {
     border: Border,
     home: Home,
     process: usize,
-    /// Of the states of this connection.
+    /// The sequence number of the last state on this connection.
     sequence: Arc<Mutex<u64>>,
 }
 
@@ -230,7 +229,7 @@ impl Agent {
         f(stage)
     }
 
-    /// What it says now, and the two times that only tick.
+    /// Returns the state, and how long mysqld and the replication source have been unresponsive.
     fn state(&self) -> Option<(AgentState, u64, Option<u64>)> {
         let agent = self.stage(|stage| stage.agent(self.process))?;
         let sequence = {

@@ -1,8 +1,6 @@
-//! What the operator logs, kept for the test that listens. One subscriber serves the
-//! whole process, and it is there before the operator's first line. Never a default
-//! of one thread: tracing remembers for each place in the code whether anybody wants
-//! its lines, and asks only the thread that comes there first. Of another test, that
-//! had none, and then nobody ever heard of a pass (`DefaultCallsite::register`).
+//! Captures operator logs per test. The subscriber is global and installed before any operator
+//! starts. A thread-local subscriber would lose lines, because tracing caches each callsite's
+//! interest from the first thread that reaches it (`DefaultCallsite::register`).
 
 use std::cell::RefCell;
 use std::io;
@@ -30,7 +28,7 @@ impl io::Write for Ear {
     }
 }
 
-/// Before any operator begins.
+/// Installs the global subscriber. Call this before starting an operator.
 pub(super) fn install() {
     static INSTALLED: Once = Once::new();
     INSTALLED.call_once(|| {
@@ -41,12 +39,12 @@ pub(super) fn install() {
     });
 }
 
-/// From now on, on this thread.
+/// Starts capturing on this thread.
 pub(crate) fn listen() {
     HEARD.set(Some(Vec::new()));
 }
 
-/// What was said since, and listens no more.
+/// Stops capturing and returns the captured lines.
 pub(crate) fn lines() -> Vec<Value> {
     let text = String::from_utf8(HEARD.take().unwrap()).unwrap();
     let line = |line| serde_json::from_str(line).unwrap();

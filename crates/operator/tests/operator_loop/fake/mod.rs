@@ -1,7 +1,6 @@
-//! A world for the real loop: an API server in memory (`fake_api`), clusters of the
-//! model of `sim` behind it ([`scene`]), and lives of the operator ([`life`]),
-//! all in virtual time. Beside them one agent over real TLS on loopback
-//! ([`agent`], [`world`]), for the one test of that way.
+//! Test doubles for the operator: an in-memory API server (`fake_api`), simulated clusters
+//! (`test_env`) and operator processes (`operator_process`), all in virtual time. `agent` and
+//! `tls_env` cover real TLS on loopback.
 
 pub(crate) mod agent;
 pub(crate) mod life;
@@ -10,7 +9,7 @@ pub(crate) mod scene;
 pub(crate) mod wire;
 pub(crate) mod world;
 
-/// As mysqld answers that is asked to look at settings: there is one that it does not know.
+/// Simulates config validation, rejecting only the misspelled variable `max_conections`.
 fn tried(body: &[u8]) -> bytes::Bytes {
     let trial: ::wire::Trial = serde_json::from_slice(body).unwrap();
     let typo = trial.my_cnf.contains("max_conections");

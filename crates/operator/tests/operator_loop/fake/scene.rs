@@ -1,6 +1,5 @@
-//! Clusters of the model behind the fake API server, in virtual time: kubelets,
-//! the garbage collector and the model's clock are one task. The operator is
-//! not part of a scene: lives of it come and go ([`super::life`]).
+//! Simulated clusters behind the fake API server, in virtual time. One task runs the kubelets, the
+//! garbage collector and the simulator. Tests start operators separately.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
@@ -19,13 +18,13 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::wire::ordinal;
 
-/// How often kubelets and controllers look.
+/// The sync interval of the simulated kubelets and controllers.
 const TICK: Duration = Duration::from_millis(25);
 /// The one namespace of all clusters.
 pub(crate) const NAMESPACE: &str = "db";
 pub(crate) const GROUP: &str = "mysql.katazuke.dev/v1alpha1";
 
-/// A process that an address leads to.
+/// Identifies the Pod that has an IP address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Home {
     pub(crate) cluster: String,
@@ -34,30 +33,29 @@ pub(crate) struct Home {
     pub(crate) pod_uid: String,
 }
 
-/// Everything below the API server.
+/// Simulated state outside the API server.
 #[derive(Clone, Default)]
 pub(crate) struct Ground {
     pub(crate) stages: BTreeMap<String, Stage>,
     pub(crate) homes: BTreeMap<IpAddr, Home>,
     claims: BTreeSet<String>,
     addresses: u16,
-    /// Agents of these instances take connections and never answer.
+    /// Instances whose agents accept connections but never respond.
     pub(crate) mute: BTreeSet<String>,
-    /// What is archived on the volumes of these instances.
+    /// Rollback archives by instance name.
     pub(crate) archives: BTreeMap<String, Vec<wire::Archive>>,
-    /// Clusters whose status was set back: what the servers are about is the record
-    /// that was lost, until a newer one is written.
+    /// Clusters whose status was restored from an older copy. The simulator keeps the lost HA
+    /// record until a newer one is written.
     pub(crate) set_back: BTreeSet<String>,
-    /// So many orders more are refused.
+    /// The number of upcoming commands to reject.
     pub(crate) refuse_next: u32,
-    /// The next operators are started without the flag for game days. With it they do
-    /// nothing else, while no spec allows any.
+    /// Whether new operators start with game days disabled.
     pub(crate) is_disarmed: bool,
-    /// The clusters whose game days may break the next operators themselves.
+    /// Clusters whose game days may inject faults into new operators.
     pub(crate) operator_faults: Allowed,
 }
 
-/// A scene.
+/// A fake API server and the simulated clusters behind it.
 pub(crate) struct Scene {
     pub(crate) api: FakeApi,
     pub(crate) ground: Arc<Mutex<Ground>>,
@@ -65,7 +63,7 @@ pub(crate) struct Scene {
     _machinery: AbortOnDropHandle<()>,
 }
 
-/// The model's time from tokio's.
+/// Converts tokio time to simulator time.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Clock {
     begun: Instant,
@@ -78,7 +76,7 @@ impl Clock {
     }
 }
 
-/// A scene that can be begun from many times.
+/// A saved environment from which several runs can start.
 #[derive(Clone)]
 pub(crate) struct Picture {
     objects: Vec<Kept>,
@@ -114,7 +112,7 @@ impl Scene {
         }
     }
 
-    /// As it is now, without watchers and history.
+    /// Saves the current state, without watches or history.
     pub(crate) fn picture(&self) -> Picture {
         Picture {
             objects: self.api.with(|store| store.copy()),
@@ -167,7 +165,7 @@ impl Scene {
         status["situation"] == "Healthy"
     }
 
-    /// A condition of the status; null while there is none.
+    /// Returns a status condition, or null if it is absent.
     pub(crate) fn condition(&self, name: &str, kind: &str) -> Value {
         let status = self.status(name);
         let mut conditions = status["conditions"].as_array().into_iter().flatten();
@@ -175,7 +173,7 @@ impl Scene {
         found.cloned().unwrap_or_default()
     }
 
-    /// The instance that takes writes, as the status says.
+    /// Returns the ordinal of `status.primary`.
     pub(crate) fn primary(&self, name: &str) -> Option<Ordinal> {
         self.status(name)["primary"].as_str().map(ordinal)
     }
@@ -188,7 +186,7 @@ impl Scene {
         ours.all(|pod| pod["metadata"]["labels"][manifests::labels::ROLE].is_string())
     }
 
-    /// Somebody deletes a cluster and waits for its dependents.
+    /// Deletes a cluster with foreground propagation.
     pub(crate) fn delete_foreground(&self, name: &str) {
         self.api.change("mysqlclusters", name, |cluster| {
             cluster["metadata"]["finalizers"] = json!([FOREGROUND]);
@@ -196,13 +194,13 @@ impl Scene {
         self.api.delete("mysqlclusters", name);
     }
 
-    /// Lets time pass.
+    /// Advances virtual time.
     pub(crate) async fn pass(&self, time: Duration) {
         let elapsed = Instant::now() + time;
         tokio::time::sleep_until(elapsed).await;
     }
 
-    /// Waits for something; says what is there if it does not come.
+    /// Waits for a condition. Panics with the cluster state on a timeout or invariant violation.
     pub(crate) async fn until(&self, what: &str, longest: Duration, holds: impl Fn(&Self) -> bool) {
         let begun = Instant::now();
         while !holds(self) {
@@ -218,7 +216,7 @@ impl Scene {
         }
     }
 
-    /// Somebody else applies, by force.
+    /// Runs a forced server-side apply as `manager`.
     pub(crate) fn apply_as(&self, manager: &str, plural: &str, name: &str, wanted: &Value) {
         self.api.with(|store| {
             let place = store.find(plural, name).cloned().unwrap();
@@ -226,7 +224,7 @@ impl Scene {
         });
     }
 
-    /// Whose deletion was asked for, in order; Pods and claims only.
+    /// Returns the Pods and PVCs whose deletion was requested, in order.
     pub(crate) fn deleted(&self) -> Vec<String> {
         self.api.with(|store| {
             let ours = |what: &&String| {
@@ -236,7 +234,7 @@ impl Scene {
         })
     }
 
-    /// Over everything that was stored, in order.
+    /// Hashes the sequence of stored changes, excluding events.
     pub(crate) fn trace(&self) -> u64 {
         use std::hash::{DefaultHasher, Hash, Hasher};
         self.api.with(|store| {
@@ -258,7 +256,7 @@ impl Scene {
         })
     }
 
-    /// What broke in the model, in any cluster.
+    /// Returns the first invariant violation in any simulated cluster.
     pub(crate) fn violation(&self) -> Option<String> {
         let ground = self.ground.lock().unwrap();
         let broken = ground.stages.values().find_map(Stage::violation);
@@ -266,8 +264,8 @@ impl Scene {
     }
 }
 
-/// The record reaches the model in the moment when it is written: no order that
-/// rests on it can come earlier.
+/// Passes the HA record to the simulator as it is written, before any command based on it can
+/// arrive.
 fn note_record(ground: &Mutex<Ground>, clock: Clock, change: &Change) {
     if change.place.plural != "mysqlclusters" {
         return;
@@ -320,7 +318,7 @@ async fn work(api: FakeApi, ground: Arc<Mutex<Ground>>, clock: Clock) {
     }
 }
 
-/// True while a Pod is on its way up or down.
+/// Syncs all Pods. Returns true while any is starting or terminating.
 fn kubelets(api: &FakeApi, ground: &Mutex<Ground>) -> bool {
     let pods: Vec<(Place, Value)> = api.with(|store| {
         let pods = store.all().filter(|(place, _)| place.plural == "pods");
@@ -409,7 +407,7 @@ fn owner(pod: &Value) -> String {
     owner.as_str().unwrap_or_default().to_owned()
 }
 
-/// What a Pod mounts is there.
+/// Whether all objects that the Pod mounts exist.
 fn can_start(api: &FakeApi, cluster: &str, of: Ordinal, pod: &Value) -> bool {
     let there = |plural: &str, name: &str| api.get(plural, NAMESPACE, name).is_some();
     there("secrets", &format!("{cluster}-tls-{of}"))
@@ -418,7 +416,7 @@ fn can_start(api: &FakeApi, cluster: &str, of: Ordinal, pod: &Value) -> bool {
         && claims(pod).all(|claim| there("persistentvolumeclaims", claim))
 }
 
-/// A volume goes with its claim.
+/// Wipes the simulated volumes of deleted PVCs.
 fn volumes(api: &FakeApi, ground: &Mutex<Ground>) {
     let now: BTreeSet<String> = api.with(|store| {
         let claims = store

@@ -1,5 +1,5 @@
-//! Between the model's words, which are the core's, and the wire's. Loses
-//! nothing that the operator reads.
+//! Converts between the simulator's core types and wire types, preserving every field that the
+//! operator reads.
 
 use katazuke_core::Directive;
 use katazuke_core::alone::Told;
@@ -10,7 +10,7 @@ use katazuke_core::observed::{
 use katazuke_core::record::{Acknowledge, Member, Ordinal};
 use wire::{Act, AgentState, BinlogPosition, Order, Refusal, Stamp};
 
-/// Who says it.
+/// Identifies the agent that reports a state.
 pub(crate) struct Speaker {
     pub(crate) instance: String,
     pub(crate) cluster_uid: String,
@@ -53,7 +53,7 @@ fn epoch(memory: &Memory) -> u64 {
     }
 }
 
-/// What it remembers of the record, as the real one persists it.
+/// Converts the topology that the agent has persisted.
 fn remembered(memory: &Memory, cluster: &str, cluster_uid: &str) -> Option<Box<wire::Told>> {
     let Memory::Record { told, enforce } = memory else {
         return None;
@@ -233,7 +233,7 @@ fn position(position: &Position) -> BinlogPosition {
     }
 }
 
-/// What an order tells of the record.
+/// Extracts the topology from a command.
 pub(crate) fn told(order: &Order) -> Told {
     let topology = order.topology.clone().unwrap();
     let member = |member: wire::Member| Member {
@@ -330,7 +330,7 @@ pub(crate) fn directive(act: &Act) -> Directive {
     }
 }
 
-/// Acts that the real agent only begins.
+/// Whether the real agent runs this command in the background.
 pub(crate) fn is_long(act: &Act) -> bool {
     matches!(
         act,

@@ -1,5 +1,5 @@
-//! The whole operator in real time over the fake API server, with a kubelet that
-//! gives each Pod an address on loopback and an agent with real TLS.
+//! Runs the operator in real time against the fake API server. Each Pod gets a loopback address and
+//! a fake agent with real TLS.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -26,7 +26,7 @@ pub(crate) struct World {
 }
 
 impl World {
-    /// `net` is the third number of the Pods' addresses, so that tests do not meet.
+    /// `net` is the third octet of the Pod IPs and must be unique per test.
     pub(crate) fn start(net: u8) -> Self {
         let world = Self {
             api: FakeApi::default(),
@@ -82,7 +82,7 @@ impl World {
         );
     }
 
-    /// Waits until it is; panics with what is.
+    /// Waits until the cluster is Healthy. Panics with its state on a timeout.
     pub(crate) async fn until_healthy(&self, name: &str) {
         let begun = Instant::now();
         loop {
@@ -105,7 +105,7 @@ impl Drop for World {
     }
 }
 
-/// Runs every new Pod whose certificate is there.
+/// Starts each new Pod once its TLS Secret exists.
 async fn kubelet(api: FakeApi, net: u8) {
     let mut host = 10;
     loop {
