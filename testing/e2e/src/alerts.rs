@@ -1,5 +1,4 @@
-//! Alerts that a real Prometheus fires for what was done to a real cluster. Waits for
-//! them; never looks at what the operator says of itself.
+//! Waits for alerts from a Prometheus server that monitors the test cluster.
 
 use std::collections::BTreeSet;
 
@@ -9,8 +8,8 @@ use testbed::terminal::Terminal;
 
 use crate::stage;
 
-/// Nobody can cause these on a cluster within minutes, or without a bug: a made
-/// exposition shows them, in `tests/monitoring.rs`.
+/// Alerts that cannot be triggered quickly on a real cluster. `monitoring.rs` tests them with
+/// simulated metrics.
 pub const NOT_CAUSED: [&str; 5] = [
     "KatazukeApiRefuses",
     "KatazukeCertificateEnding",
@@ -19,10 +18,10 @@ pub const NOT_CAUSED: [&str; 5] = [
     "KatazukePanicked",
 ];
 
-/// From a fault, or its end, to what Prometheus makes of it.
+/// The timeout for an alert to fire or resolve.
 const SECONDS_MAX: u64 = 120;
 
-/// A Prometheus that watches the cluster, and which alerts it has fired.
+/// A Prometheus server and the alerts seen so far.
 #[derive(Debug)]
 pub struct Alarms {
     /// It.
@@ -32,7 +31,7 @@ pub struct Alarms {
 }
 
 impl Alarms {
-    /// Begins to watch; a wait in vain tells of this cluster.
+    /// Starts Prometheus. Timeout errors describe the cluster `about`.
     pub fn watch(about: &Name) -> Self {
         Self {
             prometheus: stage().monitor(&quick(RULES).unwrap()).unwrap(),
@@ -41,17 +40,16 @@ impl Alarms {
         }
     }
 
-    /// Waits until every query of the dashboard has an answer for the cluster, and
-    /// nothing fires.
+    /// Waits until every dashboard query returns data and no alert is firing.
     pub fn all_is_well(&self) {
         let Name { namespace, name } = &self.about;
         let queries = queries(DASHBOARD, namespace, name).unwrap();
         self.wait(
-            "every query of the dashboard to be answered, and nothing to fire",
+            "all dashboard queries to return data and no alert to fire",
             |prometheus| {
                 for query in &queries {
                     if prometheus.query(&query.expr)?.is_empty() {
-                        return Ok(Some(format!("nothing for {query:?}")));
+                        return Ok(Some(format!("no data for {query:?}")));
                     }
                 }
                 let firing = prometheus.firing()?;
@@ -80,13 +78,13 @@ impl Alarms {
         });
     }
 
-    /// The names of all that were waited for.
+    /// The names of the expected alerts that have fired.
     pub fn fired(&self) -> BTreeSet<&str> {
         let names = self.fired.iter();
         names.filter_map(|alert| alert.split(' ').next()).collect()
     }
 
-    /// Until nothing is in the way any more; what was last is printed.
+    /// Polls until the check returns `None`. Prints its last result on timeout.
     fn wait(
         &self,
         what: &str,

@@ -1,4 +1,4 @@
-//! The objects that a cluster made, as kubectl names them.
+//! Access to a cluster's child objects through kubectl.
 
 use serde_json::Value;
 use testbed::stage::Name;
@@ -10,7 +10,7 @@ const KINDS: &str =
     "pods,services,configmaps,secrets,persistentvolumeclaims,poddisruptionbudgets.policy";
 
 impl Field {
-    /// All of them: `service/shop-primary`.
+    /// The sorted names of all child objects, such as `service/shop-primary`.
     pub fn children(&self) -> Vec<String> {
         let label = format!("{}={}", manifests::labels::CLUSTER, self.name.name);
         let words = ["get", KINDS, "--selector", &label, "--output", "name"];
@@ -20,8 +20,7 @@ impl Field {
         names
     }
 
-    /// One object, as the API server shows it with its managed fields; null where
-    /// there is none.
+    /// An object with its managed fields, or null if it does not exist.
     pub fn json(&self, object: &str) -> Value {
         let flags = [
             "--ignore-not-found",
@@ -35,13 +34,13 @@ impl Field {
         }
     }
 
-    /// A field of it by a JSON pointer; null where there is none.
+    /// The value at a JSON pointer, or null.
     pub fn field(&self, object: &str, pointer: &str) -> Value {
         let json = self.json(object);
         json.pointer(pointer).cloned().unwrap_or_default()
     }
 
-    /// Somebody else applies fields of an object, under a manager's name, by force.
+    /// Force-applies fields as another field manager.
     pub fn apply_as(&self, manager: &str, object: &str, fields: &Value) {
         let live = self.json(object);
         let mut wanted = fields.clone();
@@ -59,7 +58,7 @@ impl Field {
         pods_of(&self.name)
     }
 
-    /// The notes of events about the cluster with this reason.
+    /// The messages of the namespace's events with this reason.
     pub fn told(&self, reason: &str) -> Vec<String> {
         let selector = format!("reason={reason}");
         let words = [

@@ -1,5 +1,4 @@
-//! What somebody learns who has a broken cluster and kubectl: `status.why`, and what
-//! the plugin explains. Neither looks anywhere else.
+//! Assertions on `status.why` and `kubectl katazuke explain`.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -9,12 +8,12 @@ use testbed::image::{self, Build};
 
 use crate::{Field, SAID_SECONDS_MAX, stage};
 
-/// As kubectl looks for it on the path.
+/// The executable that kubectl looks up in `PATH`.
 const PLUGIN: &str = "kubectl-katazuke";
 
 impl Field {
-    /// Waits until `status.why` has all of these words; then `kubectl katazuke
-    /// explain` has them as well. What `status.why` says.
+    /// Waits until `status.why` and `kubectl katazuke explain` contain all `words`. Returns
+    /// `status.why`.
     pub fn explains(&self, words: &[&str]) -> String {
         let what = format!("status.why of {} to name {words:?}", self.name);
         let picture = self.wait(&what, SAID_SECONDS_MAX, |picture| {

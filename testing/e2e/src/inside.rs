@@ -1,4 +1,4 @@
-//! What is inside MySQL that a cluster made there, looked at as an administrator.
+//! Checks for leftover MySQL accounts, schemas and replication channels.
 
 use std::collections::BTreeSet;
 
@@ -6,8 +6,7 @@ use testbed::stage::Passwords;
 
 use crate::{Field, stage};
 
-/// What mysqld brings along (manual, 8.2.9 "Reserved Accounts"), and what the
-/// agent makes beside the replication accounts.
+/// MySQL's reserved accounts and those that the agent creates, except replication accounts.
 const ACCOUNTS: [&str; 7] = [
     "app",
     "katazuke_admin",
@@ -27,10 +26,9 @@ const SCHEMAS: [&str; 5] = [
 ];
 
 impl Field {
-    /// Waits until every instance holds the accounts, schemas and channels of a
-    /// cluster of so many instances, and nothing else. A replica hears with its next
-    /// order, or at its next start, of one that is gone: until then it may hold the
-    /// accounts of a cluster of the former size.
+    /// Waits until every instance has only the accounts, schemas and channels for a cluster of size
+    /// `replicas`. A replica may keep the accounts for size `former` until its next command or
+    /// restart.
     pub fn holds_nothing_but_ours(&self, passwords: &Passwords, replicas: u32, former: u32) {
         let primary = self.is_healthy().primary().map(str::to_owned);
         let schemas: BTreeSet<String> = SCHEMAS.map(str::to_owned).into();
@@ -42,7 +40,7 @@ impl Field {
             let peers = (0..size).map(|ordinal| format!("kz_shop-{ordinal}"));
             let accounts: BTreeSet<String> = peers.chain(ACCOUNTS.map(str::to_owned)).collect();
             let mut left = Vec::new();
-            self.until_there(&format!("nothing else to be inside {pod}"), || {
+            self.until_there(&format!("{pod} to have no extra MySQL objects"), || {
                 let namespace = &self.name.namespace;
                 let mut admin = stage().admin(namespace, &pod, passwords).unwrap();
                 let mut listed = |query: &str| -> BTreeSet<String> {

@@ -1,11 +1,10 @@
-//! What the tests against a real Kubernetes share: words short enough that each
-//! test is a picture. Needs the local cluster to be up (`cargo xtask cluster
-//! up`) and says so when it is not. Never skips, never tries again.
+//! Helpers for end-to-end tests. They fail unless the local cluster is running (`cargo xtask
+//! cluster up`).
 
 #![allow(
     clippy::unwrap_used,
     clippy::missing_panics_doc,
-    reason = "a test stops where its picture is wrong"
+    reason = "test helpers panic on failure"
 )]
 
 mod alerts;
@@ -32,11 +31,11 @@ use testbed::stage::{Leftover, Name, Picture, Stage, Wait};
 use testbed::terminal::Terminal;
 use testbed::workload::{History, RunArguments, Writer};
 
-/// From nothing to Healthy, with other clusters beside it.
+/// The timeout for a new cluster to become Healthy while others are running.
 const HEALTHY_SECONDS_MAX: u64 = 240;
-/// Until what is wrong is told: of a replica that is 30 s behind, when it was so for 30 s.
+/// The timeout for a problem to be reported. Replication lag must first exceed 30 s for 30 s.
 const SAID_SECONDS_MAX: u64 = 120;
-/// Until nothing is left.
+/// The timeout for all objects to be deleted.
 const GONE_SECONDS_MAX: u64 = 180;
 
 static STAGE: OnceLock<Stage> = OnceLock::new();
@@ -73,7 +72,7 @@ pub fn install_release() {
     }
 }
 
-/// One MySQLCluster in a namespace of its own, both gone after the test.
+/// A MySQLCluster in its own namespace, which is deleted on drop.
 #[derive(Debug)]
 pub struct Field {
     /// The cluster.
@@ -82,12 +81,12 @@ pub struct Field {
 }
 
 impl Field {
-    /// One instance, with these fields of the spec instead.
+    /// Creates a cluster. `spec` overrides the single-instance defaults.
     pub fn with(test: &str, spec: &Value) -> Self {
         Self::within(&format!("e2e-{test}"), spec)
     }
 
-    /// The same, in a namespace that may hold other things; it is deleted all the same.
+    /// Creates a cluster in the given namespace, which is also deleted on drop.
     pub fn within(namespace: &str, spec: &Value) -> Self {
         let field = Self {
             name: Name::new(namespace, "shop"),
@@ -98,7 +97,7 @@ impl Field {
         field
     }
 
-    /// One that somebody else makes, in the same namespace.
+    /// A handle for a cluster that the caller creates in the namespace of `other`.
     pub fn beside(other: &Self, name: &str) -> Self {
         Self {
             name: Name::new(&other.name.namespace, name),
@@ -106,7 +105,7 @@ impl Field {
         }
     }
 
-    /// One that somebody else makes, in a namespace of its own.
+    /// Creates only the namespace. The caller creates the cluster.
     pub fn empty(test: &str) -> Self {
         let name = Name::new(&format!("e2e-{test}"), "shop");
         stage().make_namespace(&name.namespace).unwrap();
@@ -116,7 +115,7 @@ impl Field {
         }
     }
 
-    /// Applies the spec anew; a field that is not named has its usual value.
+    /// Applies the default spec with these overrides.
     pub fn set(&self, spec: &Value) {
         let Name { namespace, name } = &self.name;
         let mut wanted = json!({
@@ -137,7 +136,7 @@ impl Field {
         stage().apply_text(&resource.to_string()).unwrap();
     }
 
-    /// Waits until the cluster is so.
+    /// Waits until the MySQLCluster satisfies the predicate.
     pub fn until(&self, what: &str, is_so: impl FnMut(&Picture) -> bool) -> Picture {
         self.wait(what, HEALTHY_SECONDS_MAX, is_so)
     }
@@ -151,12 +150,12 @@ impl Field {
         }
     }
 
-    /// Waits for what is there whether the resource is or not.
+    /// Waits for a predicate, whether or not the MySQLCluster exists.
     pub fn until_there(&self, what: &str, holds: impl FnMut() -> bool) {
         self.until_there_within(SAID_SECONDS_MAX, what, holds);
     }
 
-    /// The same, for what takes its time.
+    /// Like `poll_until`, with a custom timeout.
     pub fn until_there_within(
         &self,
         seconds_max: u64,
@@ -171,16 +170,15 @@ impl Field {
             .unwrap();
     }
 
-    /// Waits until all is as the spec says.
+    /// Waits until the cluster is Healthy and matches its spec.
     pub fn is_healthy(&self) -> Picture {
         self.until(&format!("{} to be Healthy", self.name), Picture::is_settled)
     }
 
-    /// Waits until a condition that is not True, with a reason, and the words
-    /// around it tell all of this.
+    /// Waits until the cluster is not Ready and its status contains all `words`.
     pub fn says(&self, words: &[&str]) {
         self.wait(
-            &format!("{} to say {words:?}", self.name),
+            &format!("{} to report {words:?}", self.name),
             SAID_SECONDS_MAX,
             |picture| {
                 let text = everything_said(picture);
@@ -189,7 +187,7 @@ impl Field {
         );
     }
 
-    /// Waits until the namespace, which somebody deletes, is gone.
+    /// Waits until the namespace no longer exists.
     pub fn namespace_ends(&self, seconds_max: u64) {
         let namespaces: Api<Namespace> = Api::all(stage().client());
         let name = &self.name.namespace;
@@ -216,7 +214,7 @@ impl Field {
         stage().ask("delete the namespace", deleted).unwrap();
     }
 
-    /// What the operator that leads sees of it and makes of it.
+    /// Runs `katazuke explain` in the operator leader's Pod.
     pub fn explained(&self) -> String {
         let leader = stage().leader().unwrap().metadata.name.unwrap();
         let Name { namespace, name } = &self.name;
@@ -234,7 +232,7 @@ impl Field {
         stage().cluster.kubectl(words).unwrap()
     }
 
-    /// Its uid.
+    /// The UID of the MySQLCluster.
     pub fn uid(&self) -> String {
         stage()
             .look(&self.name)
@@ -246,7 +244,7 @@ impl Field {
             .unwrap()
     }
 
-    /// kubectl in its namespace; what it says.
+    /// Runs kubectl in the cluster's namespace and returns its output.
     pub fn kubectl(&self, words: &[&str]) -> String {
         let mut all = vec!["--namespace", self.name.namespace.as_str()];
         all.extend(words);
@@ -268,7 +266,7 @@ impl Field {
         let mut left: Vec<Leftover> = Vec::new();
         let mut terminal = self.terminal.lock().unwrap_or_else(PoisonError::into_inner);
         let wait = Wait {
-            what: "nothing to be left",
+            what: "all objects to be deleted",
             seconds_max: GONE_SECONDS_MAX,
         };
         let waited = stage().wait(&wait, &mut terminal, &self.name, |stage| {
@@ -279,14 +277,13 @@ impl Field {
         assert!(waited.is_ok(), "left behind: {left:#?}\n{waited:?}");
     }
 
-    /// A writer through the primary's Service, with a probe beside its clients. As
-    /// many clients as the machine's cores let the replicas of the test follow:
-    /// nobody is handed over to who is behind, and that would be waited for in vain.
+    /// Starts a writer on the primary Service. Keep `clients` low enough for the replicas to keep
+    /// up, because lag blocks switchovers.
     pub fn writer(&self, clients: u32) -> Writer {
         self.writer_that_pauses(clients, 10)
     }
 
-    /// The same, with a pause of each client between two writes.
+    /// Starts a writer whose clients pause between writes.
     pub fn writer_that_pauses(&self, clients: u32, pause_milliseconds: u64) -> Writer {
         let record = project_root().join(format!("target/e2e/{}.jsonl", self.name.namespace));
         let arguments = RunArguments {
@@ -299,16 +296,16 @@ impl Field {
         Writer::start(CLIENT_NAMESPACE, &arguments).unwrap()
     }
 
-    /// Stops the writer; every instance holds the same, and every promise.
+    /// Stops the writer and verifies its history.
     pub fn keeps_its_promises(&self, writer: Writer) {
         self.holds(&writer.stop().unwrap());
     }
 
-    /// Every instance holds the same, and all that was ever acknowledged.
+    /// Asserts that all instances are identical and have every acknowledged write.
     pub fn holds(&self, history: &History) {
         assert!(
             history.acknowledged().count() > 100,
-            "hardly anything was written"
+            "too few acknowledged writes"
         );
         let mut terminal = self.terminal.lock().unwrap_or_else(PoisonError::into_inner);
         let agreement = stage()
@@ -332,7 +329,7 @@ impl Drop for Field {
     }
 }
 
-/// Words of the status: what a user sees with `kubectl describe`.
+/// All reasons and messages in the status.
 pub fn everything_said(picture: &Picture) -> String {
     let mut text = picture.sentence();
     let status = picture.resource.status.clone().unwrap_or_default();
@@ -358,7 +355,7 @@ fn merge(into: &mut Value, from: &Value) {
     }
 }
 
-#[allow(clippy::panic, reason = "prints the picture with its line breaks")]
+#[allow(clippy::panic, reason = "preserves line breaks in the message")]
 fn panic_with(text: &str) -> ! {
     panic!("{text}")
 }

@@ -1,4 +1,4 @@
-//! Rest, measured: what the operators write while nothing has to be done.
+//! Checks that the operator makes no API writes for idle clusters.
 
 use std::time::{Duration, Instant};
 
@@ -7,10 +7,9 @@ use testbed::terminal::Terminal;
 
 use crate::{Field, stage};
 
-/// What still has to be written after a change (status, labels, events) is over
-/// when nothing came for so long.
+/// A cluster is idle after this long without an operator write.
 const SETTLED: Duration = Duration::from_secs(8);
-/// And it has to be over by then.
+/// The timeout for becoming idle.
 const SETTLED_SECONDS_MAX: u64 = 120;
 
 impl Field {
@@ -18,7 +17,7 @@ impl Field {
     pub fn settle(fields: &[&Self]) {
         let mut since = (position(), Instant::now());
         let wait = Wait {
-            what: "nothing to be written any more",
+            what: "the operator to stop writing",
             seconds_max: SETTLED_SECONDS_MAX,
         };
         let found = |stage: &Stage| -> Result<Option<()>, StageError> {
@@ -33,8 +32,7 @@ impl Field {
             .unwrap();
     }
 
-    /// Lets time pass, and asserts that the operators wrote nothing meanwhile, not
-    /// even an event.
+    /// Asserts that the operators write nothing, including events, during `time`.
     pub fn are_quiet(fields: &[&Self], time: Duration) {
         let begun = position();
         std::thread::sleep(time);
@@ -46,16 +44,20 @@ impl Field {
             fields.len()
         );
         let writes: Vec<String> = writes.iter().map(ToString::to_string).collect();
-        assert_eq!(writes, Vec::<String>::new(), "in {seconds} s at rest");
+        assert_eq!(
+            writes,
+            Vec::<String>::new(),
+            "API writes during {seconds} s of idle time"
+        );
     }
 
-    /// What the operators wrote in its namespace since a position.
+    /// The operators' writes in this namespace since an audit log position.
     pub fn written_since(&self, position: u64) -> Vec<OperatorWrite> {
         written(stage(), &[self], position).unwrap()
     }
 }
 
-/// Where the audit log ends now.
+/// The current end of the audit log.
 pub fn position() -> u64 {
     stage().cluster.audit_log().position().unwrap()
 }

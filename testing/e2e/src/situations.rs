@@ -1,4 +1,4 @@
-//! Clusters in every situation in which somebody may want to be rid of them.
+//! Fixtures for the deletion tests.
 
 use serde_json::{Value, json};
 
@@ -6,7 +6,7 @@ use crate::{Field, stage};
 
 const NO_SUCH_IMAGE: &str = "localhost/katazuke/no-such:1";
 
-/// Clusters that are in the middle of something, or cannot go on, at once.
+/// Creates clusters that are starting, failing over, paused, offline or stuck.
 pub fn situations(test: &str) -> Vec<Field> {
     let with = |name: &str, spec: Value| Field::with(&format!("{test}-{name}"), &spec);
     let failing = with("failing-over", json!({"replicas": 3}));

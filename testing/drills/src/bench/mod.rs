@@ -1,6 +1,6 @@
-//! `cargo xtask bench`: the demo's faults, several times each, as medians, with the
-//! release build that users run. A node's crash is measured twice: with the operator's
-//! leader elsewhere, and on the node that crashes, where the lease has to run out first.
+//! `cargo xtask bench`: repeats the demo's faults on a release build and reports medians. Node
+//! crashes are measured with the operator leader on another node and on the crashed node, where its
+//! Lease must expire first.
 
 use crate::demo::{
     AtTheEnd, DemoError, Fault, LeaderWas, Measured, Play, begin, finish, raise_the_curtain,
@@ -11,7 +11,7 @@ use testbed::terminal::{Table, Terminal};
 /// How often each fault is measured.
 const RUNS: usize = 5;
 
-/// What was measured of one kind of fault.
+/// The measurements for one kind of fault.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Row {
     /// The fault.
@@ -22,25 +22,25 @@ pub struct Row {
     pub healthy: Vec<f64>,
 }
 
-/// What is measured.
+/// A fault to benchmark.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Part {
     /// The primary's mysqld is killed.
     Mysqld,
     /// The primary's Pod is deleted by force.
     Pod,
-    /// The primary is changed as planned.
+    /// A planned switchover.
     Switchover,
     /// The primary's node is lost and comes back.
     Node,
 }
 
 impl Part {
-    /// In their order.
+    /// All scenarios, in execution order.
     pub const ALL: [Self; 4] = [Self::Mysqld, Self::Pod, Self::Switchover, Self::Node];
 }
 
-/// The bench, or parts of it.
+/// Runs the selected scenarios.
 pub fn bench(parts: &[Part]) -> Result<Vec<Row>, DemoError> {
     let mut terminal = Terminal::new();
     let stage = raise_the_curtain(Build::Release, &mut terminal)?;
@@ -76,7 +76,7 @@ fn nodes(play: &mut Play<'_>, terminal: &mut Terminal) -> Result<(), DemoError> 
     Ok(())
 }
 
-/// Moves the primary to where the leader is, or away from it.
+/// Moves the primary onto or off the operator leader's node.
 fn arrange(
     play: &mut Play<'_>,
     wanted: LeaderWas,
@@ -104,7 +104,10 @@ fn arrange(
         .next()
         .ok_or_else(|| DemoError::NoInstance {
             cluster: play.name.to_string(),
-            wanted: format!("{wanted:?}, the leader being on {leader}"),
+            wanted: match wanted {
+                LeaderWas::OnThatNode => format!("on node {leader}"),
+                LeaderWas::Elsewhere => format!("outside node {leader}"),
+            },
         })?;
     play.measure(&Fault::SwitchOver { to: Some(to) }, terminal)
 }
@@ -113,8 +116,8 @@ fn rows(steps: &[Measured]) -> Vec<Row> {
     let mut rows: Vec<Row> = Vec::new();
     for step in steps {
         let title = match step.leader {
-            Some(LeaderWas::Elsewhere) => format!("{}, leader elsewhere", step.title),
-            Some(LeaderWas::OnThatNode) => format!("{}, leader on it", step.title),
+            Some(LeaderWas::Elsewhere) => format!("{} (operator leader elsewhere)", step.title),
+            Some(LeaderWas::OnThatNode) => format!("{} (hosts operator leader)", step.title),
             None => step.title.to_owned(),
         };
         let at = rows
@@ -134,15 +137,9 @@ fn rows(steps: &[Measured]) -> Vec<Row> {
     rows
 }
 
-/// Least, median and most of each.
+/// Formats the medians and ranges.
 pub fn table(rows: &[Row]) -> Table {
-    let mut table = Table::new(&[
-        "fault",
-        "runs",
-        "write gap",
-        "(least – most)",
-        "Healthy after",
-    ]);
+    let mut table = Table::new(&["fault", "runs", "write gap", "(min – max)", "Healthy after"]);
     for row in rows {
         let mut gaps = row.gaps.clone();
         gaps.sort_unstable();

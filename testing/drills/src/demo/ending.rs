@@ -1,5 +1,4 @@
-//! After the last fault: what the servers hold, what the logs say, and what is
-//! left when the cluster is deleted.
+//! Final checks of data and logs, and teardown of the cluster.
 
 use kube::Api;
 
@@ -12,7 +11,7 @@ use testbed::workload::History;
 
 const DELETE_SECONDS_MAX: u64 = 180;
 
-/// All instances hold the same, and every promise.
+/// Checks that all instances are identical and have every acknowledged write.
 pub(super) fn agreement(
     play: &mut Play<'_>,
     history: &History,
@@ -40,18 +39,18 @@ pub(super) fn agreement(
     })
 }
 
-/// No line that a person should look at.
+/// Fails if an operator or agent logged an unexpected error.
 pub(super) fn logs(play: &mut Play<'_>, terminal: &mut Terminal) -> Result<(), DemoError> {
     play.logs.scan(play.stage)?;
     let found: Vec<_> = play.logs.found().iter().cloned().collect();
     if !found.is_empty() {
         return Err(DemoError::Errors { found });
     }
-    terminal.say("no unexpected error in the logs of operators and agents");
+    terminal.say("no unexpected errors in the operator and agent logs");
     Ok(())
 }
 
-/// Deletes it, and looks for anything that stayed.
+/// Deletes the MySQLCluster and checks for leftovers.
 pub fn delete(stage: &Stage, name: &Name, terminal: &mut Terminal) -> Result<(), DemoError> {
     let uid = stage
         .look(name)?
@@ -64,7 +63,7 @@ pub fn delete(stage: &Stage, name: &Name, terminal: &mut Terminal) -> Result<(),
             .await
     })?;
     let uid = uid.unwrap_or_default();
-    let what = format!("nothing of {name} to be left");
+    let what = format!("all objects of {name} to be deleted");
     let wait = Wait {
         what: &what,
         seconds_max: DELETE_SECONDS_MAX,
@@ -81,24 +80,23 @@ pub fn delete(stage: &Stage, name: &Name, terminal: &mut Terminal) -> Result<(),
     gone?;
     let seconds = terminal.seconds() - began;
     terminal.say(&format!(
-        "deleted {name}: nothing is left after {seconds:.1} s (every kind, every namespace, \
-         volumes, processes)"
+        "deleted {name} in {seconds:.1} s; no objects, volumes or processes remain"
     ));
     Ok(())
 }
 
-/// Takes the local Kubernetes down, and looks for anything that stayed.
+/// Stops the local Kubernetes cluster and checks the host for leftovers.
 pub fn lower_the_curtain(terminal: &mut Terminal) -> Result<(), DemoError> {
     cluster::down()?;
     let found = cluster::leftovers()?;
     if !found.is_empty() {
         return Err(DemoError::Machine { found });
     }
-    terminal.say("took the local Kubernetes down; nothing of it is left on this machine");
+    terminal.say("removed the local Kubernetes cluster; no leftovers on this machine");
     Ok(())
 }
 
-/// For whoever wants to play.
+/// Prints example commands for a cluster that is left running.
 pub(super) fn how_to_use(stage: &Stage, name: &Name) -> Result<(), DemoError> {
     let login = stage.login(name)?;
     let service = manifests::names::primary_service(&name.name);
@@ -107,19 +105,19 @@ pub(super) fn how_to_use(stage: &Stage, name: &Name) -> Result<(), DemoError> {
     let Name { namespace, name } = name;
     println!(
         "
-The cluster is left running.
+The cluster is still running. Commands to try:
 
 kubectl    export KUBECONFIG={kubeconfig}
            kubectl --namespace {namespace} get mysqlcluster {name} --watch
-           (without a kubectl of your own: cargo xtask cluster kubectl …)
+           (if kubectl is not installed: cargo xtask cluster kubectl …)
 plugin     cargo build --package kubectl-katazuke; export PATH=\"$PATH:{programs}\"
            kubectl katazuke status {name} --namespace {namespace}
 MySQL      password=$(kubectl --namespace {namespace} get secret {secret} --output jsonpath='{{.data.password}}' | base64 --decode)
            kubectl --namespace {namespace} exec --stdin --tty {instance} --container mysqld -- \\
              mysql --host={service} --user={user} --password=\"$password\" {database}
-break it   cargo xtask cluster node kz-1 crash; cargo xtask cluster node kz-1 start
-           kubectl --namespace {namespace} annotate mysqlcluster {name} --overwrite mysql.katazuke.dev/switchover=mine-1
-the end    cargo xtask cluster down
+faults     cargo xtask cluster node kz-1 crash; cargo xtask cluster node kz-1 start
+           kubectl --namespace {namespace} annotate mysqlcluster {name} --overwrite mysql.katazuke.dev/switchover=manual-1
+clean up   cargo xtask cluster down
 ",
         kubeconfig = stage.cluster.kubeconfig().display(),
         programs = programs(Build::Debug).display(),

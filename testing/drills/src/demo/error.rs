@@ -1,4 +1,4 @@
-//! Why a demo or a bench ended early, or what did not hold.
+//! Errors of the demo and the benchmark.
 
 use super::ContextError;
 use testbed::cluster::ClusterError;
@@ -7,7 +7,7 @@ use testbed::image::ImageError;
 use testbed::stage::{ErrorLine, Leftover, StageError};
 use testbed::workload::{Verdict, WorkloadError};
 
-/// It could not go on, or a promise was broken.
+/// A setup error or a failed check.
 #[derive(Debug, thiserror::Error)]
 pub enum DemoError {
     /// The stage.
@@ -43,7 +43,7 @@ pub enum DemoError {
     #[error("cannot measure a step after the writer has stopped")]
     WriterStopped,
     /// There is no other instance to go to.
-    #[error("{cluster} has no instance that would do: {wanted}")]
+    #[error("no switchover target: {cluster} has no instance {wanted}")]
     NoInstance {
         /// Which.
         cluster: String,
@@ -51,17 +51,21 @@ pub enum DemoError {
         wanted: String,
     },
     /// No node is down.
-    #[error("no node is down")]
+    #[error("cannot restart a node because none is down")]
     NoNodeDown,
     /// No probe was answered on both sides of the fault.
-    #[error("no good write on both sides of the step \"{step}\"")]
+    #[error(
+        "cannot measure the write gap of \"{step}\": it needs an acknowledged write both before \
+         and after the fault"
+    )]
     NoGap {
         /// The step.
         step: String,
     },
-    /// The one thing that must never happen.
+    /// Acknowledged writes are missing, or unexpected rows exist.
     #[error(
-        "acknowledged writes: {acknowledged}, of which lost: {}; rows that nobody wrote: {}; see {record}",
+        "data verification failed (acknowledged writes: {acknowledged}, lost: {}, unexpected \
+         rows: {}); the write history is in {record}",
         numbers(.verdict.lost.iter()), numbers(.verdict.unexpected.iter()), acknowledged = .verdict.acknowledged
     )]
     Broken {
@@ -72,7 +76,8 @@ pub enum DemoError {
     },
     /// Two servers acknowledged writes at once.
     #[error(
-        "acknowledgements changed the server {terms} times, the primary changed {changes} times: two acknowledged at once"
+        "possible split-brain: the write history shows {terms} primary terms, but the primary \
+         changed only {changes} times"
     )]
     TwoPrimaries {
         /// Certain terms of acknowledging servers.
@@ -81,7 +86,7 @@ pub enum DemoError {
         changes: u64,
     },
     /// Something that should be gone.
-    #[error("left behind:\n{}", lines(.found))]
+    #[error("resources remain after deleting the cluster:\n{}", lines(.found))]
     LeftBehind {
         /// What.
         found: Vec<Leftover>,
@@ -93,7 +98,7 @@ pub enum DemoError {
         found: Vec<ErrorLine>,
     },
     /// The local cluster did not go without a trace.
-    #[error("the local cluster left behind: {}", .found.join(", "))]
+    #[error("the local cluster was not fully removed; still present: {}", .found.join(", "))]
     Machine {
         /// What.
         found: Vec<String>,

@@ -1,7 +1,5 @@
-//! `cargo xtask demo`: brings a cluster up, breaks it in the ways that hurt, and
-//! shows what became of every acknowledged write. The page reads in the order in
-//! which things happen. It asserts as it goes; exit status 0 means that all of
-//! it held.
+//! `cargo xtask demo`: creates a cluster, injects faults under load and verifies every acknowledged
+//! write. Exits with status 0 only if all checks pass.
 
 mod completion;
 mod context;
@@ -32,7 +30,7 @@ use testbed::workload::{History, RunArguments, Writer};
 
 /// The table that the writer fills.
 pub const TABLE: &str = "katazuke_writes";
-/// The writer stops by itself after this, whatever happens.
+/// The writer's maximum run time.
 const WRITER_SECONDS_MAX: u64 = 5400;
 
 /// What to do with the cluster at the end.
@@ -49,16 +47,16 @@ pub fn shop() -> Name {
     Name::new("db", "shop")
 }
 
-/// Whether the operator is left alone.
+/// Whether the demo also disrupts the operator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Operator {
     /// It works undisturbed.
     Undisturbed,
-    /// Whoever leads is killed again and again.
+    /// The leader is killed repeatedly.
     KilledAgainAndAgain,
 }
 
-/// The whole demo.
+/// Runs the demo on the local cluster.
 pub fn demo(
     at_the_end: AtTheEnd,
     operator: Operator,
@@ -76,14 +74,14 @@ pub fn demo(
     let history = play.end(&mut terminal)?;
     if let Some(nuisance) = nuisance {
         let killed = nuisance.stop()?;
-        terminal.say(&format!("the leading operator was killed {killed} times"));
+        terminal.say(&format!("killed the operator leader {killed} times"));
     }
     // What was broken stays to be looked at, and the cluster with it.
     played?;
     finish(play, &history, at_the_end, &mut terminal)
 }
 
-/// Compares, reads the logs, and deletes or keeps.
+/// Verifies data and logs, then deletes or keeps the cluster.
 pub fn finish(
     mut play: Play<'_>,
     history: &History,
@@ -102,7 +100,7 @@ pub fn finish(
     Ok(play.into_score())
 }
 
-/// A Kubernetes with Katazuke on it.
+/// Starts the local Kubernetes cluster and installs Katazuke.
 pub fn raise_the_curtain(build: Build, terminal: &mut Terminal) -> Result<Stage, DemoError> {
     terminal.say("checking prerequisites");
     check_prerequisites()?;
@@ -119,11 +117,11 @@ pub fn raise_the_curtain(build: Build, terminal: &mut Terminal) -> Result<Stage,
     terminal.say("loaded the Katazuke image into every node");
     let stage = Stage::on(cluster)?;
     stage.install(terminal)?;
-    terminal.say("installed deploy/: two operators are available");
+    terminal.say("installed Katazuke from deploy/; both operator Pods are available");
     Ok(stage)
 }
 
-/// The cluster and its writer.
+/// Creates the MySQLCluster and starts the writer.
 pub fn begin<'a>(
     stage: &'a Stage,
     mysql: MysqlImage,
@@ -149,7 +147,7 @@ fn writing(stage: &Stage, name: &Name) -> Result<RunArguments, DemoError> {
     })
 }
 
-/// Kept after the demo, for whoever doubts.
+/// The write history, which is kept after the demo.
 fn record() -> PathBuf {
     project_root().join("target/demo/writes.jsonl")
 }

@@ -1,5 +1,4 @@
-//! Somebody who kills the leading operator again and again while the demo runs.
-//! Whatever it was doing, another has to go on from what is recorded.
+//! Kills the operator leader repeatedly, so that its successor must resume from stored state.
 
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
@@ -8,25 +7,24 @@ use std::time::Duration;
 use testbed::cluster::Cluster;
 use testbed::stage::{Stage, StageError};
 
-/// Pauses between two kills. Longer than the lease (6 s), so that somebody
-/// leads at times, and of many lengths, so that every step is met.
+/// Intervals between kills. They exceed the Lease duration (6 s) so that a leader is elected, and
+/// vary so that kills hit different steps.
 const PAUSES_MILLISECONDS: [u64; 7] = [9_000, 7_300, 11_700, 8_100, 10_400, 7_900, 12_600];
 
-/// At work until [`Nuisance::stop`].
+/// A background thread that runs until stopped.
 pub(super) struct Nuisance {
     stop: Sender<()>,
     thread: JoinHandle<Result<u32, StageError>>,
 }
 
 impl Nuisance {
-    /// Begins.
     pub(super) fn start() -> Self {
         let (stop, stopped) = channel();
         let thread = std::thread::spawn(move || until(&stopped));
         Self { stop, thread }
     }
 
-    /// How many operators it killed.
+    /// Stops the thread and returns the number of kills.
     pub(super) fn stop(self) -> Result<u32, StageError> {
         // It has ended by itself where nobody listens.
         let _ = self.stop.send(());

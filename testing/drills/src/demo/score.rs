@@ -1,10 +1,10 @@
-//! What was measured, and how it is shown. Pure.
+//! The demo's measurements and their formatting.
 
 use super::step::LeaderWas;
 use testbed::terminal::Table;
 use testbed::workload::{History, Term, Verdict};
 
-/// One step.
+/// The measurements of one step.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Measured {
     /// What was done.
@@ -27,7 +27,7 @@ pub struct Measured {
     pub lost: usize,
 }
 
-/// The whole run.
+/// The results of a run.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Score {
     /// From `kubectl apply` to Healthy.
@@ -41,14 +41,14 @@ pub struct Score {
 }
 
 impl Score {
-    /// Takes the verdict in and says which step lost what.
+    /// Stores the verdict and attributes lost writes to steps.
     pub(super) fn judge(&mut self, history: &History, verdict: Verdict) {
         for attempt in &history.attempts {
             if !attempt.is_acknowledged() || !verdict.lost.contains(&attempt.id) {
                 continue;
             }
             let at = history.on_the_wall(attempt.ended_micros);
-            // The step before which it was promised, or the last.
+            // The latest step that started before the acknowledgement.
             if let Some(step) = self
                 .steps
                 .iter_mut()
@@ -61,7 +61,7 @@ impl Score {
         self.verdict = Some(verdict);
     }
 
-    /// The closing table.
+    /// The results table.
     pub fn table(&self) -> Table {
         let mut table = Table::new(&[
             "step",
@@ -74,7 +74,7 @@ impl Score {
         table.row(["apply examples/shop.yaml", "–", &ready, "–", "–"]);
         for step in &self.steps {
             let title = match step.leader {
-                Some(LeaderWas::OnThatNode) => format!("{} (with the leader)", step.title),
+                Some(LeaderWas::OnThatNode) => format!("{} (hosts operator leader)", step.title),
                 Some(LeaderWas::Elsewhere) | None => step.title.to_owned(),
             };
             let healthy = step.healthy_seconds;
@@ -89,10 +89,10 @@ impl Score {
         table
     }
 
-    /// One sentence about all writes.
+    /// Summarizes the outcome of all writes.
     pub fn sentence(&self) -> String {
         let Some(verdict) = &self.verdict else {
-            return "writes were not compared".to_owned();
+            return "Writes were not verified.".to_owned();
         };
         format!(
             "{} writes attempted: {} acknowledged ({} lost), {} with an unknown outcome ({} committed), \

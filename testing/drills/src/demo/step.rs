@@ -8,7 +8,7 @@ use testbed::stage::{LogScan, Name, Stage, StageError};
 use testbed::terminal::Terminal;
 use testbed::workload::{History, Writer};
 
-/// What is done to the cluster.
+/// A step that disrupts the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fault {
     /// SIGKILL to the primary's mysqld.
@@ -27,7 +27,7 @@ pub enum Fault {
 }
 
 impl Fault {
-    /// What the table calls it.
+    /// The label in progress output and tables.
     pub fn title(&self) -> &'static str {
         match self {
             Self::KillMysqld => "kill -9 the primary's mysqld",
@@ -35,8 +35,8 @@ impl Fault {
             Self::CrashNode => "crash the primary's node",
             Self::SwitchOver { to: None } => "planned switchover",
             // Between two crashes of a node: what has just started is still cold.
-            Self::SwitchOver { to: Some(_) } => "switchover, a node just back",
-            Self::StartNode => "bring the node back",
+            Self::SwitchOver { to: Some(_) } => "switchover between node crashes",
+            Self::StartNode => "restart the crashed node",
         }
     }
 }
@@ -56,7 +56,7 @@ impl Workload for Writer {
     }
 }
 
-/// A cluster, its writer, and what was measured so far.
+/// A running demo: the cluster, its writer and the measurements so far.
 #[derive(Debug)]
 pub struct Play<'a> {
     /// The stage.
@@ -125,7 +125,7 @@ impl<'a> Play<'a> {
         &mut self.steps.score
     }
 
-    /// What was measured.
+    /// Returns the measurements.
     pub fn into_score(self) -> Score {
         self.steps.score
     }

@@ -1,5 +1,4 @@
-//! The drills, with the numbers of the catalogue of faults. One screen to look
-//! one up; a number is never given to another fault.
+//! The drill catalog. Drill numbers are stable and are not reused.
 
 use serde_json::{Value, json};
 
@@ -17,7 +16,7 @@ pub enum Setup {
 }
 
 impl Setup {
-    /// What its spec has beside the usual.
+    /// Overrides for the default spec.
     pub(super) fn spec(self) -> Value {
         match self {
             Self::Three => json!({}),

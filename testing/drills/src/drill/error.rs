@@ -9,7 +9,7 @@ use testbed::stage::{ErrorLine, StageError};
 use testbed::stale::StaleError;
 use testbed::workload::{Verdict, WorkloadError};
 
-/// It could not go on, or a promise was broken.
+/// A setup error or a failed check.
 #[derive(Debug, thiserror::Error)]
 pub enum DrillError {
     /// The stage.
@@ -31,7 +31,7 @@ pub enum DrillError {
     #[error(transparent)]
     Curtain(#[from] DemoError),
     /// There is no such drill.
-    #[error("there is no drill {number}; there are {numbers}")]
+    #[error("unknown drill {number}; available drills: {numbers}")]
     Unknown {
         /// What was asked for.
         number: u16,
@@ -43,13 +43,14 @@ pub enum DrillError {
     NotSo(String),
     /// Acknowledged writes are gone, or rows that nobody wrote are there.
     #[error(
-        "of {} acknowledged writes {} are lost: {:?}; rows that nobody wrote: {:?}",
+        "data verification failed: {} writes acknowledged, {} lost: {:?}; unexpected rows: {:?}",
         .0.acknowledged, .0.lost.len(), .0.lost, .0.unexpected
     )]
     Lost(Box<Verdict>),
     /// Two servers acknowledged at once.
     #[error(
-        "{terms} servers acknowledged one after another, with {changes} changes of the primary: two acknowledged at once"
+        "possible split-brain: the write history shows {terms} primary terms, but the primary \
+         changed only {changes} times"
     )]
     TwoPrimaries {
         /// Terms that the record proves.
@@ -58,10 +59,12 @@ pub enum DrillError {
         changes: u64,
     },
     /// A claim that was there is not.
-    #[error("claims that were there are gone: {0}")]
+    #[error("PVCs were deleted unexpectedly: {0}")]
     ClaimsGone(String),
     /// It is not quiet afterwards.
-    #[error("at rest the operator wrote {count} times in {seconds} s: {what}")]
+    #[error(
+        "the operator made {count} API writes in {seconds} s while idle, starting with: {what}"
+    )]
     NotQuiet {
         /// Writes.
         count: usize,
@@ -70,17 +73,22 @@ pub enum DrillError {
         /// The first of them.
         what: String,
     },
-    /// What was said of it is not what has to be said, or not so.
-    #[error("what was heard is not as it has to be (all of it is in {}):\n{}", .story.display(), .amiss.join("\n"))]
+    /// Status, events, metrics or logs are missing or wrong.
+    #[error("signal checks failed (timeline: {}):\n{}", .story.display(), .amiss.join("\n"))]
     Voice {
-        /// A sentence each.
+        /// One message per failed check.
         amiss: Vec<String>,
-        /// All that was heard, in order.
+        /// The file with all recorded signals.
         story: PathBuf,
     },
-    /// Somebody should look at these.
-    #[error("unexpected ERROR lines: {0:#?}")]
+    /// An operator or agent logged unexpected errors.
+    #[error("unexpected errors in the logs:\n{}", format_log_errors(.0))]
     Errors(Vec<ErrorLine>),
+}
+
+fn format_log_errors(lines: &[ErrorLine]) -> String {
+    let format_line = |line: &ErrorLine| format!("    {}: {}", line.log.display(), line.text);
+    lines.iter().map(format_line).collect::<Vec<_>>().join("\n")
 }
 
 fn with_causes(error: &dyn std::error::Error) -> String {

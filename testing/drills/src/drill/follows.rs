@@ -1,7 +1,6 @@
-//! Whether Kubernetes itself is back after an outage of the API server. Its controllers and
-//! kube-proxy have watches of their own, and client-go waits longer after each attempt, up to
-//! a minute: until then clients are led by what was before, whatever an operator does. Never
-//! looks at a cluster of ours.
+//! Waits for Service routing to recover from an API server outage, using a probe Service. The
+//! watches of the controllers and kube-proxy back off for up to a minute, and routing is stale
+//! until then regardless of the operator.
 
 use std::process::Command;
 
@@ -20,21 +19,25 @@ const LABEL: &str = "drills.katazuke.dev/follows";
 const PROBES: u16 = 8080;
 
 impl Scene<'_> {
-    /// A client comes to a Pod by a label that the Pod gets now.
+    /// Waits until a Service routes to a newly labeled Pod.
     pub(super) fn until_kubernetes_follows(&mut self) -> Result<(), DrillError> {
         let operators = self.stage.operator_pods()?;
         let Some(pod) = operators.first().map(ResourceExt::name_any) else {
-            return Err(DrillError::NotSo("there is no operator".to_owned()));
+            return Err(DrillError::NotSo("no operator Pod exists".to_owned()));
         };
         let now = wall_micros().to_string();
         let label = format!("{LABEL}={now}");
         self.kubernetes(&["label", "--overwrite", "pod", &pod, &label])?;
         let selects = json!({"selector": {LABEL: now}, "ports": [{"port": PROBES}]});
-        self.until_led("Kubernetes to follow a label", &selects, PROBES)
+        self.until_led(
+            "a Service to route to a newly labeled Pod",
+            &selects,
+            PROBES,
+        )
     }
 
-    /// The kube-proxy of whoever writes follows what is written down now. Since `broken`
-    /// clients may have been led by what was before, and no operator can see that.
+    /// Waits until the writer's kube-proxy applies a new EndpointSlice, and records the time since
+    /// `broken` as a period of possibly stale routing.
     pub(super) fn until_clients_are_led(&mut self, broken: u64) -> Result<(), DrillError> {
         let field = |path: &str| {
             let output = format!("--output=jsonpath={{{path}}}");
@@ -48,7 +51,8 @@ impl Scene<'_> {
             field(".ports[0].port")?,
         );
         let port = port.trim().parse();
-        let port: u16 = port.map_err(|_| DrillError::NotSo("the API has no port".to_owned()))?;
+        let port: u16 =
+            port.map_err(|_| DrillError::NotSo("invalid API server port".to_owned()))?;
         let slice = json!({
             "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice",
             "metadata": {
@@ -61,7 +65,7 @@ impl Scene<'_> {
         });
         self.stage.cluster.apply(&slice.to_string())?;
         self.until_led(
-            "kube-proxy to follow",
+            "kube-proxy to apply a new EndpointSlice",
             &json!({"ports": [{"port": port}]}),
             port,
         )?;

@@ -1,13 +1,11 @@
-//! `cargo xtask e2e`: the faults of the catalogue, by their numbers, on the local
-//! Kubernetes with a writer at work. A drill breaks something, says what must be
-//! seen of it, and ends; everything broken is undone, and the same oracle judges
-//! every drill: no acknowledged write lost, one acknowledging server at a time,
-//! Healthy again by itself and quiet, no claim deleted, no unexpected ERROR line, and
-//! all of it heard (voices: what must be; listener: what was).
+//! `cargo xtask e2e`: runs numbered fault drills under load on the local cluster.
 //!
-//! catalogue (what there is) → scene and outages (words for scripts) → scripts →
-//! oracle → run (one after another) → tables. Faults by chance: random (one seed) →
-//! soak (seeds until the time is up) → rounds. Nothing here is tried twice.
+//! `catalog` lists the drills and `run` executes them, without retries. Each script injects faults
+//! through a `DrillContext`. After they are undone, `oracle` checks for lost writes, split-brain,
+//! deleted PVCs and logged errors. The cluster must become Healthy and idle, and `recorder` must
+//! have captured the `expected_signals`.
+//!
+//! `random` injects faults chosen by a seed, and `soak` runs many seeds.
 
 mod catalogue;
 mod error;

@@ -1,4 +1,4 @@
-//! The judge of every drill, the same for all (docs/testing.md, "Drills").
+//! The checks that follow every drill (docs/testing.md).
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -15,12 +15,12 @@ use testbed::stage::{LogScan, Name, Picture, Stage};
 use testbed::terminal::Terminal;
 use testbed::workload::{History, terms, wall_micros, write_gap};
 
-/// No write of the operator for so long.
+/// How long the operator must make no API writes.
 const QUIET: Duration = Duration::from_secs(6);
-/// It was Ready before it was asked.
+/// Short, because the cluster should already be Ready.
 const READY_AT_ONCE: &str = "--timeout=5s";
 
-/// What a drill gave.
+/// The measurements of a passed drill.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Measured {
     /// Longest time without an acknowledged write.
@@ -37,7 +37,7 @@ pub struct Measured {
     pub spoken: Spoken,
 }
 
-/// What was noted from before the fault on.
+/// The baseline and recorders that are set up before the fault.
 pub(super) struct Witness<'a> {
     /// Claims that were there.
     pub(super) claims: BTreeSet<(String, String)>,
@@ -47,7 +47,7 @@ pub(super) struct Witness<'a> {
     pub(super) voice: Option<&'a Voice>,
 }
 
-/// After the script: everything is put right, and judged.
+/// Undoes the faults and runs all checks.
 pub(super) fn judge(
     mut scene: Scene<'_>,
     table: &str,
@@ -87,8 +87,8 @@ pub(super) fn judge(
     })
 }
 
-/// Healthy, Ready and quiet, with every claim and without an error. How the cluster is
-/// then, and the seconds that it took to be Healthy.
+/// Checks that the cluster becomes Healthy, Ready and idle, with all PVCs and no logged errors.
+/// Returns its state and the recovery time in seconds.
 fn settle(
     scene: &mut Scene<'_>,
     claims: &BTreeSet<(String, String)>,
@@ -103,7 +103,7 @@ fn settle(
     let Name { namespace, name } = &scene.name;
     let (here, which) = (["--namespace", namespace], format!("mysqlcluster/{name}"));
     let wait = ["wait", &which, "--for=condition=Ready", READY_AT_ONCE];
-    // Not by the scene's kubectl: that is a hand that changes something.
+    // The context's kubectl would record a fault time.
     scene.stage.cluster.kubectl(here.iter().chain(&wait))?;
     quiet(scene)?;
     let now = scene.claims()?;
@@ -120,8 +120,7 @@ fn settle(
     }
 }
 
-/// All that was heard until now, kept in a file as well: the cluster may be gone when
-/// somebody wonders.
+/// Stops the recorder and saves the timeline, which outlives the cluster.
 pub(super) fn take_down(
     scene: &Scene<'_>,
     table: &str,
@@ -136,10 +135,10 @@ pub(super) fn take_down(
 }
 
 fn story(table: &str) -> PathBuf {
-    project_root().join(format!("target/e2e/{table}.heard.txt"))
+    project_root().join(format!("target/e2e/{table}.timeline.txt"))
 }
 
-/// What was heard is what must be, and so.
+/// Checks that the recorded signals are complete and accurate.
 fn voices(
     stage: &Stage,
     table: &str,
@@ -167,8 +166,8 @@ fn one_at_a_time(history: &History, changes: u64) -> Result<(), DrillError> {
     }
 }
 
-/// All that was acknowledged is there, or somebody consented that it is not: how
-/// many writes those are. What was never written is never there.
+/// Fails on unexpected rows, and on lost writes unless the loss was approved. Returns the number of
+/// lost writes.
 fn promises(
     stage: &Stage,
     name: &Name,
@@ -183,7 +182,7 @@ fn promises(
     }
 }
 
-/// Settled: the API server's audit log has no write of ours for a while.
+/// Checks that the audit log shows no operator writes, except events.
 fn quiet(scene: &mut Scene<'_>) -> Result<(), DrillError> {
     // What a change of health still has to write (status, labels of claims).
     scene.hold(QUIET);

@@ -1,5 +1,4 @@
-//! Words for scripts that break what is below the instances: nodes, the network, the
-//! control plane. As in `scene`, the undo is remembered first.
+//! Node, network and control plane faults. Each registers its undo action first.
 
 use std::net::Ipv4Addr;
 
@@ -34,7 +33,7 @@ impl Scene<'_> {
         Ok(node.partition()?)
     }
 
-    /// What others send to the Pods of a node arrives late.
+    /// Adds latency to traffic to the node's Pods.
     pub(super) fn slow_node(&mut self, node: &Node) -> Result<(), DrillError> {
         self.breaks(Undo::Fast(node.clone()));
         Ok(node.add_latency()?)
@@ -49,20 +48,20 @@ impl Scene<'_> {
         Ok(self.stage.get(self.namespace(), name)?)
     }
 
-    /// No packet between two Pods of the cluster.
+    /// Drops all packets between two Pods.
     pub(super) fn cut_between(&mut self, one: &str, other: &str) -> Result<(), DrillError> {
         let [one, other] = [address(&self.pod(one)?)?, address(&self.pod(other)?)?];
         let mut cuts = Cut::between(one, other).into_iter();
         cuts.try_for_each(|cut| self.cut(cut))
     }
 
-    /// One hears the other, and is not heard by it.
+    /// Drops packets in one direction.
     pub(super) fn cut_one_way(&mut self, from: &str, to: &str) -> Result<(), DrillError> {
         let [from, to] = [address(&self.pod(from)?)?, address(&self.pod(to)?)?];
         self.cut(Cut { from, to })
     }
 
-    /// No packet between a Pod and any operator.
+    /// Drops all packets between a Pod and the operators.
     pub(super) fn cut_from_operators(&mut self, pod: &str) -> Result<(), DrillError> {
         let pod = address(&self.pod(pod)?)?;
         for operator in self.stage.operator_pods()? {
@@ -77,13 +76,13 @@ impl Scene<'_> {
         Ok(self.stage.cluster.api_server_kill()?)
     }
 
-    /// The API server runs on and knows nothing.
+    /// Kills etcd and leaves the API server running.
     pub(super) fn kill_etcd(&mut self) -> Result<(), DrillError> {
         self.breaks(Undo::Etcd);
         Ok(self.stage.cluster.etcd_kill()?)
     }
 
-    /// Nobody follows the labels of Pods.
+    /// Freezes the Kubernetes controllers, so EndpointSlices stop tracking Pod labels.
     pub(super) fn freeze_controllers(&mut self) -> Result<(), DrillError> {
         self.breaks(Undo::Controllers);
         Ok(self.stage.cluster.controllers_freeze()?)

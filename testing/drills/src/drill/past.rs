@@ -1,5 +1,4 @@
-//! Words for an operator that sees the past: whom it speaks with, who leads, and
-//! what it did not know. It never tells the operator anything itself.
+//! Helpers for the stale cache drill: the API proxy, leader checks and deletion checks.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -17,24 +16,24 @@ use testbed::host::project_root;
 use testbed::stage::{Name, OperatorDeletion, Stage, StageError, Wait, pod_address, pod_is_ready};
 use testbed::stale::{Report, StaleApi};
 
-/// As `deploy/` has it.
+/// The replica count in `deploy/`.
 pub(super) const OPERATORS: usize = 2;
 
-/// One of the operators, by its Pod and by the address that a proxy sees.
+/// An operator Pod and its source address at the proxy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Operator {
     pub(super) pod: String,
     pub(super) address: IpAddr,
 }
 
-/// Who leads, and who stands by.
+/// The leader and the standby.
 #[derive(Debug)]
 pub(super) struct Operators {
     pub(super) leader: Operator,
     pub(super) standby: Operator,
 }
 
-/// An instance that is another one by now, under the same names.
+/// An instance whose Pod and PVC were recreated with the same names.
 #[derive(Debug)]
 pub(super) struct MadeAnew {
     pub(super) pod: String,
@@ -43,7 +42,7 @@ pub(super) struct MadeAnew {
 }
 
 impl Scene<'_> {
-    /// Both operators speak with the API server through a proxy from now on.
+    /// Routes both operators' API requests through a proxy.
     pub(super) fn speak_through_a_proxy(&mut self) -> Result<Arc<StaleApi>, DrillError> {
         let log = project_root().join("target/e2e/stale-api.log");
         let proxy = Arc::new(StaleApi::start(&self.stage.cluster, &log)?);
@@ -52,10 +51,10 @@ impl Scene<'_> {
         Ok(proxy)
     }
 
-    /// Two that are Ready, one of which leads.
+    /// Waits until both operators are Ready and one is the leader.
     pub(super) fn until_operators(&mut self) -> Result<Operators, DrillError> {
         let wait = Wait {
-            what: "two operators, one of which leads",
+            what: "an operator leader and a standby",
             seconds_max: HEALTHY_SECONDS_MAX,
         };
         let about = Name::new(OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT);
@@ -70,9 +69,9 @@ impl Scene<'_> {
         Ok(found)
     }
 
-    /// This one leads.
+    /// Waits until `operator` is the leader.
     pub(super) fn until_leads(&mut self, operator: &Operator) -> Result<(), DrillError> {
-        let what = format!("{} to lead", operator.pod);
+        let what = format!("{} to become the leader", operator.pod);
         let wait = Wait {
             what: &what,
             seconds_max: HEALTHY_SECONDS_MAX,
@@ -85,25 +84,24 @@ impl Scene<'_> {
         Ok(())
     }
 
-    /// Still, or the past did nothing.
+    /// Fails if leadership moved, which would make the drill ineffective.
     pub(super) fn leads(&self, operator: &Operator) -> Result<(), DrillError> {
         let leader = leader(self.stage)?;
         match leader.as_ref() == Some(&operator.pod) {
             true => Ok(()),
             false => Err(DrillError::NotSo(format!(
-                "{} was to lead, and {leader:?} does",
-                operator.pod
+                "expected leader {}, found {}",
+                operator.pod,
+                leader.as_deref().unwrap_or("none")
             ))),
         }
     }
 
-    /// What was broken last is put right, and nothing else.
     pub(super) fn heal_last(&mut self) -> Result<(), DrillError> {
         undo_last(self.stage, &mut self.broken)
     }
 
-    /// Somebody deletes the volume of an instance with its Pod; both are made anew
-    /// under their names.
+    /// Deletes an instance's PVC and Pod and waits until both are recreated.
     pub(super) fn lose_claim(&mut self, pod: &str) -> Result<MadeAnew, DrillError> {
         let namespace = self.name.namespace.clone();
         let uids = |stage: &Stage, claim: &str| -> Result<_, StageError> {
@@ -117,8 +115,8 @@ impl Scene<'_> {
             }))
         };
         let found: Pod = self.stage.get(&namespace, pod)?;
-        let claim = claim_of(&found)
-            .ok_or_else(|| DrillError::NotSo(format!("{pod} has no volume of its own")))?;
+        let claim =
+            claim_of(&found).ok_or_else(|| DrillError::NotSo(format!("{pod} has no PVC")))?;
         let before = uids(self.stage, &claim)?
             .ok_or_else(|| DrillError::NotSo(format!("{pod} or {claim} has no uid")))?;
         let lost = (claim.clone(), before.claim_uid.clone());
@@ -129,10 +127,10 @@ impl Scene<'_> {
         let after = uids(self.stage, &claim)?;
         after
             .filter(|after| after.pod_uid != before.pod_uid && after.claim_uid != before.claim_uid)
-            .ok_or_else(|| DrillError::NotSo(format!("{pod} and {claim} were not made anew")))
+            .ok_or_else(|| DrillError::NotSo(format!("{pod} and {claim} were not recreated")))
     }
 
-    /// Each event with this reason, as often as it was told.
+    /// The UID and resource version of each event with this reason.
     pub(super) fn told(&self, reason: &str) -> Result<BTreeSet<(String, String)>, DrillError> {
         let events: Api<Event> = Api::namespaced(self.stage.client(), &self.name.namespace);
         let all = ListParams::default();
@@ -144,9 +142,8 @@ impl Scene<'_> {
             .collect())
     }
 
-    /// Every deletion that operators asked for after a position of the audit log
-    /// says which very object it means, none was of a claim, and none was of what
-    /// they had not been told of.
+    /// Checks the operators' deletions since an audit log position. Each needs a UID precondition,
+    /// and none may remove a PVC or an object hidden by the proxy.
     pub(super) fn deleted_what_was_meant(
         &self,
         position: u64,
@@ -165,19 +162,21 @@ impl Scene<'_> {
 fn wrong(deletion: &OperatorDeletion, untold: &Report) -> Option<String> {
     let OperatorDeletion { what, uid, done } = deletion;
     let Some(uid) = uid else {
-        return Some(format!("an operator's \"{what}\" names no uid"));
+        return Some(format!(
+            "operator request \"{what}\" has no UID precondition"
+        ));
     };
     let mut new = untold.held.iter().filter(|told| told.change == "ADDED");
     match (done, what.resource.as_str()) {
         (false, _) => None,
-        (true, "persistentvolumeclaims") => Some(format!("an operator did \"{what}\"")),
+        (true, "persistentvolumeclaims") => Some(format!("the operator deleted a PVC: {what}")),
         (true, _) => new
             .any(|told| told.uid == *uid)
-            .then(|| format!("an operator did \"{what}\", and had never been told of {uid}")),
+            .then(|| format!("the operator deleted {uid}, which was not in its cache: {what}")),
     }
 }
 
-/// Where the operators look for the API server; `None` is where every Pod does.
+/// Sets the operators' API server address. `None` restores the in-cluster default.
 pub(super) fn speak_with(stage: &Stage, address: Option<SocketAddr>) -> Result<(), DrillError> {
     let [host, port] = ["KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT"];
     let (host, port) = match address {
@@ -197,7 +196,7 @@ pub(super) fn speak_with(stage: &Stage, address: Option<SocketAddr>) -> Result<(
     Ok(())
 }
 
-/// Both, once no other is there and both are Ready.
+/// Returns an empty list unless exactly two operator Pods exist and both are Ready.
 fn operators(stage: &Stage) -> Result<Vec<Operator>, StageError> {
     let list = stage.operator_pods()?;
     if list.len() != OPERATORS || !list.iter().all(pod_is_ready) {

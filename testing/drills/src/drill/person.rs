@@ -1,5 +1,4 @@
-//! What a person does to a cluster in a drill, with nothing but kubectl or what kubectl does. Never
-//! what a person could not know: names and values come from the status.
+//! User actions in a drill. They use only the Kubernetes API and values shown in the status.
 
 use serde_json::{Value, json};
 
@@ -9,31 +8,30 @@ use super::undo::Undo;
 use testbed::stage::{Name, Picture, Stage, StageError, consent_in};
 
 impl Scene<'_> {
-    /// With what was acknowledged and is not there.
+    /// Approves the loss of acknowledged writes.
     pub(super) fn accept_loss(&mut self, picture: &Picture) -> Result<(), DrillError> {
         self.loss_accepted = true;
         self.consent(picture, "accept-loss")
     }
 
-    /// Does what a person does who reads `status.why` and has nothing else left:
-    /// the command that stands there, as it stands there.
+    /// Applies the approval annotation exactly as `status.why` suggests it.
     pub(super) fn consent(&self, picture: &Picture, kind: &str) -> Result<(), DrillError> {
         let sentence = picture.sentence();
         let consent = consent_in(&sentence, kind).ok_or_else(|| {
-            DrillError::NotSo(format!("no command of consent is named: {sentence}"))
+            DrillError::NotSo(format!("the status has no approval command: {sentence}"))
         })?;
         let name = self.name.name.clone();
         self.kubectl(&["annotate", "mysqlcluster", &name, "--overwrite", &consent])
             .map(drop)
     }
 
-    /// Puts another record into the status, as one who restores an older copy does.
+    /// Overwrites `status.ha`, as restoring an old backup of the resource would.
     pub(super) fn restore_record(&self, picture: &Picture) -> Result<(), DrillError> {
         self.strike();
         Ok(self.stage.restore_record(&self.name, picture)?)
     }
 
-    /// Nothing is done to the cluster until `resume`.
+    /// Pauses reconciliation until `resume`.
     pub(super) fn pause(&mut self) -> Result<(), DrillError> {
         self.broken.push(Undo::Resume(self.name.clone()));
         set_paused(self.stage, &self.name, true)?;
@@ -46,7 +44,7 @@ impl Scene<'_> {
         Ok(set_paused(self.stage, &self.name, false)?)
     }
 
-    /// Changes `spec.config`; null takes a setting away.
+    /// Changes `spec.config`. Null removes the setting.
     pub(super) fn set(&self, setting: &str, value: &Value) -> Result<(), DrillError> {
         self.strike();
         let patch = json!({"spec": {"config": {setting: value}}});

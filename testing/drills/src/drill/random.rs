@@ -1,6 +1,6 @@
-//! Faults by seed, with one writer through all of them. What a seed breaks is a value,
-//! drawn before anything is broken; the rest is the machine's. Now and then two things
-//! break at once. All is undone, and the cluster Healthy, before the next blow.
+//! Random faults under continuous load. The seed determines faults, targets and durations, but not
+//! the system's timing. Each injection has one or two faults, and the cluster must be Healthy
+//! before the next.
 
 use std::time::{Duration, Instant};
 
@@ -19,15 +19,15 @@ use testbed::terminal::Terminal;
 use testbed::workload::{wall_micros, write_gap};
 
 const SECONDS_MAX: u64 = 12;
-/// One blow of so many is of two faults.
+/// On average, one in this many injections has two faults.
 const DOUBLE_EVERY: u8 = 4;
 const INSTANCES: usize = 3;
-/// Bytes that mysqld cannot do much with.
+/// Free bytes left on a filled disk.
 const NEARLY_FULL: u64 = 64 * 1024;
 
 type Break = fn(&mut Scene<'_>, &str) -> Result<(), DrillError>;
 
-/// What is done to one instance or its node.
+/// Faults that affect one instance or its node.
 const OF_ONE: &[(&str, Break)] = &[
     ("kill mysqld", |scene, pod| scene.kill_mysqld(pod)),
     ("force-delete the Pod", |scene, pod| scene.force_delete(pod)),
@@ -42,7 +42,7 @@ const OF_ONE: &[(&str, Break)] = &[
         let node = scene.node_of(pod)?;
         scene.crash_node(&node)
     }),
-    ("power loss of the node", |scene, pod| {
+    ("power off the node", |scene, pod| {
         let node = scene.node_of(pod)?;
         scene.power_loss(&node)
     }),
@@ -54,51 +54,50 @@ const OF_ONE: &[(&str, Break)] = &[
         let node = scene.node_of(pod)?;
         scene.isolate_node(&node)
     }),
-    ("100 ms to the node", |scene, pod| {
+    ("add 100 ms node latency", |scene, pod| {
         let node = scene.node_of(pod)?;
         scene.slow_node(&node)
     }),
-    ("cut it from the others", |scene, pod| {
+    ("partition from peers", |scene, pod| {
         let others = scene.others(pod)?;
         others.iter().try_for_each(|o| scene.cut_between(pod, o))
     }),
-    ("the others do not hear it", |scene, pod| {
+    ("drop packets to peers", |scene, pod| {
         let others = scene.others(pod)?;
         others.iter().try_for_each(|o| scene.cut_one_way(pod, o))
     }),
-    ("it does not hear the others", |scene, pod| {
+    ("drop packets from peers", |scene, pod| {
         let others = scene.others(pod)?;
         others.iter().try_for_each(|o| scene.cut_one_way(o, pod))
     }),
-    ("cut it from the operators", |scene, pod| {
+    ("partition from operators", |scene, pod| {
         scene.cut_from_operators(pod)
     }),
 ];
 
-/// What is done to what all instances share. At most one at a time, and last: who is who
-/// is asked of the API server.
+/// At most one per injection. It goes last because other faults need the API server to find their
+/// targets.
 const OF_ALL: &[(&str, Break)] = &[
-    ("kill the leading operator", |scene, _| {
+    ("kill the operator leader", |scene, _| {
         Ok(scene.stage.kill_operator()?)
     }),
     ("kill the API server", |scene, _| scene.kill_api_server()),
     ("kill etcd", |scene, _| scene.kill_etcd()),
-    ("freeze Kubernetes' controllers", |scene, _| {
+    ("freeze kube-controller-manager", |scene, _| {
         scene.freeze_controllers()
     }),
 ];
 
-/// All faults; their numbers are what a seed draws.
+/// All faults, in the order that seeds index them.
 fn faults() -> impl Iterator<Item = &'static (&'static str, Break)> {
     OF_ONE.iter().chain(OF_ALL)
 }
 
-/// Of all faults.
 pub(super) fn titles() -> impl Iterator<Item = &'static str> {
     faults().map(|(title, _)| *title)
 }
 
-/// What is broken at one time.
+/// Faults that are active at the same time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Blow {
     /// Which faults, and of which instance: 0 is the primary. In this order.
@@ -133,7 +132,7 @@ fn is_shared(fault: usize) -> bool {
     fault >= OF_ONE.len()
 }
 
-/// What came of one blow.
+/// The result of an injection from which the cluster recovered.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Survived {
     /// The faults.
@@ -144,7 +143,7 @@ pub struct Survived {
     pub gap_milliseconds: Option<u64>,
 }
 
-/// What came of one seed.
+/// The result of one seed.
 #[derive(Debug)]
 pub struct Round {
     /// Which.
@@ -158,15 +157,14 @@ pub struct Round {
 }
 
 impl Round {
-    /// What repeats it.
+    /// The command that reproduces this run.
     pub fn command(&self) -> String {
         let Self { seed, blows, .. } = self;
         format!("cargo xtask e2e --random {blows} --seed {seed}")
     }
 }
 
-/// So many blows; the seed says which, to whom and for how long. Of a failure the
-/// cluster is left as it is.
+/// Runs one seed. After a failure, the cluster is left running for inspection.
 pub fn random(blows: u32, seed: u64) -> Result<Round, DrillError> {
     let mut terminal = Terminal::new();
     let stage = raise_the_curtain(Build::Debug, &mut terminal)?;
@@ -179,7 +177,7 @@ pub fn random(blows: u32, seed: u64) -> Result<Round, DrillError> {
     Ok(round)
 }
 
-/// One seed, judged as every drill is. An error: it did not even begin.
+/// Runs and verifies one seed. Returns `Err` only if setup fails.
 pub(super) fn play(
     hall: &mut Hall<'_>,
     blows: u32,
@@ -248,7 +246,7 @@ fn one(scene: &mut Scene<'_>, blow: &Blow) -> Result<Survived, DrillError> {
         gap_milliseconds: gap.map(|gap| gap.milliseconds()),
     };
     scene.say(&format!(
-        "undone after {} s; writes were away for {}, Healthy after {healthy_seconds:.1} s",
+        "undone after {} s; write gap {}; Healthy after {healthy_seconds:.1} s",
         blow.seconds,
         seconds(survived.gap_milliseconds)
     ));

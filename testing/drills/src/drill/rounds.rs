@@ -1,4 +1,4 @@
-//! What seeds of faults gave, as a table and in sentences. Pure.
+//! Formats the results of random fault runs.
 
 use super::DrillError;
 use super::random::{Round, Survived, titles};
@@ -15,7 +15,7 @@ const HEAD: [&str; 5] = [
 const TWO: &str = "two at once";
 const ALL: &str = "all";
 
-/// A row for each fault that happened, those of two at once together, and all of them.
+/// One row per injected fault, one for all double faults, and a total.
 pub fn rounds(rounds: &[Round]) -> Table {
     let all: Vec<&Survived> = rounds.iter().flat_map(|round| &round.survived).collect();
     let mut table = Table::new(&HEAD);
@@ -56,7 +56,7 @@ fn median(sorted: &[u64]) -> Option<u64> {
     Some(u64::midpoint(sorted[low], sorted[high]))
 }
 
-/// What became of the writes, and the command for each seed that failed.
+/// The write totals and the command to reproduce each failed seed.
 pub fn sentences(rounds: &[Round]) -> String {
     let (mut tried, mut acknowledged, mut lost, mut unknown) = (0, 0, 0, 0);
     for round in rounds {
@@ -75,11 +75,11 @@ pub fn sentences(rounds: &[Round]) -> String {
         }
     }
     let mut lines = vec![format!(
-        "{tried} writes tried, {acknowledged} acknowledged, {lost} of these lost"
+        "{tried} writes attempted, {acknowledged} acknowledged, {lost} lost"
     )];
     if unknown > 0 {
         lines.push(format!(
-            "seeds that failed before their writes were compared, which are not in these numbers: {unknown}"
+            "seeds excluded from these totals because of other failures: {unknown}"
         ));
     }
     let failed = rounds.iter().filter(|round| round.result.is_err());
@@ -154,8 +154,8 @@ mod tests {
             round(3, Vec::new(), stuck),
         ];
         let text = "\
-            110 writes tried, 99 acknowledged, 1 of these lost\n\
-            seeds that failed before their writes were compared, which are not in these numbers: 1\n\
+            110 writes attempted, 99 acknowledged, 1 lost\n\
+            seeds excluded from these totals because of other failures: 1\n\
             FAILED: seed 2: cargo xtask e2e --random 3 --seed 2\n\
             FAILED: seed 3: cargo xtask e2e --random 3 --seed 3";
         assert_eq!(sentences(&rounds), text);

@@ -1,5 +1,4 @@
-//! Drills one after another on one cluster; a cluster that a failed drill left
-//! behind is thrown away, so that it cannot fail the next.
+//! Runs drills in sequence on one MySQLCluster, which is recreated after a failure.
 
 use std::path::PathBuf;
 use std::time::Instant;
@@ -23,7 +22,7 @@ use testbed::stage::{LogScan, Name, Passwords, Picture, Stage, StageError, Wait}
 use testbed::terminal::Terminal;
 use testbed::workload::{RunArguments, Writer};
 
-/// The writer stops by itself after this, whatever happens.
+/// The writer's maximum run time.
 const WRITER_SECONDS_MAX: u64 = 1800;
 
 /// How a drill ended.
@@ -58,7 +57,7 @@ pub(super) fn shop() -> Name {
     Name::new("drills", "shop")
 }
 
-/// The stage and the cluster that stands on it.
+/// Runs drills and reuses the MySQLCluster when possible.
 pub(super) struct Hall<'a> {
     stage: &'a Stage,
     passwords: &'a Passwords,
@@ -106,12 +105,12 @@ impl<'a> Hall<'a> {
         judged(scene, &plot, |scene, _| (drill.script)(scene))
     }
 
-    /// The cluster that stands is not to be used again.
+    /// Makes the next drill recreate the cluster.
     pub(super) fn leave(&mut self) {
         self.standing = None;
     }
 
-    /// A Healthy cluster with a writer that writes.
+    /// Prepares a Healthy cluster with a running writer.
     pub(super) fn scene<'b>(
         &mut self,
         setup: Setup,
@@ -160,7 +159,7 @@ impl<'a> Hall<'a> {
         };
         stage.ask("delete the namespace of the last drill", delete)?;
         let wait = Wait {
-            what: "the namespace of the last drill to be gone",
+            what: "the previous drill's namespace to be deleted",
             seconds_max: HEALTHY_SECONDS_MAX,
         };
         stage.wait(&wait, terminal, name, |stage| {
@@ -174,7 +173,7 @@ impl<'a> Hall<'a> {
     }
 }
 
-/// What is played.
+/// The parameters of one drill or seed.
 pub(super) struct Plot {
     /// Which table the writer fills; what is kept of a failure has its name as well.
     pub(super) table: String,
@@ -182,8 +181,7 @@ pub(super) struct Plot {
     pub(super) voice: Option<&'static Voice>,
 }
 
-/// Plays a script, undoes what it broke, and judges it. What can be seen of a failure
-/// is kept: the cluster may be gone when somebody wonders.
+/// Runs a script, undoes its faults and verifies the result. Saves diagnostics on failure.
 pub(super) fn judged(
     mut scene: Scene<'_>,
     plot: &Plot,
@@ -216,9 +214,9 @@ pub(super) fn judged(
     result
 }
 
-/// Beside the writer's record and what was heard.
+/// Next to the write history and the timeline.
 pub(super) fn evidence(table: &str) -> PathBuf {
-    project_root().join(format!("target/e2e/{table}.seen"))
+    project_root().join(format!("target/e2e/{table}.diagnostics"))
 }
 
 fn healthy(stage: &Stage, name: &Name, terminal: &mut Terminal) -> Result<Picture, StageError> {
@@ -255,7 +253,7 @@ fn resource(name: &Name, setup: Setup) -> Value {
 
 fn sentence(measured: &Measured) -> String {
     format!(
-        "writes were away for {}, Healthy {:.1} s after the end of the fault, {} of {} acknowledged writes lost",
+        "write gap {}, Healthy {:.1} s after the fault ended, {} of {} acknowledged writes lost",
         seconds(measured.gap_milliseconds),
         measured.healthy_seconds,
         measured.given_up,

@@ -1,5 +1,5 @@
-//! Words for scripts: who is who, breaking, waiting. Each thing that is broken
-//! is remembered with its undo before it is broken.
+//! The API for drill scripts: topology lookups, fault injection and waits. A fault's undo action is
+//! registered before it is injected.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -20,16 +20,16 @@ use testbed::stage::{
 use testbed::terminal::Terminal;
 use testbed::workload::{Writer, wall_micros};
 
-/// The whole cluster is well again within this.
+/// The timeout for full recovery.
 pub(super) const HEALTHY_SECONDS_MAX: u64 = 300;
-/// What is wrong is said within this.
+/// The timeout for a problem to be reported.
 const SAID_SECONDS_MAX: u64 = 60;
-/// Of the cluster of a drill.
+/// The size of a drill's cluster.
 const INSTANCES: usize = 3;
-/// Good probes that mean that writes flow: a quarter of a second of them.
+/// Acknowledged probes that show that writes work: about a quarter of a second.
 const GOOD_PROBES: usize = 12;
 
-/// A cluster, a writer, and what is broken now.
+/// A drill's cluster, writer and active faults.
 pub(super) struct Scene<'a> {
     pub(super) stage: &'a Stage,
     pub(super) name: Name,
@@ -79,7 +79,7 @@ impl<'a> Scene<'a> {
         &self.name.namespace
     }
 
-    // Who is who
+    // Topology
 
     /// The Pod that takes writes.
     pub(super) fn primary(&self) -> Result<String, DrillError> {
@@ -93,7 +93,7 @@ impl<'a> Scene<'a> {
         self.others(&self.primary()?)
     }
 
-    /// The first of them.
+    /// The first replica.
     pub(super) fn replica(&self) -> Result<String, DrillError> {
         let first = self.replicas()?.into_iter().next();
         first.ok_or_else(|| DrillError::NotSo("there is no replica".to_owned()))
@@ -120,12 +120,12 @@ impl<'a> Scene<'a> {
         Ok(self.stage.cluster.node(&node)?)
     }
 
-    /// Claims by name and uid.
+    /// The name and UID of each PVC.
     pub(super) fn claims(&self) -> Result<BTreeSet<(String, String)>, DrillError> {
         let claims: Api<PersistentVolumeClaim> =
             Api::namespaced(self.stage.client(), self.namespace());
         let all = ListParams::default();
-        let list = self.stage.ask("list claims", claims.list(&all))?;
+        let list = self.stage.ask("list PVCs", claims.list(&all))?;
         let names = list
             .items
             .into_iter()
@@ -133,7 +133,7 @@ impl<'a> Scene<'a> {
         Ok(names.collect())
     }
 
-    // Breaking
+    // Fault injection
 
     pub(super) fn say(&mut self, what: &str) {
         self.terminal.say(&format!("  {what}"));
@@ -153,14 +153,14 @@ impl<'a> Scene<'a> {
         Ok(self.stage.force_delete(self.namespace(), pod)?)
     }
 
-    /// mysqld stops where it stands; its agent does not.
+    /// Sends SIGSTOP to mysqld only.
     pub(super) fn freeze_mysqld(&mut self, pod: &str) -> Result<(), DrillError> {
         let processes = self.processes(pod)?;
         self.breaks(Undo::Continue(processes.clone()));
         Ok(processes.signal_mysqld(Signal::SIGSTOP)?)
     }
 
-    /// Agent and mysqld stop where they stand.
+    /// Sends SIGSTOP to the agent and mysqld.
     pub(super) fn freeze_both(&mut self, pod: &str) -> Result<Processes, DrillError> {
         let processes = self.processes(pod)?;
         self.breaks(Undo::Continue(processes.clone()));
@@ -168,7 +168,7 @@ impl<'a> Scene<'a> {
         Ok(processes)
     }
 
-    /// The volume of a Pod is as new, and its processes die with what it held.
+    /// Erases a Pod's volume and kills its processes.
     pub(super) fn lose_disk(&mut self, pod: &str) -> Result<(), DrillError> {
         let processes = self.freeze_both(pod)?;
         processes.volume()?.wipe()?;
@@ -191,14 +191,14 @@ impl<'a> Scene<'a> {
         Ok(processes.throttle_mysqld(&device, per_second)?)
     }
 
-    /// The container of a Pod may use so much more memory than it does.
+    /// Limits the container to its current memory usage plus `more_bytes`.
     pub(super) fn bound_memory(&mut self, pod: &str, more_bytes: u64) -> Result<(), DrillError> {
         let processes = self.processes(pod)?;
         self.breaks(Undo::Unbind(processes.clone()));
         Ok(processes.bound_memory(Some(more_bytes))?)
     }
 
-    /// Pods are asked to leave the nodes, one node after another, for so long.
+    /// Drains the nodes in order, with a timeout.
     pub(super) fn drain(&mut self, nodes: &[String], seconds: u64) -> Result<(), DrillError> {
         self.breaks(Undo::Uncordon(nodes.to_vec()));
         let bound = format!("--timeout={seconds}s");
@@ -258,14 +258,13 @@ impl<'a> Scene<'a> {
         Ok(self.stage.cluster.kubectl(words)?)
     }
 
-    /// Everything that is broken is put right.
     pub(super) fn heal(&mut self) -> Result<(), DrillError> {
         undo(self.stage, &mut self.broken)
     }
 
     // Waiting
 
-    /// The fault goes on for so long; what it does in that time is what is tested.
+    /// Sleeps while the faults stay active.
     pub(super) fn hold(&mut self, how_long: Duration) {
         self.terminal
             .waiting(&format!("holding the fault for {} s", how_long.as_secs()));
@@ -280,7 +279,7 @@ impl<'a> Scene<'a> {
         self.within(HEALTHY_SECONDS_MAX, what, is_so)
     }
 
-    /// Said within a minute.
+    /// Waits up to a minute for the status to match.
     pub(super) fn until_said(
         &mut self,
         what: &str,
@@ -300,7 +299,7 @@ impl<'a> Scene<'a> {
         Ok(self.stage.wait_until(&wait, self.terminal, &name, is_so)?)
     }
 
-    /// A new primary was recorded since the drill began.
+    /// Waits until a primary other than the initial one is available.
     pub(super) fn until_failed_over(&mut self) -> Result<Picture, DrillError> {
         let (epoch, former) = (self.first.epoch(), self.first.primary().map(str::to_owned));
         // The record is written first, the conditions after it.
@@ -311,10 +310,9 @@ impl<'a> Scene<'a> {
         })
     }
 
-    /// mysqld of these processes has ended.
     pub(super) fn until_gone(&mut self, processes: &Processes) -> Result<(), DrillError> {
         let wait = Wait {
-            what: "mysqld to end",
+            what: "mysqld to exit",
             seconds_max: SAID_SECONDS_MAX,
         };
         let name = self.name.clone();
@@ -324,8 +322,8 @@ impl<'a> Scene<'a> {
         Ok(())
     }
 
-    /// By the status, by the API server's word and by that of whoever leads: right after a
-    /// fault the status is what it was.
+    /// Checks Pod readiness and the leader's metrics too, because the status is stale right after a
+    /// fault.
     pub(super) fn until_healthy(&mut self) -> Result<Picture, DrillError> {
         let wait = Wait {
             what: "the cluster to be Healthy, and every Pod Ready",
@@ -341,11 +339,11 @@ impl<'a> Scene<'a> {
         Ok(found)
     }
 
-    /// A quarter of a second of good probes that began from now on.
+    /// Waits until enough new probe writes are acknowledged.
     pub(super) fn until_writes_flow(&mut self) -> Result<(), DrillError> {
         let now = wall_micros();
         let wait = Wait {
-            what: "writes to flow",
+            what: "writes to be acknowledged",
             seconds_max: HEALTHY_SECONDS_MAX,
         };
         let name = self.name.clone();
@@ -357,7 +355,7 @@ impl<'a> Scene<'a> {
         Ok(())
     }
 
-    /// Not one write is acknowledged from now on for so long.
+    /// Fails if a probe write is acknowledged during the period.
     pub(super) fn no_write_for(&mut self, how_long: Duration) -> Result<(), DrillError> {
         // What was on its way may still arrive.
         std::thread::sleep(Duration::from_millis(500));
@@ -366,18 +364,18 @@ impl<'a> Scene<'a> {
         match self.writer.history()?.good_probes_since(now) {
             0 => Ok(()),
             some => Err(DrillError::NotSo(format!(
-                "{some} writes were acknowledged although they had to wait"
+                "{some} writes were acknowledged while commits should have been blocked"
             ))),
         }
     }
 
-    /// Whether probes were answered in the last second.
+    /// Whether enough probes were acknowledged in the last 1.5 s.
     pub(super) fn writer_is_well(&mut self) -> Result<bool, DrillError> {
         let since = wall_micros().saturating_sub(1_500_000);
         Ok(self.writer.history()?.good_probes_since(since) >= GOOD_PROBES)
     }
 
-    /// The answer of an instance to a question, by its administrator.
+    /// Polls an instance as the admin user until the query returns `wanted`.
     pub(super) fn until_value(
         &mut self,
         pod: &str,
@@ -399,7 +397,7 @@ impl<'a> Scene<'a> {
         Ok(())
     }
 
-    /// An event with this reason that is younger than the drill.
+    /// Waits for an event with this reason since the start of the drill.
     pub(super) fn until_event(&mut self, reason: &str) -> Result<(), DrillError> {
         let what = format!("an event {reason}");
         let wait = Wait {

@@ -1,7 +1,5 @@
-//! `cargo xtask soak`: seeds of faults until the time is up, each judged like a drill.
-//! One that fails is kept and printed with the command that repeats it, and the next
-//! goes on with a new cluster. Now and then a cluster that did well is deleted, and
-//! nothing of it may be left.
+//! `cargo xtask soak`: runs random seeds for a given time. A failed seed is saved, and the next one
+//! gets a new cluster. Healthy clusters are periodically deleted and checked for leftovers.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -16,12 +14,12 @@ use testbed::image::Build;
 use testbed::stage::{Passwords, Stage};
 use testbed::terminal::Terminal;
 
-/// Of one seed. Few, so that a failure is soon repeated.
+/// Small, so that a failure is quick to reproduce.
 const BLOWS: u32 = 3;
-/// After so many the binary logs of the writers would begin to fill the volumes.
+/// With more seeds, binary logs would start to fill the volumes.
 const SEEDS_OF_A_CLUSTER: usize = 15;
 
-/// What came of a soak.
+/// The results of a soak test.
 #[derive(Debug)]
 pub struct Soaked {
     /// The seeds, in order.
@@ -30,7 +28,7 @@ pub struct Soaked {
     pub broke_off: Option<DrillError>,
 }
 
-/// The seeds that once failed, and then new ones from the first on, for so long.
+/// Runs the regression seeds, then new seeds from `first` until the time is up.
 pub fn soak(minutes: u64, first: u64) -> Result<Soaked, DrillError> {
     let kept = kept(&read(&seeds())?);
     let mut terminal = Terminal::new();
@@ -67,7 +65,7 @@ fn until_the_end(
             Ok(_) => well += 1,
             Err(why) => {
                 terminal.say(&format!(
-                    "  FAILED: {why}\n  once more: {}",
+                    "  FAILED: {why}\n  to reproduce: {}",
                     round.command()
                 ));
                 keep(&round)?;
@@ -88,7 +86,7 @@ fn until_the_end(
     }
 }
 
-/// They are versioned: whoever mends what they found commits them with it.
+/// The regression seeds. Commit a new entry together with its fix.
 fn seeds() -> PathBuf {
     project_root().join("testing/drills/seeds.txt")
 }
@@ -98,7 +96,7 @@ fn kept(text: &str) -> Vec<u64> {
     text.lines().filter_map(first).collect()
 }
 
-/// Once, with what was wrong.
+/// Appends the seed and its error unless it is already listed.
 fn keep(round: &Round) -> Result<(), DrillError> {
     let path: &Path = &seeds();
     let text = read(path)?;

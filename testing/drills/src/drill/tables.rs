@@ -8,7 +8,7 @@ use super::oracle::Measured;
 use super::run::Report;
 use testbed::terminal::Table;
 
-/// Milliseconds in seconds; a dash is not known.
+/// Formats milliseconds as seconds, or a dash if unknown.
 pub(super) fn seconds(milliseconds: Option<u64>) -> String {
     milliseconds.map_or("–".to_owned(), |milliseconds| {
         let time = std::time::Duration::from_millis(milliseconds);
@@ -39,32 +39,31 @@ fn cells(report: &Report) -> [String; 6] {
     ]
 }
 
-/// The first line, without the file that holds the rest: readers of the table do not
-/// have it.
+/// The first line of an error, without the local timeline path.
 pub(super) fn in_short(why: &str) -> &str {
     let first = why.lines().next().unwrap_or_default();
     first
-        .split_once(" (all of it is in ")
+        .split_once(" (timeline: ")
         .map_or(first, |(what, _)| what)
 }
 
 fn acknowledged(measured: &Measured) -> String {
     match measured.given_up {
         0 => measured.acknowledged.to_string(),
-        some => format!("{}; {some} given up by consent", measured.acknowledged),
+        some => format!("{}; {some} lost with approval", measured.acknowledged),
     }
 }
 
 const HEAD: [&str; 6] = [
     "no.",
     "fault",
-    "writes away",
+    "write gap",
     "Healthy after the fault",
     "acknowledged, 0 lost",
     "result",
 ];
 
-/// The closing table.
+/// The results table for the terminal.
 pub fn table(reports: &[Report]) -> Table {
     let mut table = Table::new(&HEAD);
     for report in reports {
@@ -86,12 +85,12 @@ const VOICES: [&str; 8] = [
     "condition",
     "event",
     "metric",
-    "log of the operator",
-    "first word after",
+    "operator log",
+    "first signal after",
 ];
 
-/// How each fault was heard, likewise. One whose drill failed was not heard as it has
-/// to be, perhaps: its former row stays.
+/// The observed signals in Markdown, merged into an earlier table. A failed drill keeps its
+/// previous row.
 pub fn voices(former: &str, reports: &[Report]) -> String {
     let rows = reports.iter().filter_map(|report| {
         let measured = report.result.as_ref().ok()?;
@@ -174,8 +173,8 @@ mod tests {
 
     #[test]
     fn a_failure_is_told_without_the_file_that_holds_the_rest() {
-        let why = "it was not heard (all of it is in target/e2e/a.txt):\nno event";
-        assert_eq!(in_short(why), "it was not heard");
+        let why = "signal checks failed (timeline: target/e2e/a.txt):\nno event";
+        assert_eq!(in_short(why), "signal checks failed");
         assert_eq!(in_short("it burnt (twice)"), "it burnt (twice)");
     }
 

@@ -1,5 +1,4 @@
-//! What was broken, as what puts it right. Undone from the last to the first,
-//! also when the drill failed in the middle; every undo may be repeated.
+//! Idempotent undo actions for faults. They run in reverse order, even if the drill fails.
 
 use std::sync::Arc;
 
@@ -14,7 +13,7 @@ use testbed::stage::{Name, Processes, Stage, Volume};
 use testbed::stale::StaleApi;
 use testbed::workload::wall_micros;
 
-/// How to put one thing right.
+/// The action that undoes one fault.
 #[derive(Debug)]
 pub(super) enum Undo {
     /// The processes go on.
@@ -58,19 +57,19 @@ pub(super) enum Undo {
 }
 
 impl Scene<'_> {
-    /// Something is broken now, or changed by hand: from here on it must be heard.
+    /// Records the time of a fault or manual change, from which detection is measured.
     pub(super) fn strike(&self) {
         self.struck.borrow_mut().push(wall_micros());
     }
 
-    /// The same, with what puts it right.
+    /// Records the time of a fault and its undo action.
     pub(super) fn breaks(&mut self, undo: Undo) {
         self.strike();
         self.broken.push(undo);
     }
 }
 
-/// What was broken last, and nothing else.
+/// Undoes only the most recent fault.
 pub(super) fn undo_last(stage: &Stage, broken: &mut Vec<Undo>) -> Result<(), DrillError> {
     broken.pop().map_or(Ok(()), |last| one(stage, &last))
 }

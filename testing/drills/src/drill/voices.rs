@@ -1,14 +1,12 @@
-//! What must be heard of each drill, one line a drill. Only what is always so: where
-//! the operator may come to know of a fault on several ways, each of them is named, and
-//! one is enough. The words are the operator's own; that they are heard is the oracle's
-//! business (`listener`), and what was heard goes into docs/failure-modes.md.
+//! The situations, conditions and events that each drill must produce. Where timing allows several
+//! outcomes, any listed one is accepted.
 
 use katazuke_core::Situation::{
     self, AckedDataUncertain, Degraded, DiskFull, FailingOver, PrimaryUnclear, Resuming,
     StatusBehind, SwitchingOver, WritesWaiting,
 };
 
-/// A condition as a person reads it in the status.
+/// A condition that must appear in the status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Condition {
     /// Its type.
@@ -19,7 +17,7 @@ pub(super) struct Condition {
     pub(super) reason: Option<&'static str>,
 }
 
-/// What must be heard of a fault.
+/// How the operator must report a fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Voice {
     /// The cluster is not Healthy for a while.
@@ -31,29 +29,26 @@ pub(super) enum Voice {
         /// One of these is told.
         events: &'static [&'static str],
     },
-    /// Put right before the cluster suffers from it: an event, its line in the log,
-    /// and a write that is counted.
+    /// Repaired without affecting the cluster: an event, its log line and an API write metric.
     Mends {
         /// It is told.
         event: &'static str,
         /// What is written for it.
         writes: &'static str,
     },
-    /// What somebody asked for is refused, and the cluster is as well as before: a
-    /// condition, which is a metric as well, an event, and its line in the log.
+    /// A spec change is rejected: a condition, its metric, an event and its log line.
     Refuses {
         /// It is in the status.
         condition: Condition,
         /// It is told.
         event: &'static str,
     },
-    /// Who would speak of the cluster is away, and the cluster is well. What is heard
-    /// is of the operator itself.
+    /// The fault affects only the operator and appears only in its log.
     OfTheOperator {
         /// A line of its log.
         line: &'static str,
     },
-    /// Nothing is wrong with the cluster, and nothing is said of it.
+    /// The cluster must stay Healthy.
     Silent {
         /// Why that is right.
         because: &'static str,
@@ -99,27 +94,27 @@ const DRIFTED: Condition = is("Durable", "False", Some("DurabilityDegraded"));
 const ROLLING_OUT: Condition = is("Ready", "False", Some("RollingOut"));
 
 const FAILS_OVER: Voice = says(&[FailingOver], DEGRADED, &["FailoverStarted"]);
-/// And nobody but the operator leads clients to the next primary.
+/// The operator itself routes clients to the new primary.
 const IS_LED: Voice = says(&[FailingOver], DEGRADED, &["WritersLed"]);
-/// Begun and held up: the ackers are frozen.
+/// The failover starts but stalls because the replicas are frozen.
 const CANNOT_FAIL_OVER: Voice = says(&[FailingOver], UNAVAILABLE, &["FailoverStarted"]);
-/// Whoever began it may have died before it could tell.
+/// The operator that started the failover may die before publishing its event.
 const GOES_ON_FAILING_OVER: Voice = says(&[FailingOver], DEGRADED, &["FailoverCompleted"]);
 const SWITCHES_OVER: Voice = says(&[SwitchingOver], DEGRADED, &["SwitchoverStarted"]);
-/// The old primary is gone, or lives long enough to hand over.
+/// The old primary may survive long enough for a switchover.
 const LEAVES: Voice = says(
     &[FailingOver, SwitchingOver],
     DEGRADED,
     &["FailoverStarted", "SwitchoverStarted"],
 );
 const RESUMES: Voice = says(&[Resuming], UNAVAILABLE, &["ResumeStarted"]);
-/// Somebody else can be proved to hold everything by then, or nobody.
+/// Depends on whether a replica provably has every acknowledged write.
 const LOSES: Voice = says(
     &[FailingOver, Resuming],
     UNAVAILABLE,
     &["FailoverStarted", "ResumeStarted"],
 );
-/// The operator died with the cluster, and the agents may be quicker than it is.
+/// The operator restarts too, so the agents may resume the primary first.
 const RETURNS: Voice = says(
     &[],
     UNHEALTHY,
@@ -141,8 +136,7 @@ const NOBODY_KNOWS: Voice = says(
     &["AckedDataUncertain"],
 );
 const IS_FULL: Voice = says(&[DiskFull], DEGRADED, &["DiskFull"]);
-/// How slow is a matter of the throttle and of what mysqld has to write just then: so
-/// slow that commits hang, or only slow.
+/// Depending on the load, commits either stall or are only slow.
 const IS_SLOW: Voice = says(
     &[WritesWaiting, Degraded],
     UNHEALTHY,
@@ -189,7 +183,7 @@ const ALL: &[(u16, &str, Voice)] = &[
     (16, "PrimarySlowFsync", IS_SLOW),
     (17, "PrimaryDiskFails", LEAVES),
     (18, "PrimaryOutOfMemory", FAILS_OVER),
-    (19, "MaxConnections", silent("the agent has its own way in")),
+    (19, "MaxConnections", silent("the agent bypasses the limit")),
     (21, "BacklogThenPrimary", FAILS_OVER),
     (23, "ReplicaPowerAndPrimaryDisk", NOBODY_KNOWS),
     (25, "OneReplicaDownThenPrimary", RESUMES),
@@ -217,7 +211,7 @@ const ALL: &[(u16, &str, Voice)] = &[
     (53, "SecretDeleted", mends("ObjectCreated", "secrets")),
     (54, "ChildrenDeleted", IS_MADE_AGAIN),
     (55, "NodeDrain", DEGRADES),
-    (57, "DnsLoss", silent("what is connected needs no names")),
+    (57, "DnsLoss", silent("open connections need no DNS")),
     (58, "PodsMove", DEGRADES),
     (60, "SuperReadOnlyTamper", IS_CLOSED_AGAIN),
     (61, "SemiSyncTurnedOff", ACKNOWLEDGES_ALONE),
@@ -233,7 +227,7 @@ const ALL: &[(u16, &str, Voice)] = &[
     (171, "StatusRestored", IS_BEHIND),
 ];
 
-/// What must be heard of the drill with this number.
+/// The expected signals of a drill.
 pub(super) fn of(number: u16) -> Option<&'static Voice> {
     let found = ALL.iter().find(|(of, _, _)| *of == number);
     found.map(|(_, _, voice)| voice)
@@ -252,7 +246,7 @@ mod tests {
         assert_eq!(voices.collect::<Vec<_>>(), drills.collect::<Vec<_>>());
     }
 
-    /// They are the operator's, which nothing here may link.
+    /// Reads the source file because this crate must not depend on the operator.
     #[test]
     fn every_event_that_is_waited_for_is_in_the_operators_catalogue() {
         let catalogue = read(&project_root().join("crates/operator/src/events.rs")).unwrap();

@@ -1,7 +1,5 @@
-//! Things are broken on a real cluster, and the right alerts fire and clear, by the
-//! rules that users get, only quicker. One story, since each fault takes its time:
-//! `shop` has three instances, `small` one beside it. What cannot be caused here is in
-//! `monitoring.rs`.
+//! Injects faults and checks that the shipped alerts, with shortened durations, fire and resolve.
+//! One test shares two clusters to save time. `monitoring.rs` covers the remaining alerts.
 
 use e2e::{Alarms, Field, NOT_CAUSED, stage};
 use k8s_openapi::api::core::v1::Pod;
@@ -11,9 +9,9 @@ use testbed::prometheus::{RULES, alerts};
 use testbed::stage::{Passwords, Signal, consent_in, pod_address};
 use testbed::terminal::Terminal;
 
-/// 3 of 100 parts of the volume: too little to go on for long, enough to serve.
+/// About 3% of the volume: low enough to alert, but writes still succeed.
 const NEARLY_FULL_BYTES: u64 = 14 * 1024 * 1024;
-/// Changes of the primary that are too many within an hour.
+/// Enough changes of primary in an hour to trigger the alert.
 const CHANGES: u32 = 5;
 
 struct Story {
@@ -78,7 +76,7 @@ impl Story {
         self.alarms.prometheus.overlook(&other);
         let (shop, service) = (&self.shop, "service/shop-replica");
         let wrong = json!({"spec": {"selector": {"mysql.katazuke.dev/role": "nobody"}}});
-        shop.until("the fight to be told", |picture| {
+        shop.until("condition ReconcileUnstable", |picture| {
             shop.apply_as("argocd", service, &wrong);
             picture.is("ReconcileUnstable")
         });
@@ -159,7 +157,7 @@ impl Story {
         drop(lock);
         processes.throttle_mysqld(&device, 0).unwrap();
         volume.empty().unwrap();
-        let picture = shop.until("the command that lets them go", |picture| {
+        let picture = shop.until("the discard command", |picture| {
             picture.told_of(&errant).contains("/discard='")
         });
         consent(shop, picture.told_of(&errant), "discard");
@@ -251,7 +249,7 @@ fn cuts(pod: &Pod) -> Vec<Cut> {
     cuts.collect()
 }
 
-/// The command that stands there, as it stands there.
+/// Applies the approval annotation suggested in a status message.
 fn consent(field: &Field, said: &str, kind: &str) {
     let consent = consent_in(said, kind).unwrap();
     field.kubectl(&["annotate", "mysqlcluster/shop", "--overwrite", &consent]);

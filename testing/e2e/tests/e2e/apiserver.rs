@@ -1,5 +1,5 @@
-//! Good and bad specs against a real API server: the same files that the tests
-//! of `api` check without one. Dry runs, except where an update needs a before.
+//! Validates the `api` crate's fixtures against a real API server. Uses dry runs, except to create
+//! the object for an update.
 
 use std::path::{Path, PathBuf};
 
@@ -13,7 +13,7 @@ use serde_json::Value;
 use testbed::host::{feed, project_root};
 use testbed::stage::{Stage, StageError};
 
-/// A file: documents to be applied before, and one to be judged.
+/// A fixture: setup documents followed by the document to validate.
 struct Case {
     file: String,
     /// Where and with which sentence; `None`: accepted.
@@ -56,7 +56,7 @@ fn resources(stage: &Stage, kind: &str) -> Api<DynamicObject> {
     Api::namespaced_with(stage.client(), "default", &resource)
 }
 
-/// What the API server says to the last document.
+/// Submits the last document and returns any validation error.
 fn judge(stage: &Stage, case: &Case) -> Result<(), String> {
     let kind = &case.judged.types.as_ref().unwrap().kind;
     let resources = resources(stage, kind);
@@ -90,7 +90,7 @@ fn judge(stage: &Stage, case: &Case) -> Result<(), String> {
     }
 }
 
-/// The first sentence that is not as the file says.
+/// Describes how the result differs from the fixture's expectation.
 fn difference(case: &Case, answer: &Result<(), String>) -> Option<String> {
     let wrong = match (&case.refused, answer) {
         (None, Ok(())) => return None,
@@ -216,7 +216,8 @@ fn what_deploy_holds_is_accepted() {
     }
 }
 
-/// Without an operator: kstatus takes a resource without a status for a success.
+/// Runs without an operator. The default is needed because kstatus treats a missing status as
+/// success.
 #[test]
 fn a_resource_that_nobody_looked_at_says_so_itself() {
     let stage = e2e::bare_stage();

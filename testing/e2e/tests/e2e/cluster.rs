@@ -1,6 +1,5 @@
-//! Katazuke on a real cluster, with what users and the world do to it. Each test
-//! is one story; all of them share one installation and a neighbour that must
-//! notice nothing.
+//! Misconfiguration, failover and scaling. The tests share one installation and an unrelated
+//! cluster that must stay Healthy.
 
 use std::sync::OnceLock;
 
@@ -45,7 +44,7 @@ fn a_pull_secret_that_does_not_exist_is_named_and_nothing_stops() {
         let said = picture.condition("ReferencesResolved");
         said.is_some_and(|said| said.reason == reason && said.message.contains(words))
     };
-    field.until("the missing Secret to be named", |picture| {
+    field.until("the missing Secret to be reported", |picture| {
         says(
             picture,
             "SecretMissing",
@@ -105,7 +104,7 @@ fn a_typo_in_the_settings_of_a_running_cluster_restarts_nothing() {
     let before = field.pods();
     let typo = json!({"replicas": 2, "config": {"max_conections": "50"}});
     field.set(&typo);
-    field.until("it to be said", |picture| {
+    field.until("the invalid setting to be reported", |picture| {
         let reconciled = picture.condition("Reconciled");
         reconciled.is_some_and(|it| it.message.contains("max_conections"))
     });
@@ -189,7 +188,7 @@ fn scaling_up_and_down_loses_nothing_and_keeps_the_volumes() {
         .unwrap();
     has_instances(&field, 3);
     assert_eq!(kept(&field), all[2..], "the others are used again");
-    assert_eq!(claims(&field).len(), 5, "no volume was made anew");
+    assert_eq!(claims(&field).len(), 5, "no volume was recreated");
     field.keeps_its_promises(writer);
     neighbour().is_healthy();
     let uid = field.uid();
@@ -223,7 +222,7 @@ fn scaling_down_with_policy_delete_deletes_what_left_and_nothing_else() {
     field.leaves_nothing(&uid, false);
 }
 
-/// Sets the spec and waits for so many instances and no more.
+/// Applies the spec and waits for exactly this many instances.
 fn scale(field: &Field, spec: &Value, instances: usize) {
     field.set(spec);
     has_instances(field, instances);
@@ -235,7 +234,7 @@ fn has_instances(field: &Field, instances: usize) {
     });
 }
 
-/// Asks an instance to be the primary, and waits until it is.
+/// Requests a switchover and waits for it to complete.
 fn hand_over(field: &Field, ordinal: u32) {
     let namespace = &field.name.namespace;
     let request = format!("mysql.katazuke.dev/switchover=to-{ordinal} to={ordinal}");
@@ -256,7 +255,7 @@ fn hand_over(field: &Field, ordinal: u32) {
     });
 }
 
-/// Claims with the mark of a volume that no instance uses, and with what is on it.
+/// The PVCs annotated as retained. Asserts that each records its GTID set.
 fn kept(field: &Field) -> Vec<String> {
     let mut names = Vec::new();
     for claim in kept_claims(field) {
@@ -273,7 +272,7 @@ fn kept(field: &Field) -> Vec<String> {
     names
 }
 
-/// The status lists these volumes, and no others.
+/// Waits until the status lists exactly these volumes.
 fn listed(field: &Field, names: &[String]) {
     field.until(
         &format!("status.retainedVolumes to be {names:?}"),
@@ -301,6 +300,6 @@ fn kept_claims(field: &Field) -> Vec<PersistentVolumeClaim> {
     let claims: Api<PersistentVolumeClaim> =
         Api::namespaced(stage().client(), &field.name.namespace);
     let all = ListParams::default();
-    let list = stage().ask("list claims", claims.list(&all)).unwrap();
+    let list = stage().ask("list PVCs", claims.list(&all)).unwrap();
     list.items
 }

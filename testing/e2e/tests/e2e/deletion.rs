@@ -1,6 +1,5 @@
-//! C: cleaning up on a real Kubernetes. Whatever a cluster is in the middle of, its
-//! deletion ends, and afterwards nothing of it is left but what the policy says:
-//! every kind, in every namespace, volumes and processes.
+//! Deletion must complete in every situation and leave only what the deletion policy retains (the C
+//! rules in docs/testing.md).
 
 use std::time::Instant;
 
@@ -11,7 +10,7 @@ use serde_json::{Value, json};
 use testbed::terminal::Terminal;
 use testbed::workload::History;
 
-/// A namespace with all that is in it (docs/testing.md, C3).
+/// The timeout for deleting a namespace and its contents (C3).
 const NAMESPACE_SECONDS_MAX: u64 = 120;
 
 fn healthy(test: &str, spec: &Value) -> Field {
@@ -20,7 +19,6 @@ fn healthy(test: &str, spec: &Value) -> Field {
     field
 }
 
-/// Names of claims.
 fn claims(field: &Field) -> Vec<String> {
     let children = field.children().into_iter();
     children
@@ -136,7 +134,7 @@ fn c5_what_was_turned_on_and_off_again_has_no_effect_any_more() {
     field.leaves_nothing(&uid, false);
 }
 
-/// What the objects are, without what differs from one life to the next.
+/// The child objects without the fields that change on recreation.
 fn shape(field: &Field) -> Vec<(String, Value)> {
     let shape = |child: String| {
         let object = field.json(&child);
@@ -205,7 +203,7 @@ fn c9_retained_volumes_stay_with_what_is_known_of_them_and_nothing_else_does() {
         &json!({"replicas": 2, "deletion": {"policy": "Retain"}}),
     );
     let uid = field.uid();
-    field.until("what a deletion does to be said", |picture| {
+    field.until("status.onDeletion to report retention", |picture| {
         let status = picture.resource.status.as_ref();
         let said = status.and_then(|status| status.on_deletion.as_deref());
         said == Some("the data stays: data-shop-0-0, data-shop-1-0")
@@ -219,7 +217,7 @@ fn c9_retained_volumes_stay_with_what_is_known_of_them_and_nothing_else_does() {
     ];
     assert_eq!(kept, all);
     for (claim, role) in kept.iter().zip(["primary", "replica"]) {
-        field.until_there("the last words", || {
+        field.until_there("the retention annotations", || {
             let annotations = field.json(claim)["metadata"]["annotations"].clone();
             let word = |key: &str| annotations[key].as_str().map(str::to_owned);
             let since = word("mysql.katazuke.dev/retained-since");
@@ -243,7 +241,7 @@ fn c9_retained_volumes_stay_with_what_is_known_of_them_and_nothing_else_does() {
 fn c9_a_policy_that_was_changed_holds_for_the_volumes_that_are_there() {
     let field = healthy("c9-changed", &json!({"deletion": {"policy": "Retain"}}));
     field.set(&json!({"deletion": {"policy": "Delete"}}));
-    field.until("the data to be said to go", |picture| {
+    field.until("status.onDeletion to report deletion", |picture| {
         let status = picture.resource.status.as_ref();
         let said = status.and_then(|status| status.on_deletion.as_deref());
         said == Some("the data is deleted: data-shop-0-0")
@@ -277,21 +275,17 @@ fn c9_a_new_cluster_goes_on_with_the_volumes_that_its_spec_names_and_with_no_oth
 
     // Without a word of whose they are, and with a word about somebody else's.
     field.set(&spec(json!({})));
-    field.until("the data in the way to be told", |picture| {
+    field.until("the existing data to be reported", |picture| {
         picture.situation() == "StatusBehind" && picture.why().contains("spec.adopt")
     });
     gone(&field.uid());
     let stranger = json!({"adopt": {"clusterUid": "00000000-0000-4000-8000-000000000000"}});
     field.set(&spec(stranger));
-    field.until("the missing volumes to be told", |picture| {
+    field.until("the missing volumes to be reported", |picture| {
         picture.why().contains("left no volume of")
     });
     gone(&field.uid());
-    assert_eq!(
-        claim_uids(&field),
-        kept,
-        "nothing was made, and nothing went"
-    );
+    assert_eq!(claim_uids(&field), kept, "no PVC was created or deleted");
 
     let adopt = json!({"adopt": {"clusterUid": former}});
     field.set(&spec(adopt));
@@ -323,14 +317,14 @@ fn claim_uids(field: &Field) -> Vec<(String, Value)> {
     claims(field).into_iter().map(uid).collect()
 }
 
-/// Writes that were acknowledged.
+/// Runs a writer briefly and returns its history.
 fn written(field: &Field) -> History {
     let mut writer = field.writer(1);
     field.until("writes", |_| writer.history().unwrap().attempts.len() > 500);
     writer.stop().unwrap()
 }
 
-/// Kubernetes waits with it for the last Pod that uses it.
+/// The PVCs stay Terminating while Pods use them.
 fn delete_claims(field: &Field, replicas: u32) {
     let former = claim_uids(field);
     for of in 0..replicas {
@@ -352,7 +346,7 @@ fn a_deleted_claim_of_the_only_instance_and_a_new_config_cost_no_data() {
         "Write 3 into spec.replicas",
     ]);
     assert!(!field.told("VolumeBeingDeleted").is_empty());
-    assert_eq!(field.pods(), pods, "the last use goes on");
+    assert_eq!(field.pods(), pods, "the Pod must keep running");
     field.holds(&history);
     let uid = field.uid();
     field.delete();
@@ -370,7 +364,7 @@ fn all_claims_deleted_and_a_cluster_sent_offline_cost_no_data() {
         "somebody deleted data-shop-0-0, data-shop-1-0, data-shop-2-0",
         "spec.offline waits for that",
     ]);
-    assert_eq!(field.pods(), pods, "nobody stops before the data is saved");
+    assert_eq!(field.pods(), pods, "the Pods must keep running");
     field.holds(&history);
     let uid = field.uid();
     field.delete();

@@ -1,7 +1,5 @@
-//! A broken cluster, kubectl, and nobody to ask: for each of these faults
-//! `status.why` and `kubectl katazuke explain` name the cause, with the names and
-//! values that a person needs to act. Each fault is undone, or its cluster deleted,
-//! and nothing is left.
+//! For each fault, `status.why` and `kubectl katazuke explain` must name the cause with the details
+//! needed to fix it.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -14,7 +12,7 @@ use testbed::stage::{Admin, Passwords, Picture, Signal, consent_in, pod_address}
 
 // Faults that keep a cluster from coming up: one instance each.
 
-/// A cluster with this spec says all of these words; then it is deleted.
+/// Creates a cluster, expects `words` in its diagnosis and deletes it.
 fn broken(name: &str, spec: &Value, words: &[&str]) {
     let field = Field::with(&format!("why-{name}"), spec);
     field.explains(words);
@@ -47,7 +45,7 @@ fn a_secret_that_does_not_exist() {
     broken("secret", &spec, &[missing]);
 }
 
-/// Its Pod says nothing about it for ten minutes: the scheduler waits for the volume.
+/// The Pod reports nothing for ten minutes while the scheduler waits for the volume.
 #[test]
 fn a_volume_that_is_not_made() {
     let spec = json!({"storage": {"size": "200Mi"}});
@@ -67,7 +65,7 @@ fn an_authority_that_has_expired() {
     ends(&field);
 }
 
-/// As it was made ten years before.
+/// Returns the certificate and key as PEM.
 fn expired_authority() -> (String, String) {
     let mut params = CertificateParams::new(Vec::new()).unwrap();
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
@@ -90,15 +88,14 @@ static SHARED: Mutex<Shared> = Mutex::new(Shared {
     faults: 0,
 });
 
-/// So many tests below; the last one deletes the cluster. When only some of them
-/// run it stays, and the next run goes on with it.
+/// The last of these tests deletes the shared cluster. After a partial run, the next run reuses it.
 fn on_three_in_all() -> usize {
     include_str!("explained.rs")
         .matches("\n    on_three(")
         .count()
 }
 
-/// Who is who before the fault.
+/// The shared cluster's roles before the fault.
 struct Three<'a> {
     field: &'a Field,
     passwords: &'a Passwords,
@@ -130,15 +127,13 @@ fn on_three(fault: impl FnOnce(&Three<'_>)) {
     }
 }
 
-/// Healthy, and nothing else to be said.
 fn is_well(field: &Field) -> Picture {
     field.until("nothing to be wrong", |picture| {
         picture.is_settled() && !picture.why().contains(" · ")
     })
 }
 
-/// Undoes a fault, also when the test ends before. It does not fail: whoever waits for
-/// a cluster that is well sees whether it was undone.
+/// Undoes a fault on drop. A failed undo shows up in the next health check.
 struct Undo<F: Fn()>(F);
 
 impl<F: Fn()> Drop for Undo<F> {
@@ -264,7 +259,7 @@ fn a_slow_volume() {
     });
 }
 
-/// And it goes as the sentence says that it goes.
+/// Also checks that the suggested discard command works.
 #[test]
 fn a_replica_that_was_written_to() {
     on_three(|three| {

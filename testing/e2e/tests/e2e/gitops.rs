@@ -1,5 +1,4 @@
-//! W6: what GitOps tools make of our resource and of its children: how healthy
-//! they call it, and what they delete when it is not in their repository any more.
+//! Compatibility with the health checks and pruning of GitOps tools (W6).
 
 use std::time::Duration;
 
@@ -7,11 +6,10 @@ use e2e::{Field, position, stage};
 use serde_json::{Value, json};
 
 const RESOURCE: &str = "mysqlcluster/shop";
-/// What the tool writes on all that it owns.
+/// The label that the tool sets on its objects.
 const SET: &str = "gitops.example/set";
 
-/// The word of kstatus, and whether the resource itself says that it is ready for
-/// the spec that it has, of one and the same read.
+/// The kstatus result and whether the current generation is Ready, from a single read.
 fn judged(field: &Field) -> (String, bool) {
     let object = field.json(RESOURCE);
     let judged = stage().cluster.kstatus(&object.to_string()).unwrap();
@@ -26,7 +24,7 @@ fn judged(field: &Field) -> (String, bool) {
     (word, ready && is_about)
 }
 
-/// Looks until it is so; at every look kstatus agrees with what the resource says.
+/// Waits for a kstatus result, asserting on every poll that it agrees with Ready.
 fn agree_until(field: &Field, what: &str, word: &str) {
     let mut seen = Vec::new();
     field.until(what, |picture| {
@@ -47,7 +45,7 @@ fn agree_until(field: &Field, what: &str, word: &str) {
 #[test]
 fn w6_kstatus_calls_it_current_when_it_serves_as_the_spec_says_and_at_no_other_time() {
     let field = Field::with("kstatus", &json!({}));
-    assert_ne!(judged(&field).0, "Current", "nobody has looked at it yet");
+    assert_ne!(judged(&field).0, "Current", "not reconciled yet");
     agree_until(&field, "the new cluster to be current", "Current");
     field.is_healthy();
     field.set(&json!({"image": "localhost/katazuke/no-such:1"}));
@@ -55,12 +53,12 @@ fn w6_kstatus_calls_it_current_when_it_serves_as_the_spec_says_and_at_no_other_t
     field.says(&["localhost/katazuke/no-such:1"]);
     assert_eq!(judged(&field), ("InProgress".to_owned(), false));
     field.set(&json!({}));
-    agree_until(&field, "the mended one to be current", "Current");
+    agree_until(&field, "the fixed one to be current", "Current");
     let wait = ["wait", RESOURCE, "--for=condition=Ready", "--timeout=5s"];
     field.kubectl(&wait);
 }
 
-/// Two resources, or the first alone, as they stand in the tool's repository.
+/// The manifests in the simulated Git repository.
 fn repository(namespace: &str, names: &[&str]) -> String {
     let resource = |name: &&str| {
         json!({
@@ -81,8 +79,7 @@ fn repository(namespace: &str, names: &[&str]) -> String {
     json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string()
 }
 
-/// What is in the repository is applied, and what is not any more is deleted, of
-/// all kinds that a cluster is made of.
+/// Applies the repository and prunes all kinds that a cluster uses.
 fn synchronise(namespace: &str, names: &[&str]) -> String {
     let allowed = [
         "mysql.katazuke.dev/v1alpha1/MySQLCluster",
@@ -136,7 +133,7 @@ fn w6_a_pruner_deletes_what_left_its_repository_and_touches_nothing_else() {
         );
     }
     Field::are_quiet(&[&field], Duration::from_secs(10));
-    assert_eq!(field.pods(), pods, "no Pod was made anew");
+    assert_eq!(field.pods(), pods, "no Pod was recreated");
     let about_it = |name: &str| name == "shop" || name.starts_with("shop-");
     let mut written = field.written_since(begun);
     written.retain(|write| about_it(&write.name));

@@ -1,6 +1,5 @@
-//! The alerts and the dashboard without Kubernetes: the unit tests of promtool, and a
-//! real Prometheus that scrapes what the programs would tell (`exposition`). What can be
-//! caused on a real cluster is shown there, in `alerts.rs`; the rest is shown here.
+//! Tests alerts and the dashboard without Kubernetes, using promtool and a Prometheus server that
+//! scrapes simulated metrics. `alerts.rs` tests real faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
@@ -90,7 +89,7 @@ fn a_real_prometheus_answers_the_dashboard_and_fires_what_nobody_can_cause() {
     ];
     prometheus.ports(&ports).unwrap();
     let mut left = Vec::new();
-    let all = "every query of the dashboard to be answered, and nothing to fire";
+    let all = "all dashboard queries to return data and no alert to fire";
     let well = prometheus.until(all, SECONDS_MAX, |prometheus| {
         left = unanswered(prometheus)?;
         Ok(left.is_empty() && prometheus.firing()?.is_empty())
@@ -118,7 +117,7 @@ fn a_real_prometheus_answers_the_dashboard_and_fires_what_nobody_can_cause() {
 
     operator.now(&panicked);
     agent.now(AGENT);
-    let what = "all others to clear; a panic is told for an hour";
+    let what = "all alerts to resolve except KatazukePanicked, which lasts an hour";
     prometheus
         .until(what, SECONDS_MAX, fire(&wanted[4..]))
         .unwrap();

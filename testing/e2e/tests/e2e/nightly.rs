@@ -1,18 +1,18 @@
-//! What takes minutes: rest, somebody who applies again and again, a namespace that
-//! is deleted in every situation. Not part of CI; `cargo xtask test --tier nightly`.
+//! Slow tests of idle clusters, repeated applies and namespace deletion: `cargo xtask test --tier
+//! nightly`.
 
 use std::time::{Duration, Instant};
 
 use e2e::{Field, position, situations, stage};
 use serde_json::{Value, json};
 
-/// docs/testing.md, W1.
+/// How long an idle cluster must cause no API writes (W1).
 const REST: Duration = Duration::from_mins(10);
-/// Somebody applies for so long, so often.
+/// How long the simulated GitOps tool keeps applying.
 const APPLIED_FOR: Duration = Duration::from_mins(5);
 const APPLIED_EVERY: Duration = Duration::from_secs(5);
 
-/// Every optional field, with values that these nodes can bear.
+/// Sets every optional field, with values that fit the local nodes.
 fn everything(replicas: u32) -> Value {
     json!({
         "replicas": replicas,
@@ -92,12 +92,12 @@ fn w6_somebody_who_applies_again_and_again_keeps_their_fields_and_we_keep_ours()
     }
     let writes = field.written_since(before);
     println!(
-        "applied {applied} times to {} objects; we wrote {}",
+        "applied {applied} times to {} objects; operator writes: {}",
         children.len(),
         writes.len()
     );
     assert_eq!(writes, []);
-    assert_eq!(field.pods(), pods, "no Pod was made anew");
+    assert_eq!(field.pods(), pods, "no Pod was recreated");
     assert_eq!(shape(&field, &children), ours, "both keep their fields");
     let conflict = field.until("no conflict", |picture| {
         picture.condition("FieldConflict").is_some()
@@ -111,13 +111,13 @@ fn w6_somebody_who_applies_again_and_again_keeps_their_fields_and_we_keep_ours()
         "service/shop-primary",
         &json!({"spec": {"type": "NodePort"}}),
     );
-    field.until("that to be said", |picture| {
+    field.until("the conflict to be reported", |picture| {
         let said = picture.condition("FieldConflict").unwrap();
         said.status == "True"
             && said.message.contains(".spec.type")
             && said.message.contains("argocd")
     });
-    println!("said after {:.1} s", taken.elapsed().as_secs_f64());
+    println!("reported after {:.1} s", taken.elapsed().as_secs_f64());
     assert!(
         taken.elapsed() < Duration::from_secs(5),
         "{:?}",
@@ -134,7 +134,7 @@ fn w6_somebody_who_applies_again_and_again_keeps_their_fields_and_we_keep_ours()
         );
         std::thread::sleep(next.saturating_duration_since(Instant::now()));
     }
-    assert_eq!(field.written_since(before), [], "no fight");
+    assert_eq!(field.written_since(before), [], "no update loop");
     assert_eq!(stage().pods(&field.name).unwrap().len(), 3);
 }
 

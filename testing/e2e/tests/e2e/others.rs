@@ -1,6 +1,5 @@
-//! W: living with others on a real Kubernetes. What they do to our objects stays,
-//! or is put right and told; nobody is fought, and nothing restarts. The long ones
-//! are in nightly.rs. The oracle for writes is the API server's audit log.
+//! Changes by other controllers and users are either preserved, or reverted and reported, without
+//! update loops or restarts (the W rules in docs/testing.md). Writes are counted in the audit log.
 
 use std::time::{Duration, Instant};
 
@@ -8,8 +7,7 @@ use e2e::{Field, position, stage};
 use serde_json::{Value, json};
 use testbed::image::MYSQL;
 
-/// Long enough for every timer that would write by mistake, but the ten minutes
-/// after which a field that was left is asked for again.
+/// Covers every operator timer except the ten-minute retry for yielded fields.
 const REST: Duration = Duration::from_secs(20);
 
 fn healthy(test: &str, spec: &Value) -> Field {
@@ -19,7 +17,7 @@ fn healthy(test: &str, spec: &Value) -> Field {
     field
 }
 
-/// How long it took.
+/// Waits for the predicate and returns the elapsed time.
 fn until(field: &Field, what: &str, is_so: impl Fn() -> bool) -> Duration {
     let begun = Instant::now();
     field.until(what, |_| is_so());
@@ -47,10 +45,10 @@ fn w2_labels_and_annotations_of_others_stay_and_cost_no_write() {
             "{child}"
         );
     }
-    assert_eq!(field.pods(), pods, "no Pod was made anew");
+    assert_eq!(field.pods(), pods, "no Pod was recreated");
 }
 
-/// As a policy would write a digest instead of a tag.
+/// Simulates a policy that replaces a tag with a digest.
 fn rewritten_image() -> String {
     format!("{MYSQL}-as-rewritten")
 }
@@ -102,12 +100,12 @@ fn w4_a_field_that_another_manager_takes_is_left_or_taken_back_as_the_table_says
     let pods = field.pods();
     let service = "service/shop-primary";
     field.apply_as("argocd", service, &json!({"spec": {"type": "NodePort"}}));
-    let told = until(&field, "the conflict to be told", || {
+    let told = until(&field, "the conflict to be reported", || {
         let told = field.told("FieldConflict");
         told.iter()
             .any(|note| note.contains(".spec.type") && note.contains("argocd"))
     });
-    println!("spec.type: told after {:.1} s", told.as_secs_f64());
+    println!("spec.type: reported after {:.1} s", told.as_secs_f64());
     assert!(told < Duration::from_secs(5), "{told:?}");
     field.until("the condition", |picture| {
         let said = picture.condition("FieldConflict");
@@ -132,7 +130,7 @@ fn w4_a_field_that_another_manager_takes_is_left_or_taken_back_as_the_table_says
         field.field(&pod, role) == "primary"
     });
     println!("role label: back after {:.1} s", back.as_secs_f64());
-    field.until("both to be told", |_| {
+    field.until("both to be reported", |_| {
         let told = field.told("FieldTaken");
         let of = |what: &str| {
             told.iter()
@@ -221,7 +219,7 @@ fn w7_what_people_do_to_pods_by_hand_restarts_nothing_and_is_put_right_where_it_
         println!("{label}: back after {:.1} s", back.as_secs_f64());
     }
     field.is_healthy();
-    assert_eq!(field.pods(), pods, "no Pod was made anew");
+    assert_eq!(field.pods(), pods, "no Pod was recreated");
     let told = field.told("FieldPutBack");
     assert!(
         told.iter().any(|note| note.contains("managed-by")),
@@ -299,12 +297,11 @@ fn w9_the_same_amounts_in_other_units_change_nothing() {
         field.is_healthy();
         Field::settle(&[&field]);
     }
-    assert_eq!(field.pods(), pods, "no Pod was made anew");
+    assert_eq!(field.pods(), pods, "no Pod was recreated");
     assert_eq!(versions(&field), children, "nothing was written");
     Field::are_quiet(&[&field], REST);
 }
 
-/// What changes with every write.
 fn versions(field: &Field) -> Vec<(String, Value)> {
     let children = field.children().into_iter();
     let of = |child: String| {
@@ -342,7 +339,7 @@ fn w3_a_policy_that_rewrites_what_we_write_causes_no_restart_and_no_loop() {
     field.kubectl(&["delete", "pod/shop-0"]);
     let seen = "/metadata/labels/policy.example~1seen";
     let affinity = "/spec/sessionAffinity";
-    field.until("the policy to be felt", |picture| {
+    field.until("the policy to take effect", |picture| {
         let there = field.children();
         let all = ["pod/shop-0", "service/shop-primary", "service/shop-replica"];
         all.iter().all(|one| there.contains(&(*one).to_owned()))
@@ -355,7 +352,7 @@ fn w3_a_policy_that_rewrites_what_we_write_causes_no_restart_and_no_loop() {
     Field::settle(&[&field]);
     let pods = field.pods();
     Field::are_quiet(&[&field], REST);
-    assert_eq!(field.pods(), pods, "no Pod was made anew");
+    assert_eq!(field.pods(), pods, "no Pod was recreated");
     let told = field.told("FieldConflict");
     assert!(
         told.iter().any(|note| note.contains("admission")),

@@ -82,7 +82,7 @@ impl Place {
         Api::namespaced(self.stage.client(), self.namespace)
     }
 
-    /// Names of the clusters that are there and stay.
+    /// The names of clusters that are not being deleted.
     fn names(&self) -> Vec<String> {
         let (clusters, all) = (self.clusters(), ListParams::default());
         let listed = self
@@ -212,7 +212,7 @@ fn a_labelled_namespace_and_the_claims_of_a_protected_cluster_are_not_deleted() 
     place.ends();
 }
 
-/// Asked only: with it would go the clusters of every other test.
+/// A dry run, because deleting the CRD would delete the clusters of other tests.
 #[test]
 fn the_definition_of_clusters_is_not_deleted_with_all_of_them() {
     let place = Place::new("protected-definition");
@@ -238,7 +238,7 @@ fn a_namespace_that_is_deleted_leaves_a_protected_cluster_and_its_claims_and_say
         .kubectl(&["delete", "namespace", place.namespace, "--wait=false"])
         .unwrap();
     let words = ["get", "namespace", place.namespace, "--output=json"];
-    place.until("the namespace to say what holds it", |place| {
+    place.until("the namespace to report the blocked deletion", |place| {
         let said = place.kubectl(&words).unwrap();
         said.contains("MySQLCluster kept is protected")
             || said.contains("claim data-kept-0-0 holds")

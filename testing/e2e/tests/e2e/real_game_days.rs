@@ -1,6 +1,5 @@
-//! Game days as a user has them: allowed by three people, made by a schedule, reported.
-//! Every drill once; a fault that does not bite; a controller that is killed in the
-//! middle. Not part of CI; `cargo xtask test --tier nightly`.
+//! Game days on the local cluster: the full catalog, an ineffective fault, aborted runs and a
+//! deliberately broken build. Run with `cargo xtask test --tier nightly`.
 
 use std::sync::Once;
 use std::time::Instant;
@@ -19,10 +18,10 @@ use testbed::source_edit::Edit;
 use testbed::stage::Name;
 use testbed::terminal::Terminal;
 
-/// A fault that nobody undoes before.
+/// How long a fault lasts unless it is undone.
 const LASTS_SECONDS: u32 = 120;
 
-/// Of a whole run. The drills take a quarter of an hour on a quick machine.
+/// The timeout for a run. The full catalog takes 15 minutes on a fast machine.
 const RUN_SECONDS_MAX: u64 = 3_000;
 
 /// The tests whose clusters may break the operators as well.
@@ -49,7 +48,7 @@ fn field_with(test: &str, config: &Value) -> Field {
     field
 }
 
-/// What is tested is the game day, not how quick this machine is.
+/// Generous limits, so that the result does not depend on machine speed.
 fn patient() -> Value {
     json!({"writesUnavailableAtMost": "3m", "recoveredWithin": "10m"})
 }
@@ -85,7 +84,7 @@ fn status(field: &Field, run: &str) -> GameDayRunStatus {
     run.and_then(|run| run.status).unwrap_or_default()
 }
 
-/// What came of it; printed, for whoever reads the log.
+/// Waits for the run to finish, then prints and returns its status.
 fn ends(field: &Field, run: &str) -> GameDayRunStatus {
     field.until_there_within(RUN_SECONDS_MAX, &format!("{run} to end"), || {
         status(field, run).phase == Phase::Finished
@@ -153,7 +152,7 @@ fn a_fault_that_does_not_bite_shows_nothing() {
     assert_eq!(status.verdict, Some(Verdict::Invalid), "{:?}", status.why);
 }
 
-/// Whoever ends a run before its time.
+/// How a run is aborted.
 #[derive(Debug, Clone, Copy)]
 enum End {
     Stopped,
@@ -179,8 +178,7 @@ fn cut_short(field: &Field, run: &str, end: End) {
     }
 }
 
-/// Each fault lasts for two minutes, and nobody waits for that: what is broken is undone as
-/// soon as the run ends, whoever ended it.
+/// Aborting a run must undo its faults before they expire.
 #[test]
 fn no_fault_outlives_a_run_that_is_cut_short() {
     let field = field(CUT_SHORT);
@@ -203,7 +201,7 @@ fn no_fault_outlives_a_run_that_is_cut_short() {
             let mut drill = drill.clone();
             drill["lasts"] = json!(format!("{LASTS_SECONDS}s"));
             apply(&field, "GameDayRun", &run, &run_of("broken", &drill));
-            field.until_there("something to be broken", || {
+            field.until_there("the faults to be injected", || {
                 let faults = faults(status(&field, &run));
                 !faults.is_empty() && faults.iter().all(|it| it.injected_at.is_some())
             });
@@ -222,7 +220,7 @@ fn no_fault_outlives_a_run_that_is_cut_short() {
     }
 }
 
-/// By somebody, and not by its own timer.
+/// Whether the fault was undone before it expired.
 fn is_undone_early(fault: &FaultRecord) -> bool {
     let ended = fault.injected_at.as_ref().zip(fault.undone_at.as_ref());
     ended.is_some_and(|(began, ended)| {
@@ -237,8 +235,7 @@ fn faults(of: GameDayRunStatus) -> Vec<FaultRecord> {
         .collect()
 }
 
-/// That every instance has the same data is a rule of the resource and of the operator; who
-/// gets around it is found by the agent, and cloned anew.
+/// Source edits that disable the validation rule and the agent's check against replication filters.
 fn filters_allowed() -> [Edit; 2] {
     [
         (
@@ -259,7 +256,6 @@ fn filters_allowed() -> [Edit; 2] {
     })
 }
 
-/// The rules of the resource without that one.
 fn rules_without_it() -> Value {
     fn take_out(of: &mut Value) {
         match of {
@@ -276,7 +272,7 @@ fn rules_without_it() -> Value {
     crd
 }
 
-/// A build that lets replicas leave out tables: everything looks well until somebody reads.
+/// With replication filters allowed, the cluster looks Healthy while replicas miss writes.
 #[test]
 fn a_game_day_finds_a_build_with_a_safety_rule_off() {
     let stage = stage();

@@ -1,5 +1,4 @@
-//! The status against the facts: what the verifying writer was answered, what kstatus
-//! makes of the same resource, and what `kubectl wait` would. Pure.
+//! Checks the recorded status against the write history, kstatus and `kubectl wait`.
 
 use std::time::Duration;
 
@@ -11,14 +10,12 @@ use super::status::Version;
 use testbed::stage::Picture;
 use testbed::workload::{History, good_probes};
 
-/// So long may the status say what is no longer so, while an operator leads: as long
-/// as a first word may take (voice.rs has the reason).
+/// How long the status may be stale while there is a leader. Equals `DETECTION_SECONDS_MAX`.
 const MISTAKEN_MICROS_MAX: u64 = 10_000_000;
-/// Writes that come at least so often flow.
+/// A longer gap between acknowledged probes counts as an outage.
 const FLOWING_APART_MICROS_MAX: u64 = 1_000_000;
 
-/// Where the status said for too long that writes are served while none was answered,
-/// or that none is while all were.
+/// Reports periods in which the Available condition contradicted the write history for too long.
 pub(in crate::drill) fn status_disagrees(heard: &Heard, history: &History) -> Vec<String> {
     contradictions(heard, &good_probes(history))
 }
@@ -46,7 +43,7 @@ fn contradictions(heard: &Heard, good: &[u64]) -> Vec<String> {
         if let Some(span) = mistaken.filter(|span| length(span) > MISTAKEN_MICROS_MAX) {
             let seconds = |micros: u64| Duration::from_micros(micros).as_secs_f64();
             found.push(format!(
-                "the status said Available={status} for {:.1} s from {:.1} s on, and {words}",
+                "the status was Available={status} for {:.1} s starting at {:.1} s, but {words}",
                 seconds(length(&span)),
                 seconds(span.0.saturating_sub(heard.began_micros))
             ));
@@ -55,7 +52,7 @@ fn contradictions(heard: &Heard, good: &[u64]) -> Vec<String> {
     found
 }
 
-/// When it was so in the status. What one version says holds until the next.
+/// The periods in which the status satisfied the predicate.
 fn said(heard: &Heard, is_so: impl Fn(&Picture) -> bool) -> Vec<Span> {
     let begins = heard.versions.iter().map(|version| version.at_micros);
     let ends = begins.skip(1).chain([heard.ended_micros]);
@@ -78,7 +75,7 @@ struct Judged {
     message: String,
 }
 
-/// Every version as kstatus reads it.
+/// All recorded versions as JSON lines.
 pub(in crate::drill) fn documents(heard: &Heard) -> String {
     let resources = heard
         .versions
@@ -88,7 +85,7 @@ pub(in crate::drill) fn documents(heard: &Heard) -> String {
     documents.map(|document| document + "\n").collect()
 }
 
-/// Where kstatus and `kubectl wait --for=condition=Ready` come to different ends.
+/// Reports versions on which kstatus and `kubectl wait --for=condition=Ready` disagree.
 pub(in crate::drill) fn kstatus_disagrees(heard: &Heard, answer: &str) -> Vec<String> {
     let judged: Vec<Judged> = answer
         .lines()
@@ -96,7 +93,7 @@ pub(in crate::drill) fn kstatus_disagrees(heard: &Heard, answer: &str) -> Vec<St
         .collect();
     if judged.len() != heard.versions.len() {
         let (versions, judged) = (heard.versions.len(), judged.len());
-        return vec![format!("kstatus judged {judged} of {versions} versions")];
+        return vec![format!("kstatus evaluated {judged} of {versions} versions")];
     }
     let pairs = heard.versions.iter().zip(&judged);
     let differ = pairs.filter(|(version, judged)| {
@@ -107,15 +104,15 @@ pub(in crate::drill) fn kstatus_disagrees(heard: &Heard, answer: &str) -> Vec<St
             let ready = picture.condition("Ready");
             let ready = ready.map_or("absent", |ready| ready.status.as_str());
             format!(
-                "kstatus says {status} ({message}), and Ready is {ready}: {}",
+                "kstatus reports {status} ({message}), but Ready is {ready}: {}",
                 picture.sentence()
             )
         })
         .collect()
 }
 
-/// As kubectl looks at it: True, and of the spec as it is now. The condition's own
-/// generation goes before that of the status.
+/// Whether Ready is True for the current generation. As in kubectl, the condition's
+/// `observedGeneration` takes precedence over that of the status.
 fn is_waited_for(picture: &Picture) -> bool {
     let status = picture.resource.status.as_ref();
     picture.condition("Ready").is_some_and(|ready| {
@@ -147,7 +144,8 @@ mod tests {
         assert_eq!(
             found,
             [
-                "the status said Available=True for 15.0 s from 20.0 s on, and no write was acknowledged"
+                "the status was Available=True for 15.0 s starting at 20.0 s, but no write was \
+                 acknowledged"
             ]
         );
         let told = heard(&format!(
@@ -195,7 +193,7 @@ mod tests {
         let short = line("Current");
         assert_eq!(
             kstatus_disagrees(&heard, &short),
-            ["kstatus judged 1 of 2 versions"]
+            ["kstatus evaluated 1 of 2 versions"]
         );
         assert_eq!(documents(&heard).lines().count(), 2);
     }

@@ -1,4 +1,4 @@
-//! All that was heard of one drill. Values; nothing here asks or judges.
+//! The signals recorded during one drill.
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -12,12 +12,12 @@ use super::spans::{Span, both, joined, total};
 use super::status::Version;
 use crate::drill::past::OPERATORS;
 
-/// Who leads is asked once a second; an answer may take another one.
+/// Leadership is scraped once a second, and a scrape can take another second.
 const LED_APART_MICROS_MAX: u64 = 3_000_000;
-/// How Katazuke calls itself where it tells events.
+/// The reporting component of the operator's events.
 const CONTROLLER: &str = "katazuke";
 
-/// An event of Katazuke that was told during the drill.
+/// An event that the operator published during the drill.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Happening {
     pub(super) reason: String,
@@ -27,7 +27,7 @@ pub(super) struct Happening {
 }
 
 impl Happening {
-    /// `None`: somebody else's.
+    /// Returns `None` for events from other components.
     pub(super) fn of(event: &Event) -> Option<Self> {
         let about = &event.involved_object;
         (event.reporting_component.as_deref() == Some(CONTROLLER)).then(|| Self {
@@ -39,7 +39,7 @@ impl Happening {
     }
 }
 
-/// What there is to judge.
+/// The input of the signal checks.
 #[derive(Debug, Clone)]
 pub(in crate::drill) struct Heard {
     pub(super) began_micros: u64,
@@ -63,23 +63,23 @@ impl Heard {
             .filter(move |line| line.message == message)
     }
 
-    /// Events as the operators logged them, each time.
+    /// One log line for each time an event was published.
     pub(super) fn told(&self) -> impl Iterator<Item = &Line> {
         self.lines(TOLD)
     }
 
-    /// When an operator led that could have spoken.
+    /// The periods with an operator leader.
     pub(super) fn led(&self) -> Vec<Span> {
         joined(&self.counts.led, LED_APART_MICROS_MAX)
     }
 
-    /// An operator died, or began, during the drill: its last words may be lost.
+    /// Whether an operator restarted, in which case its last logs and metrics may be missing.
     pub(super) fn operators_changed(&self) -> bool {
         self.counts.lives.len() > OPERATORS
     }
 
-    /// What was first said of the fault, in the status or by an event, and for how long
-    /// an operator had led since the last thing that was broken before it.
+    /// The time to the first unhealthy status or event from the latest fault before it, excluding
+    /// periods without a leader.
     pub(super) fn first_word(&self) -> Option<Duration> {
         let first = self.struck.first().copied().unwrap_or(self.began_micros);
         let mut versions = self.versions.iter();
@@ -95,11 +95,11 @@ impl Heard {
         Some(Duration::from_micros(led))
     }
 
-    /// All of it in the order of time, for whoever wonders why a drill failed.
+    /// Formats all signals in chronological order.
     pub(in crate::drill) fn story(&self) -> String {
         let mut lines: Vec<(u64, String)> = Vec::new();
         for struck in &self.struck {
-            lines.push((*struck, "-- something is broken".to_owned()));
+            lines.push((*struck, "-- fault injected".to_owned()));
         }
         for version in &self.versions {
             lines.push((version.at_micros, in_words(version)));
@@ -109,14 +109,14 @@ impl Heard {
             let reason = line.reason.as_deref().unwrap_or_default();
             let note = line.note.as_deref().unwrap_or_default();
             let words = match message.as_str() {
-                JUDGED => format!("judged {}", situation.unwrap_or_default()),
+                JUDGED => format!("situation {}", situation.unwrap_or_default()),
                 _ => format!("{message} {reason} {note}"),
             };
             lines.push((line.at_micros(), words));
         }
         for (from, until) in self.led() {
-            lines.push((from, "-- an operator leads".to_owned()));
-            lines.push((until, "-- no operator is heard to lead".to_owned()));
+            lines.push((from, "-- operator leader active".to_owned()));
+            lines.push((until, "-- no operator leader observed".to_owned()));
         }
         lines.sort();
         let mut text = String::new();
@@ -138,7 +138,7 @@ fn in_words(version: &Version) -> String {
     format!("status {}: {}", picture.sentence(), conditions.join(" "))
 }
 
-/// The last time that it was told. Kubernetes may keep whole seconds.
+/// When the event last occurred, plus a second because Kubernetes may truncate timestamps.
 pub(in crate::drill) fn told_micros(event: &Event) -> u64 {
     let series = event.series.as_ref();
     let series = series.and_then(|series| series.last_observed_time.as_ref());

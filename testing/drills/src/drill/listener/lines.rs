@@ -1,5 +1,4 @@
-//! What the operators log, read while they live: a log goes with its Pod. Only lines
-//! about the cluster of the drill, and those about no cluster. Never judges.
+//! Tails operator logs, which are deleted with their Pods. Lines about other clusters are skipped.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -11,18 +10,18 @@ use serde::Deserialize;
 
 use testbed::stage::{Name, container_logs};
 
-/// As `deploy/` calls it.
+/// The container name in `deploy/`.
 const CONTAINER: &str = "operator";
-/// Messages that are about a cluster and are judged (docs/logs.md).
+/// The per-cluster log messages that the checks use (docs/logs.md).
 const OF_A_CLUSTER: [&str; 4] = [TOLD, JUDGED, UNANSWERED[0], UNANSWERED[1]];
 /// An event was published.
 pub(super) const TOLD: &str = "told";
-/// An event was sent, and nobody said what became of it: it may be there.
+/// Publishing failed or timed out, but the event may still have been stored.
 pub(super) const UNANSWERED: [&str; 2] = ["cannot tell an event", "cannot tell an event in time"];
-/// A pass found another situation, or planned something else.
+/// The situation or the plan changed.
 pub(super) const JUDGED: &str = "judged";
 
-/// One line, as far as anybody asks for it here.
+/// The log fields that the checks use.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 pub(super) struct Line {
     pub(super) timestamp: Timestamp,
@@ -45,7 +44,7 @@ impl Line {
     }
 }
 
-/// The logs of operators from a moment on.
+/// Collects operator log lines from a start time.
 #[derive(Debug)]
 pub(super) struct Lines {
     folders: Vec<PathBuf>,
@@ -55,7 +54,7 @@ pub(super) struct Lines {
     heard: BTreeSet<Line>,
 }
 
-/// How far one was read.
+/// The read position in one log file.
 #[derive(Debug, Default)]
 struct Log {
     position: u64,
@@ -79,7 +78,7 @@ impl Lines {
         self.heard.clone()
     }
 
-    /// What the logs gained. One that cannot be read is gone.
+    /// Reads new lines. Unreadable files are treated as deleted.
     pub(super) fn read(&mut self) {
         let folders = self.folders.iter();
         let logs: Vec<PathBuf> = folders

@@ -1,6 +1,5 @@
-//! What the operators count, asked every second through the API server: a counter goes
-//! with the process that counts, and with the term of a leader. Also who leads when.
-//! Never judges.
+//! Scrapes operator metrics through the API server. Scrapes run every second because counters reset
+//! on a restart or a change of leader.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,17 +14,17 @@ use wire::layout::PROBE_PORT;
 use testbed::stage::{Name, Stage};
 use testbed::workload::wall_micros;
 
-/// A frozen operator does not answer, and its Pod's proxy waits with it.
+/// Needed because the Pod proxy blocks on a frozen operator.
 const ANSWER: Duration = Duration::from_secs(1);
 /// A series for the situation that a cluster is in.
 const SITUATION: &str = "katazuke_cluster_situation";
-/// Said by the one that leads.
+/// Exported by the leader only.
 const LEADS: &str = "katazuke_leading 1";
 
-/// One series of one life of an operator: a counter begins at 0 with each.
+/// Container ID and series. Counters start at 0 in each container.
 type Key = (String, String);
 
-/// What was counted from a moment on.
+/// Tracks which series changed since the first scrape.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Counts {
     last: BTreeMap<Key, f64>,
@@ -38,7 +37,7 @@ pub(super) struct Counts {
 }
 
 impl Counts {
-    /// Asks every operator; whoever does not answer says nothing.
+    /// Returns the container ID and metrics of each operator that responds.
     pub(super) async fn ask(client: &Client) -> Vec<(String, String)> {
         let pods: Api<Pod> = Api::namespaced(client.clone(), OPERATOR_NAMESPACE);
         let all = ListParams::default();
@@ -53,7 +52,7 @@ impl Counts {
         join_all(asked).await.into_iter().flatten().collect()
     }
 
-    /// What was answered. The first time is before the fault.
+    /// Records a scrape. The first one is the baseline.
     pub(super) fn take(&mut self, of: &Name, answers: &[(String, String)]) {
         let is_first = self.lives.is_empty();
         for (life, text) in answers {
@@ -77,7 +76,7 @@ impl Counts {
         }
     }
 
-    /// Whether a series with this name and label grew or began.
+    /// Whether a series with this name and label changed or appeared.
     pub(super) fn grew(&self, name: &str, label: &str, value: &str) -> bool {
         let mut grown = self.grown.iter();
         grown.any(|series| is_of(series, name, (label, value)))
@@ -92,8 +91,7 @@ fn is_of(series: &str, name: &str, (label, value): (&str, &str)) -> bool {
     labels.is_some_and(|labels| labels.split(',').any(|one| one == label))
 }
 
-/// Whether whoever leads judges the cluster to be Healthy. The status cannot tell: while
-/// nobody leads it is what it was.
+/// Whether the leader's metrics report Healthy. The status may be stale without a leader.
 pub(in crate::drill) fn leader_judges_healthy(stage: &Stage, of: &Name) -> bool {
     let answers = stage.block_on(Counts::ask(&stage.client()));
     answers.iter().any(|(_, text)| is_healthy(text, of))
@@ -106,7 +104,6 @@ fn is_healthy(text: &str, of: &Name) -> bool {
     leads && samples.any(|(series, value)| is_of(series, SITUATION, healthy) && value > 0.0)
 }
 
-/// A Pod and the life of its container.
 fn life(pod: &Pod) -> Option<(String, String)> {
     let statuses = pod.status.as_ref()?.container_statuses.as_ref()?;
     let life = statuses.first()?.container_id.clone()?;
@@ -121,7 +118,7 @@ async fn text(client: &Client, pod: &str) -> Result<String, kube::Error> {
     client.request_text(request).await
 }
 
-/// A series about this cluster, or about none.
+/// Parses a sample, skipping comments and other clusters.
 fn sample<'a>(line: &'a str, of: &Name) -> Option<(&'a str, f64)> {
     let (series, value) = line.rsplit_once(' ')?;
     let of_another = series.contains("cluster=\"")
@@ -183,11 +180,11 @@ mod tests {
         assert!(!grew(&counts(&[was.clone(), was.clone()]), "Degraded"));
         let more = counts(&[was.clone(), answer("a", "Degraded", 3.001)]);
         assert!(grew(&more, "Degraded"));
-        assert!(!grew(&more, "Blocked"), "that is another cluster's");
+        assert!(!grew(&more, "Blocked"), "belongs to another cluster");
         let new = counts(&[was.clone(), answer("a", "FailingOver", 0.0)]);
         assert!(grew(&new, "FailingOver"));
         let another = counts(&[was, answer("b", "Degraded", 0.5)]);
-        assert!(grew(&another, "Degraded"), "a new life begins at 0");
+        assert!(grew(&another, "Degraded"), "counters restart at 0");
         assert_eq!(another.lives, ["a", "b"]);
         assert_eq!(another.led.len(), 2);
     }

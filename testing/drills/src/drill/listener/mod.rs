@@ -1,10 +1,7 @@
-//! Hears all that is said while a drill goes on, from before its fault: every version
-//! of the resource, the operators' lines and counters while they last, and at the end
-//! the events. What was heard is a value, and judged by functions of values; nothing
-//! here is asked of the operator, and nothing is repeated until it fits.
+//! Records status versions, operator logs, metrics and events during a drill.
 //!
-//! status, lines and metrics (what is heard) → heard (all of it) → voice (V1 to V6) and
-//! facts (the status against the writer, kstatus and `kubectl wait`).
+//! `status`, `logs` and `metrics` collect a `SignalRecording`. The pure functions in
+//! `signal_checks` and `status_checks` then check it once, without retries.
 
 mod facts;
 mod heard;
@@ -39,13 +36,13 @@ pub(super) use self::metrics::leader_judges_healthy;
 pub use self::voice::Spoken;
 pub(super) use self::voice::amiss;
 
-/// How often logs and counters are looked at: they go with their Pods.
+/// Logs and metrics are polled because they disappear with their Pods.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// The time of an event may be a whole second, so one from just before may be among
-/// those of the drill; its line is, too.
+/// Event timestamps may be truncated to seconds, so an event from just before the drill can be
+/// included. Log collection starts this much earlier to include its line.
 const EVENT_MICROS: u64 = 2_000_000;
 
-/// Ears at work.
+/// Records signals in background tasks.
 pub(super) struct Listener {
     of: Name,
     since_micros: u64,
@@ -54,13 +51,13 @@ pub(super) struct Listener {
     tasks: Vec<JoinHandle<()>>,
 }
 
-/// What is gone when it is not heard in time.
+/// Signals that are lost unless polled in time.
 struct Passing {
     lines: Lines,
     counts: Counts,
 }
 
-/// A drill that failed is listened to no more.
+/// Stops the tasks even if the drill fails.
 impl Drop for Listener {
     fn drop(&mut self) {
         for task in &self.tasks {
@@ -70,7 +67,7 @@ impl Drop for Listener {
 }
 
 impl Listener {
-    /// Begins; what was said before counts for nothing.
+    /// Starts recording. Earlier signals are ignored.
     pub(super) fn start(stage: &Stage, of: &Name) -> Result<Self, StageError> {
         let since_micros = wall_micros();
         let nodes = stage.cluster.nodes();
@@ -99,8 +96,7 @@ impl Listener {
         })
     }
 
-    /// All that was heard; `struck` is when something was broken, `unled` when nobody could
-    /// tell where clients were led.
+    /// Stops recording, and adds the fault times and the periods of stale Service routing.
     pub(super) fn end(
         self,
         stage: &Stage,

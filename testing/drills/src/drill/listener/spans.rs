@@ -1,9 +1,9 @@
-//! Stretches of time on the wall clock. Pure.
+//! Operations on wall-clock intervals.
 
-/// From and until, in microseconds since 1970.
+/// Start and end, in microseconds since the Unix epoch.
 pub(super) type Span = (u64, u64);
 
-/// What two have in common; each is in order and touches itself nowhere.
+/// Intersects two sorted lists of disjoint spans.
 pub(super) fn both(one: &[Span], other: &[Span]) -> Vec<Span> {
     let common = |(from, until): &Span| {
         let (from, until) = (*from, *until);
@@ -15,7 +15,7 @@ pub(super) fn both(one: &[Span], other: &[Span]) -> Vec<Span> {
     one.iter().flat_map(common).collect()
 }
 
-/// What is left of them without the others.
+/// Removes `others` from `spans`.
 pub(super) fn without(spans: &[Span], others: &[Span]) -> Vec<Span> {
     others.iter().fold(spans.to_vec(), |left, (a, b)| {
         let around = |(from, until): Span| [(from, until.min(*a)), (from.max(*b), until)];
@@ -24,7 +24,7 @@ pub(super) fn without(spans: &[Span], others: &[Span]) -> Vec<Span> {
     })
 }
 
-/// Moments in order, as stretches in which none is further from the next than this.
+/// Groups sorted timestamps into spans with gaps of at most `apart_max`.
 pub(super) fn joined(moments: &[u64], apart_max: u64) -> Vec<Span> {
     let mut spans: Vec<Span> = Vec::new();
     for moment in moments {
@@ -36,12 +36,11 @@ pub(super) fn joined(moments: &[u64], apart_max: u64) -> Vec<Span> {
     spans
 }
 
-/// The longest of them.
 pub(super) fn longest(spans: &[Span]) -> Option<Span> {
     spans.iter().copied().max_by_key(length)
 }
 
-/// Of all of them together.
+/// The sum of the lengths.
 pub(super) fn total(spans: &[Span]) -> u64 {
     spans.iter().map(length).sum()
 }

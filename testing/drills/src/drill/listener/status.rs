@@ -1,5 +1,4 @@
-//! Every version of the resource, as the API server tells of it: what holds for half
-//! a second is missed by whoever only looks now and then. Never judges.
+//! Watches the MySQLCluster, because polling would miss short-lived states.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -12,13 +11,12 @@ use kube::{Api, ResourceExt};
 use testbed::stage::Picture;
 use testbed::workload::wall_micros;
 
-/// A watch ends after this, and the next one begins; shorter than the client's own
-/// patience with a connection that says nothing.
+/// The duration of one watch request. Shorter than the client's read timeout.
 const WATCH_SECONDS: u32 = 10;
-/// After a watch that broke: the API server may be away.
+/// The delay before restarting a watch.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// What the resource said from a moment on.
+/// A version of the resource and the time it was received.
 #[derive(Debug, Clone)]
 pub(super) struct Version {
     /// When it was heard.
@@ -32,7 +30,7 @@ pub(super) struct Version {
 pub(super) struct Versions(Arc<Mutex<Vec<Version>>>);
 
 impl Versions {
-    /// One that says the same as the last is none: labels and annotations change too.
+    /// Records a version unless its generation and status are unchanged.
     pub(super) fn take(&self, cluster: MySQLCluster) {
         let mut versions = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let says_the_same = versions.last().is_some_and(|last| {
@@ -53,7 +51,7 @@ impl Versions {
         versions.clone()
     }
 
-    /// Until it is aborted, from the version on that was taken last.
+    /// Watches from resource version `last` until the task is aborted.
     pub(super) async fn follow(self, clusters: Api<MySQLCluster>, name: String, last: String) {
         let mut last = Some(last);
         loop {
@@ -72,8 +70,7 @@ impl Versions {
         version
     }
 
-    /// One watch; the version from which to go on, `None` where the API server does
-    /// not know it any more.
+    /// Runs one watch. Returns the resource version to resume from, or `None` if it expired.
     async fn watch(
         &self,
         clusters: &Api<MySQLCluster>,

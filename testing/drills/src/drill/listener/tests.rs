@@ -1,4 +1,4 @@
-//! What was heard as a small picture, a line each: the second, what it is, and words.
+//! Builds test recordings from text, one entry per line: time in seconds, kind and details.
 
 use super::heard::{Happening, Heard};
 use super::lines::Line;
@@ -53,7 +53,7 @@ pub(super) fn heard(picture: &str) -> Heard {
                 heard.events.push(event(reason, note));
             }
             "counts" => count(&mut heard, rest),
-            other => panic!("{other} is no word of these pictures"),
+            other => panic!("unknown entry kind: {other}"),
         }
     }
     heard

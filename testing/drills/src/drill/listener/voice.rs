@@ -1,5 +1,4 @@
-//! Whether a fault was heard as it has to be (docs/testing.md, V1 to V6). Pure: only what
-//! was heard, and what must be.
+//! Checks that the operator reported a fault correctly (docs/testing.md, V1 to V6).
 
 use std::collections::BTreeMap;
 
@@ -10,13 +9,12 @@ use super::heard::{Happening, Heard};
 use super::lines::{JUDGED, Line, TOLD, UNANSWERED};
 use crate::drill::voices::{Condition, Voice};
 
-/// From a fault to the first word of it, while an operator leads: two cycles of
-/// `silenceSeconds`, which is 5 in every drill. Nothing is silent before the first is
-/// over; within the second the other side is asked, the first steps are done, which go
-/// before the status for 2 s, and it is written.
+/// The limit from a fault to its first signal: twice the drills' `silenceSeconds` of 5. The first
+/// period detects the failure. The second covers confirming it, the first recovery actions (which
+/// delay the status by up to 2 s) and the status update.
 const FIRST_WORD_SECONDS_MAX: f64 = 10.0;
-/// So often a minute is the same told of the same object at most: twice what one
-/// operator allows itself, since another may begin to lead within the minute.
+/// The limit for identical events on one object. Twice the operator's rate limit, because the
+/// leader may change within the minute.
 const TOLD_A_MINUTE_MAX: usize = 8;
 const MINUTE_MICROS: u64 = 60_000_000;
 /// A counter of seconds for each situation that was entered, however short.
@@ -26,7 +24,7 @@ const CONDITIONS: &str = "katazuke_cluster_condition";
 const WRITES: &str = "katazuke_api_writes_total";
 const REFUSALS: &str = "katazuke_cluster_refusals_total";
 
-/// How a fault was heard, for the table.
+/// The signals that reported a fault, for the results table.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Spoken {
     /// Situation, condition, event, metric and line of the log, as cells; empty where
@@ -36,8 +34,8 @@ pub struct Spoken {
     pub seconds: Option<f64>,
 }
 
-/// What is not as it has to be, and what was said. Without a voice only what holds for
-/// every fault is asked.
+/// Returns the violations and the observed signals. Without expected signals, only the general
+/// rules are checked.
 pub(in crate::drill) fn amiss(voice: Option<&Voice>, heard: &Heard) -> (Vec<String>, Spoken) {
     let mut amiss = Vec::new();
     let spoken = match voice {
@@ -52,7 +50,7 @@ pub(in crate::drill) fn amiss(voice: Option<&Voice>, heard: &Heard) -> (Vec<Stri
     (amiss, spoken)
 }
 
-/// V1.
+/// Checks that the expected signals appeared in time (V1).
 fn spoken(voice: &Voice, heard: &Heard, amiss: &mut Vec<String>) -> Spoken {
     match voice {
         Voice::Says {
@@ -71,7 +69,7 @@ fn spoken(voice: &Voice, heard: &Heard, amiss: &mut Vec<String>) -> Spoken {
         }
         Voice::OfTheOperator { line } => {
             let found = heard.lines(line).next().map(|line| code(&line.message));
-            let log = needed(amiss, &format!("the line \"{line}\""), found);
+            let log = needed(amiss, &format!("log message \"{line}\""), found);
             [
                 String::new(),
                 String::new(),
@@ -85,7 +83,9 @@ fn spoken(voice: &Voice, heard: &Heard, amiss: &mut Vec<String>) -> Spoken {
             let mut pictures = heard.versions.iter().map(|version| &version.picture);
             if let Some(picture) = pictures.find(|picture| !picture.is("Healthy")) {
                 let said = picture.sentence();
-                amiss.push(format!("V1: nothing was to be said ({because}): {said}"));
+                amiss.push(format!(
+                    "V1: the cluster should have stayed Healthy ({because}): {said}"
+                ));
             }
             nothing(because)
         }
@@ -103,7 +103,7 @@ impl From<[String; 5]> for Spoken {
 
 fn nothing(because: &str) -> Spoken {
     let mut cells = <[String; 5]>::default();
-    cells[0] = format!("nothing is said: {because}");
+    cells[0] = format!("none expected: {because}");
     cells.into()
 }
 
@@ -111,10 +111,10 @@ fn code(words: &str) -> String {
     format!("`{words}`")
 }
 
-/// What was found, or that it was not.
+/// Returns the signal, or records a violation if it is missing.
 fn needed(amiss: &mut Vec<String>, what: &str, found: Option<String>) -> String {
     if found.is_none() {
-        amiss.push(format!("V1: {what} was not heard"));
+        amiss.push(format!("V1: missing signal: {what}"));
     }
     found.unwrap_or_default()
 }
@@ -126,9 +126,17 @@ fn of_the_cluster(
 ) -> Spoken {
     let line = judged(situations, heard);
     let found = line.and_then(|line| line.situation.clone());
-    let situation = needed(amiss, &format!("{JUDGED} as one of {situations:?}"), found);
+    let situation = needed(
+        amiss,
+        &format!("a logged situation in {situations:?}"),
+        found,
+    );
     let condition = seen(condition, heard, amiss);
-    let event = needed(amiss, &format!("one of {events:?}"), event(events, heard));
+    let event = needed(
+        amiss,
+        &format!("an event in {events:?}"),
+        event(events, heard),
+    );
     let metric = counted((SITUATIONS, "situation", &situation), heard, amiss);
     let log = format!("{JUDGED}, situation={situation}");
     [situation, condition, event, metric, log]
@@ -136,7 +144,7 @@ fn of_the_cluster(
         .into()
 }
 
-/// In a version of the status.
+/// Requires the condition in at least one status version.
 fn seen(condition: &Condition, heard: &Heard, amiss: &mut Vec<String>) -> String {
     let found = heard.versions.iter().find_map(|version| {
         let found = version.picture.condition(condition.kind)?;
@@ -174,12 +182,13 @@ fn counted(
     needed(amiss, &metric, grew.then(|| metric.clone()))
 }
 
-/// The first word of it, which may be another one than is asked for.
+/// Checks the time to the first signal, which need not be an expected one.
 fn in_time(spoken: Spoken, heard: &Heard, amiss: &mut Vec<String>) -> Spoken {
     let seconds = heard.first_word().map(|word| word.as_secs_f64());
     if let Some(seconds) = seconds.filter(|seconds| *seconds > FIRST_WORD_SECONDS_MAX) {
         amiss.push(format!(
-            "V1: the first word came after {seconds:.1} s with an operator that led; {FIRST_WORD_SECONDS_MAX} s are allowed"
+            "V1: the first signal appeared after {seconds:.1} s with an active leader; the \
+             limit is {FIRST_WORD_SECONDS_MAX} s"
         ));
     }
     Spoken { seconds, ..spoken }
@@ -189,8 +198,8 @@ fn in_words(condition: &Condition, reason: &str) -> String {
     format!("{}={} ({reason})", condition.kind, condition.status)
 }
 
-/// One of these; where none is named, whichever tells of a fault. One that was counted,
-/// if any was: an operator that has just begun counts nothing before it heard all agents.
+/// Finds a log line with one of `situations`, or any but Healthy if the list is empty. Prefers one
+/// that is also in the metrics, which a new leader updates only after it has reached all agents.
 fn judged<'a>(situations: &[Situation], heard: &'a Heard) -> Option<&'a Line> {
     let words: Vec<String> = situations.iter().map(|one| format!("{one:?}")).collect();
     let healthy = format!("{:?}", Situation::Healthy);
@@ -210,7 +219,7 @@ fn judged<'a>(situations: &[Situation], heard: &'a Heard) -> Option<&'a Line> {
     counted.or_else(|| lines.first().copied())
 }
 
-/// Told to Kubernetes and in the log.
+/// Finds a reason that appears both as an event and in the log.
 fn event(reasons: &[&str], heard: &Heard) -> Option<String> {
     let mut events = heard.events.iter().map(|event| &event.reason);
     let found = events.find(|reason| reasons.contains(&reason.as_str()))?;
@@ -218,7 +227,8 @@ fn event(reasons: &[&str], heard: &Heard) -> Option<String> {
     told.find(|reason| *reason == found).cloned()
 }
 
-/// V2: who refused names the gate, and it is a label of the metric.
+/// A rejected command's event must name the failed precondition, matching the metric's `gate` label
+/// (V2).
 fn unnamed_gates(heard: &Heard) -> Vec<String> {
     let refused = heard.events.iter();
     let refused = refused.filter(|event| event.reason == "OrderRefused");
@@ -233,11 +243,16 @@ fn unnamed_gates(heard: &Heard) -> Vec<String> {
         gate.is_none_or(|(gate, _)| gate.is_empty() || !is_counted(gate))
     });
     unnamed
-        .map(|event| format!("V2: no gate is named, or none counted: {}", event.note))
+        .map(|event| {
+            format!(
+                "V2: rejection reason missing from the event or metric: {}",
+                event.note
+            )
+        })
         .collect()
 }
 
-/// V3. What differs in a number alone is the same.
+/// Limits repeated events. Messages that differ only in numbers count as identical (V3).
 fn repeated(heard: &Heard) -> Vec<String> {
     let mut times: BTreeMap<(&str, &str, String), Vec<u64>> = BTreeMap::new();
     for line in heard.told() {
@@ -254,7 +269,8 @@ fn repeated(heard: &Heard) -> Vec<String> {
     too_often
         .map(|((reason, name, words), times)| {
             format!(
-                "V3: {reason} was told {} times of {name}, more than {TOLD_A_MINUTE_MAX} of them in a minute: {words}",
+                "V3: event {reason} was published {} times for {name}, exceeding \
+                 {TOLD_A_MINUTE_MAX} per minute: {words}",
                 times.len()
             )
         })
@@ -270,13 +286,13 @@ fn without_numbers(note: &str) -> String {
     words.collect::<Vec<_>>().join(" ")
 }
 
-/// V4: from an event to its pass (docs/logs.md).
+/// Every event must have a log line that identifies its reconcile pass (V4).
 fn without_a_pass(heard: &Heard) -> Vec<String> {
     let is_of_no_pass =
         |line: &&Line| line.pass.is_none() || line.cluster.is_none() || line.epoch.is_none();
     let lines = heard.told().filter(is_of_no_pass).map(|line| {
         let reason = line.reason.as_deref().unwrap_or_default();
-        format!("V4: the line of an event {reason} lacks its pass, cluster or epoch")
+        format!("V4: the log line of event {reason} lacks pass, cluster or epoch")
     });
     let has_a_line = |event: &Happening| {
         let sent = UNANSWERED.iter().flat_map(|message| heard.lines(message));
@@ -290,12 +306,12 @@ fn without_a_pass(heard: &Heard) -> Vec<String> {
     let events = heard.events.iter().filter(|_| !heard.operators_changed());
     let events = events.filter(|event| !has_a_line(event)).map(|event| {
         let Happening { reason, name, .. } = event;
-        format!("V4: no line of a log tells of the event {reason} of {name}")
+        format!("V4: no log line for event {reason} on {name}")
     });
     lines.chain(events).collect()
 }
 
-/// V5: named, not only counted.
+/// Errant and rolled-back transactions must be reported by GTID (V5).
 fn unnamed_transactions(heard: &Heard) -> Vec<String> {
     let status = heard.versions.iter().filter_map(|version| {
         let status = version.picture.resource.status.as_ref()?;
@@ -316,7 +332,7 @@ fn unnamed_transactions(heard: &Heard) -> Vec<String> {
     unnamed
 }
 
-/// The uuid of a server and a number of it: a long set is cut short.
+/// Looks only for a server UUID and one digit, because long GTID sets are truncated.
 fn names_transactions(text: &str) -> bool {
     text.split([' ', ',']).any(|word| {
         let (server, first) = (word.get(..37), word.get(37..38));
@@ -327,7 +343,7 @@ fn names_transactions(text: &str) -> bool {
     })
 }
 
-/// V6: whoever changed a setting by hand reads where it is changed.
+/// An event for a reverted variable must name the spec field to use, if there is one (V6).
 fn without_a_field(heard: &Heard) -> Vec<String> {
     let put_back = heard.events.iter();
     let put_back = put_back.filter(|event| event.reason == "SettingPutBack");
@@ -335,7 +351,12 @@ fn without_a_field(heard: &Heard) -> Vec<String> {
         !event.note.contains("set spec.") && !event.note.contains("no field of the spec")
     });
     silent
-        .map(|event| format!("V6: it does not say what to set instead: {}", event.note))
+        .map(|event| {
+            format!(
+                "V6: the event names no spec field to set instead: {}",
+                event.note
+            )
+        })
         .collect()
 }
 

@@ -1,4 +1,4 @@
-//! Faults of disks, beyond a full one.
+//! Slow and lost disks.
 
 use std::time::Duration;
 
@@ -13,11 +13,11 @@ type Done = Result<(), DrillError>;
 /// Each fsync takes some of these, so a commit takes a good part of a second.
 const WRITES_PER_SECOND: u32 = 10;
 
-/// The primary's disk is slow: so are writes. It is said, and that is all.
+/// A slow disk on the primary must be reported without causing a failover.
 pub(crate) fn slow_fsync(scene: &mut Scene<'_>) -> Done {
     let primary = scene.primary()?;
     scene.slow_disk(&primary, WRITES_PER_SECOND)?;
-    scene.until_said("the slow volume to be named", |picture| {
+    scene.until_said("the slow volume to be reported", |picture| {
         picture.told_of(&primary).contains("to be durable")
     })?;
     scene.hold(2 * LONGER_THAN_SILENCE);
@@ -25,39 +25,37 @@ pub(crate) fn slow_fsync(scene: &mut Scene<'_>) -> Done {
     match before == now {
         true => Ok(()),
         false => Err(DrillError::NotSo(
-            "a slow disk was taken for a lost primary".to_owned(),
+            "a slow disk caused an unexpected failover".to_owned(),
         )),
     }
 }
 
-/// All nodes lose power, and a replica its disk with it: the primary goes on.
+/// All nodes lose power and a replica loses its disk. The primary resumes.
 pub(crate) fn power_loss_and_replica_disk(scene: &mut Scene<'_>) -> Done {
     let victim = scene.replica()?;
     power_loss_with_disk_of(scene, &victim)
 }
 
-/// All nodes lose power, and the primary its disk with it: with `Fsynced` the
-/// ackers prove what was acknowledged.
+/// All nodes lose power and the primary loses its disk. With `Fsynced`, the replicas have every
+/// acknowledged write.
 pub(crate) fn power_loss_and_primary_disk(scene: &mut Scene<'_>) -> Done {
     let victim = scene.primary()?;
     power_loss_with_disk_of(scene, &victim)
 }
 
-/// The same with `Received`: nobody can prove it. Said so, and nothing is done
-/// before a person consents to what there is.
+/// With `Received`, the same fault may lose writes, so recovery needs approval.
 pub(crate) fn uncertain_after_power_loss(scene: &mut Scene<'_>) -> Done {
     power_loss_and_primary_disk(scene)?;
     nobody_knows(scene)
 }
 
-/// The same with `Received`: what the replica acknowledged last may have been
-/// nowhere but in its memory.
+/// With `Received`, a replica that loses power may have held acknowledged writes only in memory.
 pub(crate) fn uncertain_after_a_replica_and_the_primary(scene: &mut Scene<'_>) -> Done {
     lose_replica_power_and_primary_disk(scene)?;
     nobody_knows(scene)
 }
 
-/// It is said, nothing is served, and a person decides.
+/// Expects `AckedDataUncertain` and blocked writes, then approves the loss.
 fn nobody_knows(scene: &mut Scene<'_>) -> Done {
     let picture = scene.until("AckedDataUncertain", |picture| {
         picture.situation() == "AckedDataUncertain"
@@ -66,8 +64,7 @@ fn nobody_knows(scene: &mut Scene<'_>) -> Done {
     scene.accept_loss(&picture)
 }
 
-/// A replica loses power, and the primary its disk in the same moment: with
-/// `Fsynced` the two that are left of three prove what was acknowledged.
+/// A replica loses power as the primary loses its disk. With `Fsynced`, failover is still lossless.
 pub(crate) fn replica_power_and_primary_disk(scene: &mut Scene<'_>) -> Done {
     lose_replica_power_and_primary_disk(scene)?;
     scene.until_failed_over().map(drop)
@@ -94,8 +91,7 @@ fn power_loss_with_disk_of(scene: &mut Scene<'_>, victim: &str) -> Done {
     scene.heal()
 }
 
-/// The applier of a replica is held up for longer than a failover waits; the
-/// primary dies, and the other one takes over.
+/// Blocks one replica's applier and kills the primary. The other replica must be promoted.
 pub(crate) fn lag_then_primary(scene: &mut Scene<'_>) -> Done {
     let [primary, replica] = [scene.primary()?, scene.replica()?];
     let mut admin = scene.admin(&replica)?;
@@ -105,7 +101,7 @@ pub(crate) fn lag_then_primary(scene: &mut Scene<'_>) -> Done {
     let picture = scene.until_failed_over()?;
     if picture.primary() == Some(replica.as_str()) {
         return Err(DrillError::NotSo(format!(
-            "{replica} applies nothing and became primary"
+            "{replica} was promoted although its applier is blocked"
         )));
     }
     scene.until_writes_flow()

@@ -11,9 +11,9 @@ use super::LONGER_THAN_SILENCE;
 
 type Done = Result<(), DrillError>;
 
-/// A storm ends after so many writes by itself.
+/// The maximum number of conflicting updates.
 const STORM_WRITES_MAX: usize = 1000;
-/// An eviction that is refused is tried again for so long.
+/// How long a rejected eviction is retried.
 const DRAIN_SECONDS: u64 = 40;
 /// Longer than the operator's lease.
 const LONGER_THAN_THE_LEASE: Duration = Duration::from_secs(9);
@@ -26,7 +26,7 @@ pub(crate) fn operator_dies(scene: &mut Scene<'_>) -> Done {
     scene.until_writes_flow()
 }
 
-/// A leader that stands still until another leads, and then goes on.
+/// Freezes the leader until another is elected, then resumes it.
 pub(crate) fn two_operators(scene: &mut Scene<'_>) -> Done {
     let primary = scene.primary()?;
     scene.freeze_leader()?;
@@ -36,7 +36,7 @@ pub(crate) fn two_operators(scene: &mut Scene<'_>) -> Done {
     scene.until_failed_over().map(drop)
 }
 
-/// The database goes on without an API server.
+/// Writes must continue without an API server.
 pub(crate) fn api_server_down(scene: &mut Scene<'_>) -> Done {
     scene.kill_api_server()?;
     scene.hold(Duration::from_secs(30));
@@ -50,7 +50,7 @@ pub(crate) fn api_server_down(scene: &mut Scene<'_>) -> Done {
     }
 }
 
-/// Kubernetes does not follow the label of the next primary: clients come there all the same.
+/// Clients must reach the new primary while the EndpointSlice controller is frozen.
 pub(crate) fn controllers_away(scene: &mut Scene<'_>) -> Done {
     let primary = scene.primary()?;
     scene.freeze_controllers()?;
@@ -60,7 +60,7 @@ pub(crate) fn controllers_away(scene: &mut Scene<'_>) -> Done {
     scene.until_writes_flow()
 }
 
-/// Secrets come back, and nothing restarts.
+/// Deleted TLS Secrets must be recreated without replacing Pods.
 pub(crate) fn secrets_deleted(scene: &mut Scene<'_>) -> Done {
     let uids = |scene: &Scene<'_>| -> Result<Vec<Option<String>>, DrillError> {
         Ok(scene
@@ -80,27 +80,28 @@ pub(crate) fn secrets_deleted(scene: &mut Scene<'_>) -> Done {
     scene.until_writes_flow()?;
     match uids(scene)? == before {
         true => Ok(()),
-        false => Err(DrillError::NotSo("Pods were made anew".to_owned())),
+        false => Err(DrillError::NotSo("Pods were recreated".to_owned())),
     }
 }
 
-/// Services, ConfigMap and Pods deleted by somebody. Not the primary's Service:
-/// its next one has another address, and the writer has no DNS.
+/// Deletes the cluster's objects. The primary Service is spared because its IP would change and the
+/// writer has no DNS.
 pub(crate) fn children_deleted(scene: &mut Scene<'_>) -> Done {
     let name = scene.name.name.clone();
     let readers = manifests::names::replica_service(&name);
     scene.kubectl(&["delete", "service", &name, &readers])?;
     scene.kubectl(&["delete", "configmap,poddisruptionbudget", "--all"])?;
     scene.kubectl(&["delete", "pods", "--all", "--wait=false"])?;
-    scene.until_said("the loss to be told", |picture| !picture.is("Healthy"))?;
+    scene.until_said("the failure to be reported", |picture| {
+        !picture.is("Healthy")
+    })?;
     scene.until_healthy()?;
     scene
         .kubectl(&["get", "service", &name, &readers])
         .map(drop)
 }
 
-/// Somebody writes to the resource all the time, and a failover needs it: each
-/// write of the record meets another version than it was decided on.
+/// Updates the resource continuously during a failover, so that HA record writes conflict.
 pub(crate) fn conflict_storm(scene: &mut Scene<'_>) -> Done {
     let (primary, name) = (scene.primary()?, scene.name.clone());
     let cluster = &scene.stage.cluster;
@@ -139,8 +140,8 @@ pub(crate) fn conflict_storm(scene: &mut Scene<'_>) -> Done {
     result
 }
 
-/// Two nodes are drained at once. Their volumes stay where they are, so their
-/// Pods cannot come back before that ends: the budget must keep the second.
+/// Drains both replica nodes. Local volumes prevent rescheduling, so the PodDisruptionBudget must
+/// block the second eviction.
 pub(crate) fn two_nodes_drained(scene: &mut Scene<'_>) -> Done {
     let primary = scene.primary()?;
     let mut nodes = Vec::new();
@@ -149,31 +150,31 @@ pub(crate) fn two_nodes_drained(scene: &mut Scene<'_>) -> Done {
     }
     if scene.drain(&nodes, DRAIN_SECONDS).is_ok() {
         return Err(DrillError::NotSo(format!(
-            "the nodes {} were drained both: {primary} would wait for ackers",
+            "both nodes {} were drained, leaving {primary} without a semi-sync replica",
             nodes.join(" and ")
         )));
     }
-    scene.until_said("the drained instance to be told", |picture| {
+    scene.until_said("the drained instance to be reported", |picture| {
         !picture.is("Healthy")
     })?;
     scene.until_writes_flow()
 }
 
-/// Names do not resolve; replication that stands goes on.
+/// Established replication connections must survive a DNS outage.
 pub(crate) fn no_dns(scene: &mut Scene<'_>) -> Done {
     scene.kill_dns()?;
     scene.hold(LONGER_THAN_SILENCE);
     scene.until_writes_flow()
 }
 
-/// Every operator away; the database goes on.
+/// Writes must continue with the operator scaled to zero.
 pub(crate) fn no_operator(scene: &mut Scene<'_>) -> Done {
     scene.scale(OPERATOR_NAMESPACE, "katazuke-operator", (0, 2))?;
     scene.hold(Duration::from_secs(20));
     scene.until_writes_flow()
 }
 
-/// One after another, every Pod is somewhere else.
+/// Force-deletes each Pod in turn, the primary last.
 pub(crate) fn pods_move(scene: &mut Scene<'_>) -> Done {
     let replicas = scene.replicas()?;
     for replica in replicas {
@@ -185,9 +186,8 @@ pub(crate) fn pods_move(scene: &mut Scene<'_>) -> Done {
     scene.until_failed_over().map(drop)
 }
 
-/// The status is restored from a copy that is older than a change of the primary:
-/// nothing is done, clients are served, and the command that is named there goes
-/// on with what the agents know.
+/// Restores a status from before a failover. Writes must continue, and the suggested adopt command
+/// must rebuild the HA record from the agents' state.
 pub(crate) fn status_restored(scene: &mut Scene<'_>) -> Done {
     let older = scene.look()?;
     let primary = scene.primary()?;
@@ -207,11 +207,11 @@ pub(crate) fn status_restored(scene: &mut Scene<'_>) -> Done {
     ) {
         (true, true) => Ok(()),
         (false, _) | (_, false) => Err(DrillError::NotSo(format!(
-            "the record went on at version {} with {:?}, after version {} with {:?}",
+            "the adopted HA record has version {} and primary {}; expected a version above {} and primary {}",
             now.version(),
-            now.primary(),
+            now.primary().unwrap_or("none"),
             newer.version(),
-            newer.primary()
+            newer.primary().unwrap_or("none")
         ))),
     }
 }

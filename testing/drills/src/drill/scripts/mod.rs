@@ -1,7 +1,5 @@
-//! What each drill does, in the order of the catalogue. A script breaks, and
-//! says what must be seen while it is broken; what holds for every drill is the
-//! oracle's. Never sleeps to be on the safe side: it waits for what is to be
-//! seen, or holds a fault whose length is the point.
+//! Drill scripts. Each injects faults and checks the behavior specific to them, while `oracle` has
+//! the common checks. Scripts wait for conditions and sleep only when the fault's duration matters.
 
 pub(super) mod disks;
 pub(super) mod kubernetes;
@@ -15,5 +13,5 @@ use std::time::Duration;
 
 /// Longer than `silenceSeconds`.
 const LONGER_THAN_SILENCE: Duration = Duration::from_secs(8);
-/// Long enough to see that nothing moves.
+/// Long enough to confirm that the state is stable.
 const A_WHILE: Duration = Duration::from_secs(6);

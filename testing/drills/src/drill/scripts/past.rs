@@ -1,4 +1,4 @@
-//! An API server that answers from an old cache: an operator that sees the past.
+//! The drill in which an operator with a stale cache becomes the leader.
 
 use std::time::Duration;
 
@@ -10,13 +10,12 @@ use testbed::stale::{Report, StaleApi, Told};
 
 type Done = Result<(), DrillError>;
 
-/// Longer than a failover and the silence before it: time for wrong deeds.
+/// Longer than failure detection plus a failover, so that unsafe actions would show.
 const A_REIGN: Duration = Duration::from_secs(20);
 
-/// One operator is told nothing new while the other leads: a failover, and an
-/// instance whose Pod and volume are made anew under their names. Then it leads
-/// itself, and the primary is killed. Nothing is deleted and nothing cloned by what
-/// it sees; told the truth again, it brings the cluster back.
+/// Withholds watch events from the standby during a failover and the recreation of an instance.
+/// Then makes it the leader and kills the primary. It must not delete or clone based on stale data,
+/// and must recover the cluster once its cache catches up.
 pub(crate) fn operator_sees_the_past(scene: &mut Scene<'_>) -> Done {
     let mut logs = LogScan::default();
     logs.skip(scene.stage)?;
@@ -27,7 +26,7 @@ pub(crate) fn operator_sees_the_past(scene: &mut Scene<'_>) -> Done {
     let blind = operators.standby;
     proxy.hold(blind.address)?;
     scene.say(&format!(
-        "{} is told nothing new, {} leads",
+        "withholding watch events from {}; the leader is {}",
         blind.pod, operators.leader.pod
     ));
     let anew = the_world_moves_on(scene)?;
@@ -44,7 +43,6 @@ pub(crate) fn operator_sees_the_past(scene: &mut Scene<'_>) -> Done {
     }
 }
 
-/// A failover, and a replica with another Pod and another volume.
 fn the_world_moves_on(scene: &mut Scene<'_>) -> Result<MadeAnew, DrillError> {
     let former = scene.primary()?;
     scene.kill_mysqld(&former)?;
@@ -53,11 +51,11 @@ fn the_world_moves_on(scene: &mut Scene<'_>) -> Result<MadeAnew, DrillError> {
     let others = scene.replicas()?.into_iter();
     let third = others.into_iter().find(|name| *name != former);
     let third = third.ok_or_else(|| DrillError::NotSo("there is no third instance".to_owned()))?;
-    scene.say(&format!("{third} loses its Pod and its volume"));
+    scene.say(&format!("deleting the Pod and PVC of {third}"));
     scene.lose_claim(&third)
 }
 
-/// From the moment in which the other operator stands still to the end of the past.
+/// Elects the stale operator, kills the primary, checks the reaction and releases the events.
 fn the_past_leads(
     scene: &mut Scene<'_>,
     proxy: &StaleApi,
@@ -69,7 +67,10 @@ fn the_past_leads(
     // By its own word it may soon be anybody.
     let primary = scene.primary()?;
     it_takes_over(scene, blind, anew)?;
-    scene.say(&format!("{} leads; {primary} is killed", blind.pod));
+    scene.say(&format!(
+        "the leader is {}; killing mysqld on {primary}",
+        blind.pod
+    ));
     scene.kill_mysqld(&primary)?;
     scene.hold(A_REIGN);
     scene.leads(blind)?;
@@ -79,30 +80,32 @@ fn the_past_leads(
     scene.deleted_what_was_meant(began, &report)?;
     if scene.claims()? != claims {
         return Err(DrillError::NotSo(
-            "claims were made or deleted by one who sees the past".to_owned(),
+            "the stale operator created or deleted PVCs".to_owned(),
         ));
     }
     if scene.told("InstanceCloning")? != clones {
         return Err(DrillError::NotSo(
-            "an instance was cloned anew by one who sees the past".to_owned(),
+            "the stale operator re-cloned an instance".to_owned(),
         ));
     }
     Ok(proxy.release()?)
 }
 
-/// The other one stands still until it does; nothing else is wrong, and it changes
-/// nothing.
+/// Freezes the leader until the stale operator takes over. The primary must not change.
 fn it_takes_over(scene: &mut Scene<'_>, blind: &Operator, anew: &MadeAnew) -> Done {
     let before = scene.look()?.epoch();
     scene.freeze_leader()?;
     scene.until_leads(blind)?;
     scene.heal_last()?;
     // It knows one by an address that is nobody's by now.
-    scene.until_said("the past to be told as the present", |picture| {
+    scene.until_said("the status to reflect the stale cache", |picture| {
         picture.instance(&anew.pod) == Some("Unreachable")
     })?;
     if !scene.pods()?.iter().all(pod_is_ready) {
-        let why = format!("{} is unreachable indeed", anew.pod);
+        let why = format!(
+            "{} is reported unreachable, but not all Pods are Ready",
+            anew.pod
+        );
         return Err(DrillError::NotSo(why));
     }
     scene.until_writes_flow()?;
@@ -110,13 +113,13 @@ fn it_takes_over(scene: &mut Scene<'_>, blind: &Operator, anew: &MadeAnew) -> Do
     match before == now {
         true => Ok(()),
         false => Err(DrillError::NotSo(format!(
-            "the primary was changed (epoch {before} to {now}) although only a view was old"
+            "a stale cache caused a change of primary (epoch {before} to {now})"
         ))),
     }
 }
 
-/// The fault did bite: it was not told of what is there now, did not find it out by
-/// a list, and acted all the same.
+/// Checks that the fault took effect: events were withheld, and the operator was active but did not
+/// relist.
 fn it_was_the_past(report: &Report, namespace: &str, anew: &MadeAnew) -> Result<(), String> {
     let MadeAnew {
         pod: _,
@@ -131,27 +134,27 @@ fn it_was_the_past(report: &Report, namespace: &str, anew: &MadeAnew) -> Result<
     let conditions = [
         (
             kept("Pod", pod_uid),
-            "the new Pod was not kept from the operator",
+            "the new Pod was not hidden from the operator",
         ),
         (
             kept("PersistentVolumeClaim", claim_uid),
-            "the new claim was not kept from the operator",
+            "the new PVC was not hidden from the operator",
         ),
         (
             report.held.iter().any(of_record),
-            "no change of the record was kept from the operator",
+            "no MySQLCluster update was hidden from the operator",
         ),
         (
             report.lists == 0,
-            "the operator made a list of what is there now: its view was not old",
+            "the operator relisted, so its cache was not stale",
         ),
         (
             report.unrecorded == 0,
-            "the operator asked for a past that nobody recorded",
+            "the proxy had no recorded response for a stale read",
         ),
         (
             report.gets > 0 && report.writes > 0,
-            "the operator read and wrote nothing while it saw the past",
+            "the operator did not both read and write while its cache was stale",
         ),
     ];
     let unmet = conditions.iter().find(|(holds, _)| !holds);
@@ -170,7 +173,8 @@ fn summary(report: &Report) -> String {
         writes,
     } = report;
     format!(
-        "{} events kept from it, {from_the_past} reads answered from the past, {unrecorded} that could not be, {lists} lists, {gets} reads and {writes} writes passed on",
+        "{} watch events withheld, {from_the_past} stale reads served, {unrecorded} unrecorded; \
+         forwarded {lists} lists, {gets} reads and {writes} writes",
         held.len()
     )
 }
@@ -217,7 +221,7 @@ mod tests {
         for kind in ["MySQLCluster", "PersistentVolumeClaim", "Pod"] {
             let mut told = bitten();
             told.held.retain(|told| told.kind != kind);
-            assert!(judged(&told).is_err(), "{kind} was told");
+            assert!(judged(&told).is_err(), "{kind} was not withheld");
         }
         let listed = Report {
             lists: 1,

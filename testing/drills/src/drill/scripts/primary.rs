@@ -8,9 +8,9 @@ use super::{A_WHILE, LONGER_THAN_SILENCE};
 
 type Done = Result<(), DrillError>;
 
-/// mysqld runs with them, and cannot do anything large.
+/// Enough for mysqld to run, but not for a large allocation.
 const MEMORY_LEFT_BYTES: u64 = 16 * 1024 * 1024;
-/// Bytes that mysqld cannot do much with.
+/// Free space left on a filled disk.
 const NEARLY_NOTHING: u64 = 64 * 1024;
 
 pub(crate) fn kill_mysqld(scene: &mut Scene<'_>) -> Done {
@@ -33,7 +33,7 @@ pub(crate) fn force_delete_pod(scene: &mut Scene<'_>) -> Done {
     scene.until_failed_over().map(drop)
 }
 
-/// mysqld alone stops: its agent says that it does not answer.
+/// Freezes only mysqld, so its agent reports it as unresponsive.
 pub(crate) fn freeze_mysqld(scene: &mut Scene<'_>) -> Done {
     let primary = scene.primary()?;
     scene.freeze_mysqld(&primary)?;
@@ -41,7 +41,7 @@ pub(crate) fn freeze_mysqld(scene: &mut Scene<'_>) -> Done {
     scene.until_event("FailoverCompleted")
 }
 
-/// The node stops where it stands and goes on later: it must not acknowledge.
+/// The old primary must not acknowledge writes after its node thaws.
 pub(crate) fn freeze_node(scene: &mut Scene<'_>) -> Done {
     let primary = scene.primary()?;
     let node = scene.node_of(&primary)?;
@@ -62,7 +62,7 @@ pub(crate) fn isolate(scene: &mut Scene<'_>) -> Done {
     Ok(())
 }
 
-/// The ackers hear nothing and the operator hears all: decided once.
+/// Partitions the primary from its replicas while the operator can reach all instances.
 pub(crate) fn cut_replication(scene: &mut Scene<'_>) -> Done {
     let primary = scene.primary()?;
     for replica in scene.replicas()? {
@@ -71,11 +71,11 @@ pub(crate) fn cut_replication(scene: &mut Scene<'_>) -> Done {
     scene.until_writes_flow()
 }
 
-/// Only the operator hears nothing: nothing is done, and writes go on.
+/// Partitions the primary from the operators only. Writes must continue without a failover.
 pub(crate) fn cut_operator(scene: &mut Scene<'_>) -> Done {
     let primary = scene.primary()?;
     scene.cut_from_operators(&primary)?;
-    scene.until_said("the silence to be told", |picture| {
+    scene.until_said("situation PrimaryUnclear", |picture| {
         picture.situation() == "PrimaryUnclear"
     })?;
     scene.hold(LONGER_THAN_SILENCE);
@@ -104,7 +104,8 @@ pub(crate) fn disk_lost(scene: &mut Scene<'_>) -> Done {
     scene.until_writes_flow()
 }
 
-/// Killed while commits wait: nobody may see them before enough hold them.
+/// Kills the primary while commits await acknowledgement. They must stay invisible until
+/// replicated.
 pub(crate) fn restart_with_waiters(scene: &mut Scene<'_>) -> Done {
     let primary = scene.primary()?;
     for replica in scene.replicas()? {
@@ -113,11 +114,14 @@ pub(crate) fn restart_with_waiters(scene: &mut Scene<'_>) -> Done {
     scene.hold(std::time::Duration::from_secs(2));
     scene.kill_mysqld(&primary)?;
     scene
-        .until_said("the primary to be away", |picture| !picture.is("Available"))
+        .until_said("the primary to be unavailable", |picture| {
+            !picture.is("Available")
+        })
         .map(drop)
 }
 
-/// A shutdown that answers OK to whoever waits (mysql-facts 5).
+/// A clean shutdown returns success to commits that still await acknowledgement (fact 5), so no
+/// replica may be promoted.
 pub(crate) fn shutdown_with_waiters(scene: &mut Scene<'_>) -> Done {
     let primary = scene.primary()?;
     for replica in scene.replicas()? {
@@ -131,7 +135,7 @@ pub(crate) fn shutdown_with_waiters(scene: &mut Scene<'_>) -> Done {
     scene.heal()?;
     scene.until_writes_flow()?;
     // The status follows the writes.
-    let picture = scene.until_said("the primary to be named", |picture| {
+    let picture = scene.until_said("the primary to be reported", |picture| {
         picture.primary().is_some()
     })?;
     let now = picture.primary().unwrap_or_default();
@@ -154,7 +158,7 @@ pub(crate) fn disk_full(scene: &mut Scene<'_>) -> Done {
     Ok(())
 }
 
-/// Everything the server has to give is taken; the agent gets in all the same.
+/// Exhausts `max_connections`. The agent must keep its access.
 pub(crate) fn max_connections(scene: &mut Scene<'_>) -> Done {
     let primary = scene.primary()?;
     // Kept: a new one would find no place either.
@@ -166,26 +170,25 @@ pub(crate) fn max_connections(scene: &mut Scene<'_>) -> Done {
     match before == now {
         true => Ok(()),
         false => Err(DrillError::NotSo(
-            "a server without free connections was taken for lost".to_owned(),
+            "connection exhaustion caused an unexpected failover".to_owned(),
         )),
     }
 }
 
-/// The volume of the primary fails: every read and write of it. Its node is
-/// booted anew by whoever sees to such a disk.
+/// Fails all I/O on the primary's volume, then reboots its node.
 pub(crate) fn disk_fails(scene: &mut Scene<'_>) -> Done {
     let primary = scene.primary()?;
     let node = scene.node_of(&primary)?;
     scene.processes(&primary)?.volume()?.shut_down()?;
     scene.until_failed_over()?;
     scene.until_writes_flow()?;
-    scene.until_said("the disk to be named", |picture| {
+    scene.until_said("the I/O error to be reported", |picture| {
         picture.told_of(&primary).contains("Input/output error")
     })?;
     scene.crash_node(&node)
 }
 
-/// The kernel kills mysqld, which asked for more memory than there is.
+/// The OOM killer terminates mysqld.
 pub(crate) fn out_of_memory(scene: &mut Scene<'_>) -> Done {
     let primary = scene.primary()?;
     let processes = scene.processes(&primary)?;

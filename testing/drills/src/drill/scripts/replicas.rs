@@ -10,14 +10,14 @@ use super::{A_WHILE, LONGER_THAN_SILENCE};
 
 type Done = Result<(), DrillError>;
 
-/// Where something in it is damaged.
+/// The offset of the corruption from the end of the relay log.
 const DAMAGED_BEFORE_THE_END_BYTES: u64 = 4096;
 /// Ten retries, a minute apart.
 const LONGER_THAN_RETRIES: Duration = Duration::from_secs(630);
-/// So much of the newest relay log is torn off.
+/// Bytes truncated from the newest relay log.
 const TORN_BYTES: u64 = 37;
 
-/// A replica that has received and not applied dies, and then the primary.
+/// Kills a replica with unapplied relay logs, then the primary.
 pub(crate) fn backlog_then_primary(scene: &mut Scene<'_>) -> Done {
     let (primary, replicas) = (scene.primary()?, scene.replicas()?);
     // Its applier waits for the lock; its receiver goes on.
@@ -36,34 +36,40 @@ pub(crate) fn backlog_then_primary(scene: &mut Scene<'_>) -> Done {
     scene.until_writes_flow()
 }
 
-/// One replica away for long; then the primary dies.
+/// Kills the primary while one replica's node is down.
 pub(crate) fn one_down_then_primary(scene: &mut Scene<'_>) -> Done {
     let (primary, replica) = (scene.primary()?, scene.replica()?);
     let node = scene.node_of(&replica)?;
     scene.crash_node(&node)?;
-    scene.until_said("the loss to be told", |picture| !picture.is("Healthy"))?;
+    scene.until_said("the failure to be reported", |picture| {
+        !picture.is("Healthy")
+    })?;
     scene.hold(LONGER_THAN_SILENCE);
     scene.kill_mysqld(&primary)?;
     scene
-        .until_said("the primary to be away", |picture| !picture.is("Available"))
+        .until_said("the primary to be unavailable", |picture| {
+            !picture.is("Available")
+        })
         .map(drop)
 }
 
-/// No OK without an acker.
+/// Commits must block without a semi-sync replica.
 pub(crate) fn both_down(scene: &mut Scene<'_>) -> Done {
     for replica in scene.replicas()? {
         scene.freeze_both(&replica)?;
     }
     scene.no_write_for(A_WHILE)?;
     scene
-        .until_said("that writes wait", |picture| !picture.is("Available"))
+        .until_said("blocked writes to be reported", |picture| {
+            !picture.is("Available")
+        })
         .map(drop)
 }
 
 pub(crate) fn disk_full(scene: &mut Scene<'_>) -> Done {
     let replica = scene.replica()?;
     scene.fill_disk(&replica, 0)?;
-    scene.until_said("the full volume to be named", |picture| {
+    scene.until_said("the full volume to be reported", |picture| {
         picture.instance(&replica) == Some("DiskFull")
     })?;
     scene.hold(LONGER_THAN_SILENCE);
@@ -79,12 +85,14 @@ pub(crate) fn torn_relay_log(scene: &mut Scene<'_>) -> Done {
     volume.tear_relay_log(TORN_BYTES)?;
     processes.signal_agent(Signal::SIGCONT)?;
     scene
-        .until_said("the loss to be told", |picture| !picture.is("Healthy"))
+        .until_said("the failure to be reported", |picture| {
+            !picture.is("Healthy")
+        })
         .map(drop)
 }
 
-/// What a replica has received and not applied is damaged while it runs: seen,
-/// and received anew from the primary, out of the acker set.
+/// Corrupts a running replica's unapplied relay log. It must leave the semi-sync set and fetch the
+/// transactions again.
 pub(crate) fn damaged_relay_log(scene: &mut Scene<'_>) -> Done {
     let replica = scene.replica()?;
     // An applier that runs has read what it has not applied, and one that was
@@ -98,14 +106,14 @@ pub(crate) fn damaged_relay_log(scene: &mut Scene<'_>) -> Done {
     volume.damage_relay_log(DAMAGED_BEFORE_THE_END_BYTES)?;
     admin.run("START REPLICA SQL_THREAD")?;
     scene.resume()?;
-    scene.until_said("the damage to be named", |picture| {
+    scene.until_said("the damage to be reported", |picture| {
         picture.instance(&replica) == Some("RelayLogsDamaged")
     })?;
     scene.until_writes_flow()
 }
 
-/// The same, and a boot that cuts off what follows the damage, without a word:
-/// nothing of what it acknowledged is proved any more.
+/// At startup mysqld silently truncates a corrupt relay log, so the replica's earlier
+/// acknowledgements must be invalidated.
 pub(crate) fn relay_log_damaged_at_boot(scene: &mut Scene<'_>) -> Done {
     let replica = scene.replica()?;
     let mut admin = scene.admin(&replica)?;
@@ -118,38 +126,39 @@ pub(crate) fn relay_log_damaged_at_boot(scene: &mut Scene<'_>) -> Done {
     volume.damage_relay_log(DAMAGED_BEFORE_THE_END_BYTES)?;
     let before = scene.look()?.acker_life(&replica).map(str::to_owned);
     processes.signal_agent(Signal::SIGCONT)?;
-    scene.until("the end of its incarnation to be recorded", |picture| {
+    scene.until("a new replica incarnation in the HA record", |picture| {
         let life = picture.acker_life(&replica);
         life.is_some() && life != before.as_deref()
     })?;
     scene.until_writes_flow()
 }
 
-/// A replica that is out of reach for longer than a receiver would try by
-/// MySQL's own default (fact 20).
+/// Partitions a replica for longer than MySQL's default reconnect attempts last (fact 20).
 pub(crate) fn long_partition(scene: &mut Scene<'_>) -> Done {
     let (primary, replica) = (scene.primary()?, scene.replica()?);
     scene.cut_between(&primary, &replica)?;
-    scene.until_said("the loss to be told", |picture| !picture.is("Healthy"))?;
+    scene.until_said("the failure to be reported", |picture| {
+        !picture.is("Healthy")
+    })?;
     scene.hold(LONGER_THAN_RETRIES);
     scene.until_writes_flow()
 }
 
-/// The same with stopped servers whose agents answer: TCP keeps their receivers attached.
+/// Freezes mysqld on both replicas. Their agents respond and their TCP connections stay open.
 pub(crate) fn both_stopped(scene: &mut Scene<'_>) -> Done {
     for replica in scene.replicas()? {
         scene.freeze_mysqld(&replica)?;
     }
     scene.no_write_for(A_WHILE)?;
     scene
-        .until_said("that writes wait", |picture| {
+        .until_said("blocked writes to be reported", |picture| {
             picture.situation() == "WritesWaiting"
         })
         .map(drop)
 }
 
-/// An administrator writes on a replica: found, kept out, never discarded by
-/// itself; and when the primary dies it is not the one that takes over.
+/// A replica with an errant transaction must be reported, keep its data and be excluded from
+/// semi-sync and failover.
 pub(crate) fn errant_write(scene: &mut Scene<'_>) -> Done {
     let replica = scene.replica()?;
     let mut admin = scene.admin(&replica)?;
@@ -158,7 +167,7 @@ pub(crate) fn errant_write(scene: &mut Scene<'_>) -> Done {
     admin.run("CREATE DATABASE errant_by_hand")?;
     admin.run("SET GLOBAL super_read_only=1")?;
     drop(admin);
-    scene.until_said("the errant transaction to be named", |picture| {
+    scene.until_said("the errant transaction to be reported", |picture| {
         let status = picture.resource.status.clone().unwrap_or_default();
         status.instances.iter().any(|instance| {
             instance.name == replica
@@ -168,7 +177,7 @@ pub(crate) fn errant_write(scene: &mut Scene<'_>) -> Done {
                     .is_some_and(|gtids| gtids.contains(&uuid))
         })
     })?;
-    scene.until_said("it to be no acker any more", |picture| {
+    scene.until_said("the replica to leave the semi-sync set", |picture| {
         picture.acker_life(&replica).is_none()
     })?;
     scene.until_writes_flow()?;
@@ -177,7 +186,7 @@ pub(crate) fn errant_write(scene: &mut Scene<'_>) -> Done {
     let picture = scene.until_failed_over()?;
     if picture.primary() == Some(replica.as_str()) {
         return Err(DrillError::NotSo(format!(
-            "{replica} was written to and became primary"
+            "{replica} was promoted despite an errant transaction"
         )));
     }
     scene.until_writes_flow()?;
@@ -185,7 +194,7 @@ pub(crate) fn errant_write(scene: &mut Scene<'_>) -> Done {
     scene.lose_disk(&replica)
 }
 
-/// A replica is cloned; its donor dies in the middle.
+/// Kills the donor during a clone.
 pub(crate) fn donor_dies(scene: &mut Scene<'_>) -> Done {
     let replica = scene.replica()?;
     scene.lose_disk(&replica)?;
@@ -201,7 +210,7 @@ pub(crate) fn donor_dies(scene: &mut Scene<'_>) -> Done {
     Ok(())
 }
 
-/// A replica is cloned and dies in the middle.
+/// Kills the recipient during a clone.
 pub(crate) fn recipient_dies(scene: &mut Scene<'_>) -> Done {
     let replica = scene.replica()?;
     scene.lose_disk(&replica)?;

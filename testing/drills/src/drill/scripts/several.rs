@@ -1,4 +1,4 @@
-//! Several faults at once.
+//! Faults and rollouts that affect several instances.
 
 use serde_json::{Value, json};
 
@@ -8,11 +8,11 @@ use super::LONGER_THAN_SILENCE;
 
 type Done = Result<(), DrillError>;
 
-/// A changed setting restarts one after another, the primary last.
+/// A config change restarts the instances in turn, the primary last.
 pub(crate) fn rolling_restart(scene: &mut Scene<'_>) -> Done {
     let setting = format!("{}", 200 + scene.first.version() % 100);
     scene.set("max_connections", &json!(setting))?;
-    scene.until_said("the roll-out to be told", |picture| {
+    scene.until_said("the roll-out to be reported", |picture| {
         !picture.is("Ready") || !picture.is("Healthy")
     })?;
     scene.until_healthy()?;
@@ -20,13 +20,12 @@ pub(crate) fn rolling_restart(scene: &mut Scene<'_>) -> Done {
     match changes {
         1 => Ok(()),
         other => Err(DrillError::NotSo(format!(
-            "the primary changed {other} times in a roll-out; once is what it takes"
+            "the primary changed {other} times during a rollout; expected once"
         ))),
     }
 }
 
-/// A roll-out is half done when the primary dies: it goes on with another one,
-/// and nobody is left with the older spec.
+/// Kills the primary during a rollout. All instances must still get the new config.
 pub(crate) fn rolling_restart_and_failover(scene: &mut Scene<'_>) -> Done {
     let setting = format!("{}", 300 + scene.first.version() % 100);
     scene.set("max_connections", &json!(setting))?;
@@ -44,7 +43,7 @@ pub(crate) fn rolling_restart_and_failover(scene: &mut Scene<'_>) -> Done {
     Ok(())
 }
 
-/// A setting that mysqld refuses: no instance is restarted for it.
+/// An invalid setting must not restart any instance.
 pub(crate) fn bad_config(scene: &mut Scene<'_>) -> Done {
     let uids = |scene: &Scene<'_>| -> Result<Vec<Option<String>>, DrillError> {
         let pods = scene.pods()?.into_iter();
@@ -52,13 +51,13 @@ pub(crate) fn bad_config(scene: &mut Scene<'_>) -> Done {
     };
     let before = uids(scene)?;
     scene.set("no_such_setting", &json!("1"))?;
-    scene.until_said("the setting to be named", |picture| {
+    scene.until_said("the setting to be reported", |picture| {
         picture.sentence().contains("no_such_setting")
     })?;
     scene.hold(LONGER_THAN_SILENCE);
     if uids(scene)? != before {
         return Err(DrillError::NotSo(
-            "a Pod was replaced for a setting that mysqld does not start with".to_owned(),
+            "a Pod was replaced although the config is invalid".to_owned(),
         ));
     }
     scene.until_writes_flow()?;
@@ -71,11 +70,13 @@ pub(crate) fn all_killed(scene: &mut Scene<'_>) -> Done {
         scene.kill_mysqld(&name)?;
     }
     scene
-        .until_said("the loss to be told", |picture| !picture.is("Available"))
+        .until_said("the failure to be reported", |picture| {
+            !picture.is("Available")
+        })
         .map(drop)
 }
 
-/// All nodes lose power with what was not synced, the operator's as well.
+/// All nodes, including the operators', lose power and unsynced data.
 pub(crate) fn all_power_loss(scene: &mut Scene<'_>) -> Done {
     let nodes = scene.stage.cluster.nodes();
     for node in &nodes {

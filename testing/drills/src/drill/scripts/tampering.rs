@@ -1,11 +1,11 @@
-//! Somebody changes what must not be changed.
+//! Manual changes to MySQL variables that the operator must revert.
 
 use super::super::DrillError;
 use super::super::scene::Scene;
 
 type Done = Result<(), DrillError>;
 
-/// A replica that takes writes from anybody: closed again, and told.
+/// Makes a replica writable.
 pub(crate) fn super_read_only(scene: &mut Scene<'_>) -> Done {
     let replica = scene.replica()?;
     let mut admin = scene.admin(&replica)?;
@@ -15,7 +15,7 @@ pub(crate) fn super_read_only(scene: &mut Scene<'_>) -> Done {
     scene.until_value(&replica, "SELECT @@super_read_only", "1")
 }
 
-/// A primary that acknowledges alone.
+/// Disables semi-sync on the primary.
 pub(crate) fn semi_sync_off(scene: &mut Scene<'_>) -> Done {
     let primary = scene.primary()?;
     scene
@@ -24,8 +24,8 @@ pub(crate) fn semi_sync_off(scene: &mut Scene<'_>) -> Done {
     scene.until_value(&primary, "SELECT @@rpl_semi_sync_source_enabled", "1")
 }
 
-/// Settings on which durability rests, on a primary and on an acker. The event
-/// stays; what is drifted is put back before anybody could read a condition.
+/// Changes durability variables on the primary and a replica. Waits for the event because the
+/// condition is too short-lived to poll.
 pub(crate) fn settings_drift(scene: &mut Scene<'_>) -> Done {
     let (primary, replica) = (scene.primary()?, scene.replica()?);
     scene.admin(&primary)?.run("SET GLOBAL sync_binlog=0")?;

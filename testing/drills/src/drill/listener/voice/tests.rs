@@ -1,4 +1,4 @@
-//! What is amiss when one thing is not heard.
+//! Tests for the signal checks.
 
 use super::super::tests::{event as happened, heard, logged};
 use super::*;
@@ -19,7 +19,7 @@ const HEARD: &str = "0 status Healthy=True/Healthy
     6 status Healthy=False/Degraded
     9 status Healthy=True/Healthy";
 
-/// What is amiss when this line is not heard.
+/// The violations after removing the lines that contain `part`.
 fn without(part: &str) -> Vec<String> {
     let lines = HEARD.lines().filter(|line| !line.contains(part));
     let rest = lines.collect::<Vec<_>>().join("\n");
@@ -155,7 +155,7 @@ fn an_event_leads_to_its_pass() {
     heard.events.push(happened("Diverged", "nobody logged it"));
     assert_eq!(
         amiss(None, &heard).0,
-        ["V4: no line of a log tells of the event Diverged of shop"]
+        ["V4: no log line for event Diverged on shop"]
     );
     let mut cut_off = heard.clone();
     let sent = serde_json::json!({
@@ -168,7 +168,7 @@ fn an_event_leads_to_its_pass() {
     assert_eq!(
         amiss(None, &heard).0,
         [""; 0],
-        "it died with its last words"
+        "a restarted operator may lose log lines"
     );
     let mut line = logged(
         2,
