@@ -1,5 +1,4 @@
-//! The command line of the project's tasks. A switchboard only: every task is
-//! a module of its own with its own arguments.
+//! The entry point of `cargo xtask`.
 
 mod commands;
 
@@ -7,7 +6,7 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 
-/// Tasks of this project.
+/// Development tasks for Katazuke.
 #[derive(Debug, Parser)]
 #[command(name = "cargo xtask")]
 struct Arguments {
@@ -17,41 +16,41 @@ struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Task {
-    /// A local Kubernetes with several nodes.
+    /// Manage the local multi-node Kubernetes cluster.
     Cluster(commands::cluster::Arguments),
     /// Test the local cluster on cgroup v2, in a virtual machine.
     CgroupV2Test(commands::cgroup_v2_test::Arguments),
-    /// Images, made without a registry.
+    /// Build and load container images without a registry.
     Image(commands::image::Arguments),
     /// Run the linters and tests that CI runs, or all tests with --full.
     Test(commands::test::Arguments),
-    /// The core against a model of MySQL, Kubernetes and the network, with faults by seed.
+    /// Simulate the failover logic with seeded MySQL, Kubernetes and network faults.
     Sim(commands::sim::Arguments),
-    /// Switch each rule off in turn and see that a seed misses it.
+    /// Disable each safety rule in turn and check that the simulator detects it.
     Mutants(commands::mutants::Arguments),
     /// Kill the operator before and after every one of its calls.
     Crashes(commands::crashes::Arguments),
-    /// Bytes that nobody would write, for as long as asked.
+    /// Fuzz a parser.
     Fuzz(commands::fuzz::Arguments),
-    /// Check the rules that a program can check.
+    /// Check style, dependencies, links and generated files.
     Tidy,
-    /// Write the files that follow from the code.
+    /// Regenerate manifests and reference pages.
     Generate(commands::generate::Arguments),
-    /// Break a cluster and show that no acknowledged write is lost.
+    /// Inject faults and verify that no acknowledged write is lost.
     Demo(commands::demo::Arguments),
-    /// The faults of the catalogue, by their numbers, on the local Kubernetes.
+    /// Run fault drills on the local cluster.
     E2e(commands::e2e::Arguments),
-    /// Faults by chance on the local Kubernetes, until the time is up.
+    /// Inject random faults on the local cluster for a given duration.
     Soak(commands::soak::Arguments),
-    /// Measure the demo's faults several times, or one thing.
+    /// Run benchmarks.
     Bench(commands::bench::Arguments),
-    /// Write to a cluster and remember every answer; run inside the client namespace.
+    /// Write to a cluster and record each result; run inside the client namespace.
     #[command(subcommand, hide = true)]
     Workload(testbed::workload::Command),
-    /// An API server that answers from an old cache; run inside the control plane's network.
+    /// Proxy the API server with a stale cache; run inside the control plane's network.
     #[command(hide = true)]
     StaleApi(testbed::stale::Arguments),
-    /// Hold packets back; run inside the network of a node.
+    /// Delay packets; run inside a node's network namespace.
     #[command(hide = true)]
     Latency,
 }

@@ -1,6 +1,5 @@
-//! The local cluster does what the other tests rely on: it leaves nothing, its
-//! faults are what they are called, and each can be undone. Needs root and the
-//! machine's one local cluster for itself; says so when it cannot have it.
+//! Tests that the local cluster's faults work and are reversible, and that teardown leaks nothing.
+//! Needs root, and fails if a local cluster is already running.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -18,7 +17,7 @@ use testbed::host::Progress;
 /// There is one cluster per machine.
 static MACHINE: Mutex<()> = Mutex::new(());
 
-/// The machine, with no cluster on it before and after.
+/// Exclusive use of the host. Removes the test's cluster when dropped.
 struct Machine {
     before: Snapshot,
     /// Whether there may be a cluster that is ours to remove.
@@ -77,7 +76,7 @@ impl Drop for Machine {
     }
 }
 
-/// A Pod as strict as ours: not root, nothing writable but its volume.
+/// A Pod with Katazuke's security settings: non-root, with a read-only root file system.
 fn pod(name: &str, node: &str) -> String {
     format!(
         r"
@@ -157,7 +156,7 @@ fn accepts(cluster: &Cluster, address: &str, port: u16) -> bool {
     on_client_host(cluster, &format!("exec 3<>/dev/tcp/{address}/{port}"))
 }
 
-/// Of five: a busy machine may make one slow, and not all.
+/// The fastest of five connection attempts, to filter out load spikes.
 fn fastest_connection(cluster: &Cluster, address: &str) -> Duration {
     let script = format!(
         "for try in 1 2 3 4 5; do began=$(date +%s%N); exec 3<>/dev/tcp/{address}/3306
@@ -168,7 +167,7 @@ fn fastest_connection(cluster: &Cluster, address: &str) -> Duration {
     Duration::from_nanos(nanoseconds.unwrap().trim().parse().unwrap())
 }
 
-/// Whether mysqld there says something.
+/// Whether mysqld sends its initial handshake.
 fn greets(cluster: &Cluster, address: &str) -> bool {
     on_client_host(
         cluster,
@@ -185,7 +184,7 @@ fn on_client_host(cluster: &Cluster, script: &str) -> bool {
     command.status().unwrap().success()
 }
 
-/// Every process of the cluster, found without the code under test.
+/// Kills every cluster process without using the code under test.
 fn kill_everything() {
     let mut groups: Vec<_> = std::fs::read_dir("/sys/fs/cgroup/freezer")
         .or_else(|_| std::fs::read_dir("/sys/fs/cgroup"))
@@ -214,11 +213,10 @@ fn kill_everything() {
     }
     assert!(
         killed > 10,
-        "only {killed} processes were found: this proves nothing"
+        "expected more than 10 cluster processes, found {killed}"
     );
 }
 
-/// With the flags of the build, whose compiled packages are used again.
 #[test]
 fn nothing_is_left_after_everything_was_killed() {
     let machine = Machine::take();
@@ -226,7 +224,7 @@ fn nothing_is_left_after_everything_was_killed() {
     run_pod(&cluster, "db", "kz-2");
     assert!(
         !cluster::leftovers().unwrap().is_empty(),
-        "what is up must be seen"
+        "leftovers() must report a running cluster"
     );
     kill_everything();
     cluster::down().unwrap();
@@ -252,7 +250,7 @@ fn nothing_is_left_after_up_was_killed_in_the_middle() {
     }
     assert!(
         killed_in_the_middle > 0,
-        "no kill hit a half-made cluster: this proves nothing"
+        "no kill interrupted the cluster startup"
     );
 }
 
@@ -317,13 +315,16 @@ fn a_frozen_node_is_silent_until_thawed(cluster: &Cluster) {
         address_of(cluster, "pod", ".status.podIP"),
     );
     node.freeze().unwrap();
-    assert!(accepts(cluster, &pod, 3306), "its kernel is alive");
-    assert!(!greets(cluster, &pod), "its processes are not");
+    assert!(
+        accepts(cluster, &pod, 3306),
+        "the kernel must still accept connections"
+    );
+    assert!(!greets(cluster, &pod), "a frozen mysqld must not respond");
     node.thaw().unwrap();
     assert!(greets(cluster, &pod));
 }
 
-/// A connection takes one way to the Pod and one back, of which one is slow.
+/// Only the direction toward the Pod is delayed.
 fn a_slow_node_is_slow_until_it_is_fast(cluster: &Cluster) {
     let node = cluster.node("kz-2").unwrap();
     let pod = address_of(cluster, "pod", ".status.podIP");

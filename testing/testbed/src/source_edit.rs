@@ -2,20 +2,20 @@
 
 use serde::Deserialize;
 
-/// One change of one file.
+/// A find-and-replace edit of one file.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Edit {
-    /// From the top of the tree.
+    /// The path relative to the repository root.
     pub file: String,
-    /// What stands there.
+    /// The text to replace.
     pub find: String,
-    /// What stands there instead.
+    /// The replacement.
     pub put: String,
 }
 
 impl Edit {
-    /// The text with the change; else how often the wanted place is there.
+    /// Returns the edited text, or the number of matches if it is not exactly one.
     pub fn apply(&self, text: &str) -> Result<String, usize> {
         let wanted: Vec<char> = self.find.chars().filter(|c| !c.is_whitespace()).collect();
         let there: Vec<(usize, char)> = text

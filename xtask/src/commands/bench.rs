@@ -10,7 +10,7 @@ use super::Done;
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// Measure this alone; may be repeated.
+    /// Run only this benchmark; may be repeated.
     #[arg(long = "only", value_enum, default_values_t = Part::ALL)]
     parts: Vec<Part>,
     #[command(subcommand)]
@@ -19,9 +19,10 @@ pub(crate) struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum What {
-    /// How a former primary with a tail returns: by trim and by re-clone, without Kubernetes.
+    /// Compare binary log truncation and re-cloning for rejoining a former primary. Needs no
+    /// Kubernetes.
     Rejoin {
-        /// Size of its data in MB; the disk holds it twice meanwhile.
+        /// Data size in MB. Needs twice as much disk space.
         #[arg(long, default_value_t = 0)]
         megabytes: u64,
     },

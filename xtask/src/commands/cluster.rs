@@ -17,44 +17,44 @@ pub(crate) struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Action {
-    /// Bring it up; one that is up already is kept.
+    /// Start the cluster, or reuse a running one.
     Up {
-        /// How many nodes.
+        /// Number of nodes.
         #[arg(long, default_value_t = 3)]
         nodes: u8,
-        /// Take a running one down first.
+        /// Remove a running cluster first.
         #[arg(long)]
         fresh: bool,
     },
-    /// Take it down and leave nothing behind.
+    /// Remove the cluster and its data.
     Down,
-    /// Nodes, the address of the API server, the kubeconfig.
+    /// Show the nodes, API server address and kubeconfig path.
     Status,
-    /// Break a node, or undo it.
+    /// Inject or revert a node fault.
     Node {
-        /// Such as kz-1.
+        /// Node name, such as kz-1.
         name: String,
-        /// What to do to it.
+        /// The action to perform.
         fault: NodeFault,
     },
     /// Kill the API server, or start it again.
     ApiServer {
-        /// What to do to it.
+        /// The action to perform.
         fault: ProcessFault,
     },
     /// Kill etcd, or start it again.
     Etcd {
-        /// What to do to it.
+        /// The action to perform.
         fault: ProcessFault,
     },
-    /// Run kubectl on it.
+    /// Run kubectl against the cluster.
     #[command(trailing_var_arg = true)]
     Kubectl {
         /// Arguments of kubectl.
         #[arg(allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Run a program of this machine where Services and Pods are reachable.
+    /// Run a local program with network access to Services and Pods.
     #[command(trailing_var_arg = true)]
     Client {
         /// The program and its arguments.
@@ -65,23 +65,23 @@ enum Action {
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum NodeFault {
-    /// Everything on it dies; undone by start.
+    /// Kill all processes; undone by start.
     Crash,
-    /// A crash that loses what was not synced; undone by start.
+    /// Crash and discard unsynced writes; undone by start.
     PowerLoss,
-    /// Boot it again.
+    /// Boot a crashed node.
     Start,
-    /// All its processes stop; undone by thaw.
+    /// Suspend all processes; undone by thaw.
     Freeze,
-    /// They go on.
+    /// Resume a frozen node.
     Thaw,
-    /// It reaches nobody; undone by heal.
+    /// Drop all network traffic; undone by heal.
     Partition,
-    /// It is reachable again.
+    /// End a partition.
     Heal,
-    /// What is sent to its Pods arrives 100 ms later; undone by fast.
+    /// Delay traffic to the node's Pods by 100 ms; undone by fast.
     Slow,
-    /// It arrives as ever.
+    /// Remove the delay.
     Fast,
 }
 
@@ -89,7 +89,7 @@ enum NodeFault {
 enum ProcessFault {
     /// SIGKILL; undone by start.
     Kill,
-    /// Start it and wait until it answers.
+    /// Start the process and wait until the API server is ready.
     Start,
 }
 
@@ -199,7 +199,7 @@ pub(crate) fn latency() -> Done {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Runs a program with our own input and output and ends as it ends.
+/// Runs a command with inherited standard streams and returns its exit code.
 fn become_child(command: &mut std::process::Command) -> Done {
     let status = command.status()?;
     let code = status.code().and_then(|code| u8::try_from(code).ok());

@@ -1,15 +1,14 @@
-//! `cargo xtask crashes`: the operator is killed before and after every one of
-//! its calls, and seeds of storms. The tests themselves say which were taken.
+//! `cargo xtask crashes`: kills the operator before and after each of its calls, and runs random
+//! fault sequences.
 
 use std::num::NonZeroUsize;
 use std::process::ExitCode;
 
 use super::Done;
 
-/// How much.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
-    /// Seeds of storms, from 0.
+    /// Number of random fault sequences, with seeds starting at 0.
     #[arg(long, default_value_t = 100)]
     storms: u64,
     /// Crash at about this many calls per scenario instead of at every call.

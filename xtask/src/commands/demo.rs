@@ -14,10 +14,10 @@ const LOCAL: [&str; 3] = ["keep", "kill_operator", "mysql"];
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// Leave the cluster running and say how to use it.
+    /// Leave the cluster running and print usage instructions.
     #[arg(long)]
     keep: bool,
-    /// Kill the leading operator every ten seconds or so while it runs.
+    /// Kill the operator leader about every ten seconds.
     #[arg(long)]
     kill_operator: bool,
     /// MySQL version on the local cluster.

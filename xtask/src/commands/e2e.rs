@@ -1,4 +1,4 @@
-//! `cargo xtask e2e`: drills by number, all of them, or faults by seed.
+//! `cargo xtask e2e`: runs selected drills or random faults.
 
 use std::process::ExitCode;
 
@@ -10,20 +10,19 @@ use super::Done;
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// The drill with this number; may be given again.
+    /// Run the drill with this number; may be repeated.
     #[arg(long, conflicts_with_all = ["all", "random"])]
     scenario: Vec<u16>,
     /// Every drill instead of the default selection.
     #[arg(long)]
     all: bool,
-    /// What there is.
+    /// List the drills.
     #[arg(long, conflicts_with_all = ["all", "random", "scenario"])]
     list: bool,
-    /// So many times something breaks, or two things at once, with one writer through
-    /// all of it.
+    /// Inject this many random faults or fault pairs under continuous write load.
     #[arg(long)]
     random: Option<u32>,
-    /// Which.
+    /// Seed for --random.
     #[arg(long, default_value_t = 1)]
     seed: u64,
     /// Merge the results into target/e2e/results.md and signals.md.

@@ -1,16 +1,15 @@
-//! `cargo xtask fuzz`: what is fuzzed, for how long.
+//! `cargo xtask fuzz`
 
 use std::process::ExitCode;
 
 use xtask::fuzz::{Fuzzed, gtid};
 
-/// For how long.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
-    /// What reads the bytes.
+    /// The parser to fuzz.
     #[arg(value_enum)]
     target: Target,
-    /// How long.
+    /// Duration in seconds.
     #[arg(long, default_value_t = 60)]
     seconds: u64,
     /// The same seed tries the same inputs.
@@ -34,7 +33,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         Target::Gtid => gtid(arguments.seconds, arguments.seed),
     };
     println!(
-        "{inputs} inputs, {read} of them sets, {kinds} kinds of answers, seed {}",
+        "{inputs} inputs, {read} valid GTID sets, {kinds} distinct outcomes, seed {}",
         arguments.seed
     );
     match broken {

@@ -10,7 +10,7 @@ use super::Done;
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// Write nothing; fail if something would be written.
+    /// Fail if a file is out of date, without writing it.
     #[arg(long)]
     check: bool,
 }
@@ -25,7 +25,10 @@ pub(crate) fn run(arguments: &Arguments) -> Done {
     }
     let stale = generate::stale(&root)?;
     for path in &stale {
-        println!("{} is stale: cargo xtask generate", path.display());
+        println!(
+            "{} is out of date; run `cargo xtask generate`",
+            path.display()
+        );
     }
     Ok(if stale.is_empty() {
         ExitCode::SUCCESS

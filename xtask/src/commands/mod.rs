@@ -1,5 +1,4 @@
-//! One module per task: its arguments and what it prints. The work itself is
-//! in the library.
+//! Argument parsing and output, one module per subcommand.
 
 pub(crate) mod bench;
 pub(crate) mod cgroup_v2_test;
@@ -18,10 +17,10 @@ pub(crate) mod test;
 pub(crate) mod tidy;
 pub(crate) mod workload;
 
-/// What a task ends with: an exit code, or an error to be printed.
+/// A task's exit code, or an error to print.
 pub(crate) type Done = Result<std::process::ExitCode, Box<dyn std::error::Error>>;
 
-/// An error with everything that it says caused it.
+/// Formats an error followed by its sources.
 pub(crate) fn with_causes(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();

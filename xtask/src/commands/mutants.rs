@@ -6,15 +6,14 @@ use xtask::mutants::{Wanted, all_caught, run_mutants, table};
 
 use super::Done;
 
-/// Which mutants.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
-    /// Only these; all of testing/sim/mutants.yaml, if none is named.
+    /// Mutants to run. Defaults to all in testing/sim/mutants.yaml.
     names: Vec<String>,
-    /// Ask the core's own tests, too.
-    #[arg(long)]
-    pictures: bool,
-    /// Threads; as many as there are cores where it is not said.
+    /// Also run the core crate's tests against each mutant.
+    #[arg(long, alias = "pictures")]
+    core_tests: bool,
+    /// Number of threads. Defaults to the number of cores.
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
     threads: Option<u64>,
 }
@@ -23,7 +22,7 @@ pub(crate) fn run(arguments: &Arguments) -> Done {
     let cores = std::thread::available_parallelism().map_or(1, |cores| cores.get() as u64);
     let lines = run_mutants(&Wanted {
         names: arguments.names.clone(),
-        pictures: arguments.pictures,
+        pictures: arguments.core_tests,
         threads: arguments.threads.unwrap_or(cores),
     })?;
     let (table, notes) = table(&lines);

@@ -1,4 +1,4 @@
-//! `cargo xtask sim`: one seed with its trace, or many with what happened in them.
+//! `cargo xtask sim`: traces one seed or summarizes many.
 
 mod catalogue;
 
@@ -9,41 +9,40 @@ use sim::{
     run_traced, shrink,
 };
 
-/// Which seeds.
 #[derive(Debug, clap::Args)]
 #[expect(
     clippy::struct_excessive_bools,
-    reason = "they are the switches of a command line, each read by its name"
+    reason = "independent command-line flags"
 )]
 pub(crate) struct Arguments {
-    /// One seed, with its trace.
+    /// Run one seed and print its trace.
     #[arg(long, conflicts_with = "seeds")]
     seed: Option<u64>,
-    /// Of a seed that violates something, only the faults that it takes.
+    /// Reduce a failing seed to the faults needed to reproduce the violation.
     #[arg(long, requires = "seed")]
     shrink: bool,
-    /// How many seeds.
+    /// Number of seeds.
     #[arg(long, default_value_t = 2_000)]
     seeds: u64,
-    /// The first of them.
+    /// The first seed.
     #[arg(long, default_value_t = 0)]
     first: u64,
-    /// Threads; as many as there are cores where it is not said.
+    /// Number of threads. Defaults to the number of cores.
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
     threads: Option<u64>,
-    /// Every pair of faults at every gap of a list, in a Healthy cluster of three.
+    /// Run every pair of faults, at several intervals, on a healthy three-instance cluster.
     #[arg(long, conflicts_with_all = ["seed", "seeds", "exhaustive"])]
     pairs: bool,
-    /// Every state of a small world: three instances and what may go wrong.
+    /// Explore every state of a bounded three-instance model.
     #[arg(long, conflicts_with_all = ["seed", "seeds"])]
     exhaustive: bool,
-    /// This fault of the catalogue, by its number; may be given again. With a seed: its trace.
+    /// Run this catalogue scenario; may be repeated. With --seed, print its trace.
     #[arg(long, conflicts_with_all = ["seeds", "exhaustive", "pairs"])]
     scenario: Vec<u16>,
-    /// Every fault of the catalogue.
+    /// Run every scenario in the fault catalogue.
     #[arg(long, conflicts_with_all = ["seed", "seeds", "exhaustive", "pairs", "scenario"])]
     catalogue: bool,
-    /// More may go wrong in it.
+    /// Use larger fault budgets for --exhaustive.
     #[arg(long, requires = "exhaustive")]
     larger: bool,
 }
@@ -63,7 +62,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     if arguments.pairs {
         let report = exhaust(threads);
         say(&report);
-        println!("{} different pictures were judged", report.states.len());
+        println!("{} distinct observed states evaluated", report.states.len());
         return verdict(&report, 0);
     }
     let report = explore(arguments.first, arguments.seeds, threads);
@@ -71,7 +70,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     verdict(&report, arguments.seeds)
 }
 
-/// A bound for the memory of the machine, not for what is looked at.
+/// Limits memory use. A search that reaches the limit fails as incomplete.
 const STATES_MAX: usize = 40_000_000;
 
 fn exhaustive(larger: bool, threads: u64) -> ExitCode {
@@ -79,16 +78,12 @@ fn exhaustive(larger: bool, threads: u64) -> ExitCode {
     let all = exhaust_all(&budgets, STATES_MAX, usize::try_from(threads).unwrap_or(1));
     for found in &all {
         println!(
-            "{:?}: {} states, {} steps, the deepest after {} steps{}",
+            "{:?}: {} states, {} steps, maximum depth {}{}",
             found.budget,
             found.states,
             found.steps,
             found.depth,
-            if found.complete {
-                ""
-            } else {
-                "; NOT ALL OF THEM"
-            }
+            if found.complete { "" } else { "; INCOMPLETE" }
         );
         for (situation, states) in &found.situations {
             println!("{states:>9}  {situation}");
@@ -116,7 +111,8 @@ fn one(seed: u64, shrinks: bool) -> ExitCode {
     };
     let code = tell(seed, &shrunk.outcome);
     println!(
-        "{} of {} faults are left, {} events and {} lines from the first of them; {} runs",
+        "shrunk to {} of {} faults, with {} events and {} trace lines from the first fault; {} \
+         runs",
         shrunk.faults, shrunk.outcome.faults, shrunk.outcome.events, shrunk.lines, shrunk.runs
     );
     code
@@ -138,7 +134,8 @@ fn say(report: &Report) {
         println!("{line}");
     }
     println!(
-        "{} seeds: {} Healthy and quiet at the end, {} held by a named situation, {} violated; hash {:016x}",
+        "{} seeds: {} ended Healthy and idle, {} blocked with a reported reason, {} violated an \
+         invariant; hash {:016x}",
         report.seeds,
         report.healthy,
         report.held.len(),
@@ -146,19 +143,19 @@ fn say(report: &Report) {
         report.hash
     );
     for (seed, why) in &report.held {
-        println!("held      --seed {seed}: {why}");
+        println!("blocked   --seed {seed}: {why}");
     }
     for (seed, why) in &report.violated {
         println!("VIOLATED  --seed {seed}: {why}");
     }
 }
 
-/// A run in which something never happened proves nothing about it.
+/// Fails on a violation, or if a run of at least 2,000 seeds misses a coverage point.
 fn verdict(report: &Report, seeds: u64) -> ExitCode {
     let missing = report.tally.missing();
     if !missing.is_empty() {
         println!(
-            "never happened, of {} that should: {}",
+            "coverage points not reached (out of {}): {}",
             WANTED.len(),
             missing.join(", ")
         );

@@ -1,4 +1,4 @@
-//! `cargo xtask soak`: faults by chance until the time is up.
+//! `cargo xtask soak`: injects random faults for a given duration.
 
 use std::process::ExitCode;
 
@@ -9,10 +9,10 @@ use super::Done;
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// For so long; what has begun is ended.
+    /// Duration in minutes. Work in progress is completed.
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
     minutes: u64,
-    /// The first seed, after those that once failed; any where it is not said.
+    /// The first seed to run after the regression seeds. Random by default.
     #[arg(long)]
     seed: Option<u64>,
 }
@@ -31,7 +31,7 @@ pub(crate) fn run(arguments: &Arguments) -> Done {
     })
 }
 
-/// The closing table.
+/// Prints the results of all rounds.
 pub(crate) fn tell(rounds: &[Round]) {
     println!("\n{}\n{}", drill::rounds(rounds), drill::sentences(rounds));
 }

@@ -1,4 +1,4 @@
-//! `cargo xtask stale-api …`, which a drill runs for itself.
+//! `cargo xtask stale-api`, an internal command used by drills.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! `cargo xtask workload …`, which the demo and the tests run for themselves.
+//! `cargo xtask workload`, an internal command used by the demo and tests.
 
 use std::process::ExitCode;
 

@@ -1,5 +1,4 @@
-//! What holds for every text: the parser does not panic, and what it reads is a
-//! set that obeys the laws of sets.
+//! Fuzz target for GTID sets: parsing must not panic, and parsed sets must obey set algebra.
 
 use gtid::GtidSet;
 
@@ -34,7 +33,7 @@ pub(super) const PIECES: &[&str] = &[
     "\u{0}",
 ];
 
-/// What kind of answer an input got; an error when a property did not hold.
+/// Returns the input's outcome class, or an error if a property is violated.
 pub(super) fn try_out(input: &[u8], other: &[u8]) -> Result<String, String> {
     let text = String::from_utf8_lossy(input);
     // Whatever they say, they say something.
@@ -45,7 +44,9 @@ pub(super) fn try_out(input: &[u8], other: &[u8]) -> Result<String, String> {
         Ok(set) => set,
         Err(error) => {
             if error.position > text.len() {
-                return Err(format!("{error} is behind the end"));
+                return Err(format!(
+                    "error position is past the end of the input: {error}"
+                ));
             }
             return Ok(format!("{:?}", error.expected));
         }
@@ -67,19 +68,25 @@ pub(super) fn try_out(input: &[u8], other: &[u8]) -> Result<String, String> {
 fn holds(what: &str, holds: bool) -> Result<(), String> {
     match holds {
         true => Ok(()),
-        false => Err(format!("does not hold: {what}")),
+        false => Err(format!("property violated: {what}")),
     }
 }
 
 fn forms(set: &GtidSet) -> Result<(), String> {
     let read = |text: String| text.parse::<GtidSet>().ok();
-    holds("print, read", read(set.to_string()).as_ref() == Some(set))?;
+    holds(
+        "text round trip",
+        read(set.to_string()).as_ref() == Some(set),
+    )?;
     let lines = read(format!("{set:#}"));
-    holds("print in lines, read", lines.as_ref() == Some(set))?;
+    holds("multi-line text round trip", lines.as_ref() == Some(set))?;
     let json = serde_json::to_string(set).ok();
     let json = json.and_then(|json| serde_json::from_str::<GtidSet>(&json).ok());
-    holds("JSON", json.as_ref() == Some(set))?;
-    holds("empty is empty", set.is_empty() == (set.count() == 0))
+    holds("JSON round trip", json.as_ref() == Some(set))?;
+    holds(
+        "is_empty agrees with count",
+        set.is_empty() == (set.count() == 0),
+    )
 }
 
 fn laws(a: &GtidSet, b: &GtidSet) -> Result<(), String> {

@@ -1,8 +1,5 @@
-//! `cargo xtask fuzz`: bytes that nobody would write, for as long as asked.
-//! Runs on the pinned toolchain: what is new is seen by the answer of what is
-//! tested, not by counters that only a nightly compiler puts into it.
-//!
-//! Never without a seed: what it prints repeats the run.
+//! A seeded mutation fuzzer. It is guided by distinct outcomes, because coverage instrumentation
+//! needs a nightly compiler.
 
 mod gtid_sets;
 mod mutate;
@@ -13,10 +10,9 @@ use std::time::{Duration, Instant};
 
 use mutate::Mutator;
 
-/// Inputs of one kind that are kept to go on from.
 const KEPT_OF_A_KIND: usize = 4;
 
-/// What a run did.
+/// The result of a fuzzing run.
 #[derive(Debug)]
 pub struct Fuzzed {
     /// Inputs tried.
@@ -29,7 +25,7 @@ pub struct Fuzzed {
     pub broken: Option<(Vec<u8>, String)>,
 }
 
-/// Sets of GTIDs from raw bytes.
+/// Fuzzes the GTID set parser.
 pub fn gtid(seconds: u64, seed: u64) -> Fuzzed {
     let mut mutator = Mutator::new(seed, gtid_sets::PIECES);
     let mut corpus: Vec<Vec<u8>> = gtid_sets::SEEDS
@@ -49,7 +45,7 @@ pub fn gtid(seconds: u64, seed: u64) -> Fuzzed {
         let other = mutator.pick(&corpus);
         fuzzed.inputs += 1;
         let tried = catch_unwind(|| gtid_sets::try_out(&input, &other));
-        let tried = tried.unwrap_or_else(|_| Err("it panicked".to_owned()));
+        let tried = tried.unwrap_or_else(|_| Err("the fuzz target panicked".to_owned()));
         match tried {
             Err(why) => {
                 fuzzed.broken = Some((input, why));

@@ -1,5 +1,4 @@
-//! Changes of an input: single bits, bytes, pieces of the grammar, parts of
-//! other inputs. Knows nothing of what the bytes mean.
+//! Mutates inputs with bit flips, byte edits, dictionary tokens and splices.
 
 /// Longer inputs find nothing that shorter ones do not.
 const LENGTH_MAX: usize = 400;
@@ -38,7 +37,7 @@ impl Mutator {
         corpus.get(index).cloned().unwrap_or_default()
     }
 
-    /// One of them, changed a few times.
+    /// Returns a random corpus entry with a few mutations.
     pub(super) fn next(&mut self, corpus: &[Vec<u8>]) -> Vec<u8> {
         let mut input = self.pick(corpus);
         for _ in 0..=self.below(4) {

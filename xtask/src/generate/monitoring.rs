@@ -1,6 +1,5 @@
-//! The alerts as the Prometheus Operator wants them, with the PodMonitors, and the
-//! scrape configurations for everybody else. The rules themselves are written by
-//! hand, in `monitoring/rules.yaml`.
+//! Generates the PrometheusRule from `monitoring/rules.yaml`, the PodMonitors and plain scrape
+//! configurations.
 
 use std::path::PathBuf;
 

@@ -1,5 +1,5 @@
-//! Runs `hunt` with a mutant's settings and reads what it says. A catch counts
-//! only when the same seed breaks nothing in the tree as it is.
+//! Runs the `hunt` binary to find a counterexample for a mutant. A failing seed counts only if it
+//! passes on the unmodified code.
 
 use std::path::Path;
 use std::process::Command;
@@ -8,7 +8,7 @@ use super::MutantsError;
 use super::list::Mutant;
 use testbed::host::{bound, run, write};
 
-/// A rule that is switched off may let the world turn for ever.
+/// A mutant can make the simulation loop forever.
 const SECONDS_MAX: &str = "300";
 
 /// A counterexample.
@@ -26,7 +26,7 @@ pub struct Caught {
     pub lines: u64,
 }
 
-/// What became of a mutant.
+/// The result of testing a mutant.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict {
     /// An invariant broke.
@@ -50,7 +50,7 @@ impl Verdict {
             // A path of the small world: no seed, and every step counts.
             Verdict::Caught(caught) if caught.faults == 0 && caught.events == caught.lines => [
                 caught.broken.clone(),
-                "every state".to_owned(),
+                "exhaustive".to_owned(),
                 String::new(),
                 caught.events.to_string(),
                 caught.lines.to_string(),
@@ -101,13 +101,13 @@ impl std::fmt::Display for Verdict {
             Verdict::Missed { seeds, .. } => write!(to, "MISSED by {seeds} seeds"),
             Verdict::Broken(why) => write!(to, "BROKEN: {why}"),
             Verdict::Spurious(seed) => {
-                write!(to, "SPURIOUS: seed {seed} fails in the tree as it is")
+                write!(to, "SPURIOUS: seed {seed} also fails without the mutant")
             }
         }
     }
 }
 
-/// Runs the mutant, and its seed in the original.
+/// Searches for a failing seed, then checks that seed against the unmodified binary.
 pub(super) fn hunt(
     program: &Path,
     original: &Path,

@@ -1,15 +1,13 @@
-//! The list of mutants, `testing/sim/mutants.yaml`: which rule each switches off
-//! and by which text. Spaces and line ends do not count when a text is looked
-//! for, so that a formatter may move it; anything else must be exactly there,
-//! once, or the list is wrong and says so by name.
+//! Parses `testing/sim/mutants.yaml`. Each edit must match the source exactly once, ignoring
+//! whitespace so that it survives reformatting.
 
 use serde::Deserialize;
 use testbed::source_edit::Edit;
 
-/// Where the list is, from the top of the tree.
+/// The path of the mutant list, relative to the repository root.
 pub const LIST: &str = "testing/sim/mutants.yaml";
 
-/// One rule, switched off.
+/// Source edits that disable one safety rule.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Mutant {
@@ -36,15 +34,15 @@ pub struct Mutant {
     /// The invariants that it may be caught by; any, if none is named.
     #[serde(default)]
     pub breaks: Vec<String>,
-    /// Why no test misses this rule, where that is known and accepted.
+    /// The reason why this mutant is expected to go undetected.
     pub missed: Option<String>,
 }
 
-/// Why the list cannot be used.
+/// The mutant list is invalid.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum ListError {
     /// It is not what it should be.
-    #[error("{LIST} cannot be read: {0}")]
+    #[error("failed to parse {LIST}: {0}")]
     Syntax(String),
     /// A name that stands there twice, or an edit that changes nothing.
     #[error("{LIST}: mutant `{name}`: {what}")]
@@ -66,17 +64,17 @@ pub fn parse(text: &str) -> Result<Vec<Mutant>, ListError> {
             what: what.to_owned(),
         };
         if mutants.iter().take(number).any(|m| m.name == mutant.name) {
-            return Err(wrong("another one has this name"));
+            return Err(wrong("duplicate name"));
         }
         if mutant.edits.is_empty() {
-            return Err(wrong("it changes nothing"));
+            return Err(wrong("has no edits"));
         }
     }
     Ok(mutants)
 }
 
 impl Mutant {
-    /// The changed files, by their paths; edits of one file come one after the other.
+    /// Applies the edits in order and returns the path and new content of each changed file.
     pub fn apply(
         &self,
         read: impl Fn(&str) -> Option<String>,
@@ -93,11 +91,11 @@ impl Mutant {
                 None => read(&edit.file),
             };
             let Some(text) = text else {
-                return Err(wrong(format!("there is no {}", edit.file)));
+                return Err(wrong(format!("{} does not exist", edit.file)));
             };
             let text = edit.apply(&text).map_err(|count| {
                 wrong(format!(
-                    "the text of edit {} stands {count} times in {}, and not once: bring it up to date",
+                    "edit {} matches {count} times in {}; update it to match exactly once",
                     number + 1,
                     edit.file
                 ))

@@ -1,7 +1,5 @@
-//! `cargo xtask mutants`: the test of the tests. Each rule that carries the
-//! proof is switched off in a copy of the core or of the model, and seeds are
-//! run until an invariant breaks. A rule that nobody misses is reported; nothing
-//! is skipped, and a mutant whose text is gone is a failure with its name.
+//! Mutation testing. Disables each safety rule in a copy of the core or the model, and runs the
+//! simulator until an invariant is violated. Undetected and outdated mutants are reported.
 
 mod caught;
 mod list;
@@ -16,7 +14,7 @@ use testbed::host::{HostError, project_root, read};
 use testbed::terminal::{Table, Terminal};
 use tree::Copy;
 
-/// Why mutants could not be run.
+/// The mutants could not be run.
 #[derive(Debug, thiserror::Error)]
 pub enum MutantsError {
     /// The list is wrong.
@@ -29,32 +27,32 @@ pub enum MutantsError {
     #[error("there is no mutant `{0}` in {LIST}")]
     Unknown(String),
     /// The copy.
-    #[error("could not copy to {path}")]
+    #[error("failed to copy to {path}")]
     Copy {
         /// Where to.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
     /// cargo built and named no program.
-    #[error("cargo did not say where it put `hunt`")]
+    #[error("cargo did not report the path of the `hunt` binary")]
     NoProgram,
 }
 
-/// One line of the closing table.
+/// The result and duration of one mutant.
 #[derive(Debug, Clone)]
 pub struct Line {
     /// The mutant.
     pub mutant: Mutant,
     /// What became of it.
     pub verdict: Verdict,
-    /// Whether the pictures of the core's tests see it, where they were asked.
+    /// Whether the core tests detect the mutant, if they were run.
     pub pictures: Option<bool>,
     /// How long it took.
     pub seconds: f64,
 }
 
-/// What to run.
+/// Options for [`run_mutants`].
 #[derive(Debug, Clone, Default)]
 pub struct Wanted {
     /// Only these; all, if none is named.
@@ -70,7 +68,7 @@ pub fn run_mutants(wanted: &Wanted) -> Result<Vec<Line>, MutantsError> {
     let mutants = chosen(parse(&read(&project_root().join(LIST))?)?, &wanted.names)?;
     let mut terminal = Terminal::new();
     let mut copy = Copy::make()?;
-    terminal.say("the tree as it is");
+    terminal.say("building the unmodified code");
     let original = copy.build("original")?;
     let mut lines = Vec::new();
     for mutant in mutants {
@@ -119,7 +117,7 @@ fn verdict(
     }
 }
 
-/// Whether every mutant was caught that is not known to be missed by all tests.
+/// Whether every mutant was caught, except those marked as `missed`.
 pub fn all_caught(lines: &[Line]) -> bool {
     !lines.is_empty() && lines.iter().all(is_as_expected)
 }
@@ -132,7 +130,7 @@ fn is_as_expected(line: &Line) -> bool {
     }
 }
 
-/// The closing table, and a sentence for everything that is not plain.
+/// The result table, and notes on missed mutants and unexpected outcomes.
 pub fn table(lines: &[Line]) -> (Table, Vec<String>) {
     let mut table = Table::new(&[
         "mutant",
@@ -142,7 +140,7 @@ pub fn table(lines: &[Line]) -> (Table, Vec<String>) {
         "faults",
         "events",
         "lines",
-        "pictures",
+        "core tests",
         "seconds",
     ]);
     let mut notes = Vec::new();
@@ -154,7 +152,7 @@ pub fn table(lines: &[Line]) -> (Table, Vec<String>) {
             seconds,
         } = line;
         let [by, seed, faults, events, lines] = verdict.cells();
-        let pictures = pictures.map_or("", |seen| if seen { "see it" } else { "no" });
+        let pictures = pictures.map_or("", |seen| if seen { "caught" } else { "missed" });
         let seconds = format!("{seconds:.0}");
         table.row(
             [
@@ -180,24 +178,24 @@ fn note(line: &Line) -> Option<String> {
     match (&line.verdict, &line.mutant.missed) {
         (Verdict::Caught(_), None) => None,
         (Verdict::Caught(_), Some(_)) => Some(format!(
-            "{name}: the list says that no test misses it, and one does: take `missed` out"
+            "{name}: caught although marked as `missed`; remove that field"
         )),
         (Verdict::Missed { seeds, others }, None) => {
             let others = match others.is_empty() {
                 true => String::new(),
-                false => format!(" (broken were {}, which do not count)", others.join(", ")),
+                false => format!(" (ignored violations: {})", others.join(", ")),
             };
             Some(format!(
                 "{name}: MISSED by {seeds} seeds{others}: {}",
                 line.mutant.what
             ))
         }
-        (Verdict::Missed { .. }, Some(why)) => Some(format!(
-            "{name}: no test misses this rule, as is known: {why}"
-        )),
+        (Verdict::Missed { .. }, Some(why)) => {
+            Some(format!("{name}: undetected, as expected: {why}"))
+        }
         (Verdict::Broken(why), _) => Some(format!("{name}: could not be run: {why}")),
         (Verdict::Spurious(seed), _) => Some(format!(
-            "{name}: seed {seed} violates the same in the tree as it is: that is no catch, but a bug"
+            "{name}: seed {seed} also fails without the mutant, which indicates a real bug"
         )),
     }
 }

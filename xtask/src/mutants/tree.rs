@@ -1,6 +1,4 @@
-//! A copy of the crates that a simulated world is made of, in a workspace of
-//! its own below `target`. One rule at a time is switched off in it; the tree
-//! that people work in is never touched.
+//! A copy of the simulator's crates under `target`, to which one mutant at a time is applied.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -10,12 +8,11 @@ use super::MutantsError;
 use super::list::Mutant;
 use testbed::host::{create_folder, project_root, read, run, write};
 
-/// What a simulated world is made of.
+/// The simulator and its workspace dependencies.
 const CRATES: [&str; 3] = ["crates/gtid", "crates/core", "testing/sim"];
-/// What makes a workspace of them.
 const OTHERS: [&str; 3] = ["Cargo.toml", "Cargo.lock", "rust-toolchain.toml"];
 
-/// The copy.
+/// The workspace in which mutants are built.
 #[derive(Debug)]
 pub(super) struct Copy {
     folder: PathBuf,
@@ -26,7 +23,7 @@ pub(super) struct Copy {
 }
 
 impl Copy {
-    /// Copies; what is the same already keeps its time, so that cargo builds little.
+    /// Copies the sources. Unchanged files keep their timestamps for incremental builds.
     pub(super) fn make() -> Result<Self, MutantsError> {
         let root = project_root();
         let copy = Self {
@@ -63,7 +60,7 @@ impl Copy {
         }
     }
 
-    /// Switches one rule off, and every other one on again.
+    /// Reverts the previous mutant and applies this one.
     pub(super) fn become_mutant(&mut self, mutant: &Mutant) -> Result<(), MutantsError> {
         let changes = mutant.apply(|file| self.originals.get(file).cloned())?;
         self.restore()?;
@@ -92,7 +89,7 @@ impl Copy {
         command
     }
 
-    /// Builds, and keeps the program under a name of its own.
+    /// Builds `hunt` and saves it as `hunt-<name>`.
     pub(super) fn build(&self, name: &str) -> Result<PathBuf, MutantsError> {
         let mut command = self.cargo();
         command.args([
@@ -119,7 +116,7 @@ impl Copy {
         Ok(program)
     }
 
-    /// Whether the pictures of the core's tests show the difference.
+    /// Whether the core crate's tests detect the current mutant.
     pub(super) fn pictures_see_it(&self) -> bool {
         let mut command = self.cargo();
         command.args(["test", "--offline", "--quiet", "-p", "katazuke-core"]);
@@ -127,7 +124,7 @@ impl Copy {
     }
 }
 
-/// Everything that the copy consists of, by its path from the top.
+/// Reads the source files, keyed by their path relative to the repository root.
 fn originals(root: &Path) -> Result<BTreeMap<String, String>, MutantsError> {
     let mut paths: Vec<PathBuf> = OTHERS.iter().map(|file| root.join(file)).collect();
     for name in CRATES {

@@ -9,7 +9,7 @@ use testbed::host::{
 };
 use testbed::image::{ImageError, MysqlImage, mysql_root};
 
-/// A row of the closing table.
+/// A named action with a time limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Step {
     pub(super) title: &'static str,
@@ -71,13 +71,13 @@ pub enum StepError {
     #[error("no test matches `{0}`; update xtask/src/tests/plan.rs")]
     UnmatchedFilter(&'static str),
     /// A process could not be located or awaited.
-    #[error("could not run the step: {0}")]
+    #[error("failed to run the step: {0}")]
     Process(#[from] std::io::Error),
     /// The MySQL image could not be built.
-    #[error("could not prepare the MySQL image: {0}")]
+    #[error("failed to prepare the MySQL image: {0}")]
     Image(#[from] ImageError),
     /// The local cluster could not be removed.
-    #[error("could not take the local cluster down: {0}")]
+    #[error("failed to take the local cluster down: {0}")]
     Cluster(#[from] ClusterError),
     /// A program or file is unavailable.
     #[error(transparent)]

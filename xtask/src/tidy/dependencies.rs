@@ -1,7 +1,5 @@
-//! Compares the table of ARCHITECTURE.md with what cargo resolved. Direct
-//! dependencies are compared with the allowed lists; the "never" column holds
-//! through every dependency that is linked. Dev-dependencies are linked into no
-//! program: for them only "never" holds, and only for what a manifest names.
+//! Checks Cargo's dependency graph against the table in ARCHITECTURE.md. The allow lists apply to
+//! direct dependencies. Bans also apply to transitive dependencies and direct dev-dependencies.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -14,7 +12,7 @@ use super::table::Row;
 /// The page with the table.
 pub(super) const PAGE: &str = "ARCHITECTURE.md";
 
-/// A crate of this workspace and what it uses.
+/// A workspace crate and its dependencies.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Ours {
     /// Name of the crate's directory.
@@ -31,7 +29,7 @@ pub struct Ours {
     pub in_tests: BTreeSet<String>,
 }
 
-/// The workspace's crates, from cargo's answer.
+/// Extracts the workspace crates from Cargo's metadata.
 pub fn ours_of(metadata: &Metadata) -> Vec<Ours> {
     let graph = Graph::of(metadata);
     metadata
@@ -121,7 +119,7 @@ fn is_only_for_tests(dependency: &NodeDep) -> bool {
         .all(|kind| kind.kind == DependencyKind::Development)
 }
 
-/// Every breach of the table.
+/// Returns all violations of the table.
 pub(super) fn check(rows: &[Row], crates: &[Ours]) -> Vec<Finding> {
     let mut findings = Vec::new();
     for ours in crates {
@@ -162,19 +160,20 @@ fn breaches(row: &Row, ours: &Ours) -> Vec<Finding> {
     let never = |by: &'static str| {
         move |dependency: &str| {
             let is_banned = row.never.contains(dependency);
-            is_banned.then(|| format!("`{name}` must never {by} `{dependency}` ({PAGE})"))
+            is_banned.then(|| format!("`{name}` must not {by} `{dependency}` ({PAGE})"))
         }
     };
     let mut findings = of(own, &|dependency| {
         let is_refused = !row.ours.admits(dependency);
-        is_refused.then(|| format!("`{name}` may not depend on our `{dependency}` ({PAGE})"))
+        is_refused
+            .then(|| format!("`{name}` may not depend on workspace crate `{dependency}` ({PAGE})"))
     });
     findings.extend(of(outside, &|dependency| {
         let is_refused = !row.outside.admits(dependency);
         is_refused.then(|| format!("`{name}` may not depend on `{dependency}` ({PAGE})"))
     }));
-    findings.extend(of(reached, &never("reach")));
-    findings.extend(of(in_tests, &never("use in tests")));
+    findings.extend(of(reached, &never("link")));
+    findings.extend(of(in_tests, &never("have the dev-dependency")));
     findings
 }
 
@@ -223,9 +222,9 @@ mod tests {
         assert_eq!(
             found,
             [
-                "`core` may not depend on our `wire` (ARCHITECTURE.md)",
-                "`core` must never reach `kube` (ARCHITECTURE.md)",
-                "`core` must never use in tests `tokio` (ARCHITECTURE.md)",
+                "`core` may not depend on workspace crate `wire` (ARCHITECTURE.md)",
+                "`core` must not link `kube` (ARCHITECTURE.md)",
+                "`core` must not have the dev-dependency `tokio` (ARCHITECTURE.md)",
             ]
         );
     }

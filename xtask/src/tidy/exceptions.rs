@@ -1,12 +1,12 @@
-//! Who may break a rule, and why. A ratchet: a limit here may only fall, and an
-//! entry that is no longer needed is itself a finding.
+//! Exceptions to the tidy rules, with reasons. Limits may only be lowered, and unused entries are
+//! reported.
 
 use std::path::Path;
 
 use super::Finding;
 use super::tree::Tree;
 
-/// A file should be read in one sitting.
+/// The maximum length of a Rust file.
 pub(super) const LINES_MAX: usize = 500;
 
 /// Files over [`LINES_MAX`]: path, its own limit, why it is one file.
@@ -58,7 +58,7 @@ pub(super) fn allows_sleep(path: &Path) -> bool {
         .any(|(file, _)| Path::new(file) == path)
 }
 
-/// Entries that nothing needs any more.
+/// Reports exceptions that are no longer needed.
 pub(super) fn stale(tree: &Tree) -> Vec<Finding> {
     let this = Path::new("xtask/src/tidy/exceptions.rs");
     let long = LONG_FILES.iter().filter(|(file, _, _)| {
@@ -75,6 +75,12 @@ pub(super) fn stale(tree: &Tree) -> Vec<Finding> {
         .map(|(file, _, _)| file)
         .chain(sleeping.map(|(file, _)| file));
     files
-        .map(|file| Finding::new(this, None, format!("{file} needs no exception")))
+        .map(|file| {
+            Finding::new(
+                this,
+                None,
+                format!("the exception for {file} is unused; remove it"),
+            )
+        })
         .collect()
 }

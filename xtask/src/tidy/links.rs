@@ -1,6 +1,5 @@
-//! Links between the pages of this tree lead somewhere: the file exists, and so
-//! does the heading. Addresses of other sites are not followed; tidy needs no
-//! network.
+//! Checks that relative Markdown links point to existing files and headings. External URLs are
+//! skipped.
 
 use std::path::{Component, Path, PathBuf};
 
@@ -26,7 +25,7 @@ fn outside_of_code(file: &File) -> impl Iterator<Item = (usize, &str)> {
     })
 }
 
-/// What stands in the parentheses of `[text](target)`.
+/// The target of each `[text](target)` on the line.
 fn targets(line: &str) -> impl Iterator<Item = &str> {
     line.match_indices("](").filter_map(|(at, _)| {
         let rest = &line[at + 2..];
@@ -45,7 +44,7 @@ fn problem(page: &Path, target: &str, tree: &Tree) -> Option<String> {
         resolve(page, path)
     };
     if !tree.has(&to) {
-        return Some(format!("the link `{target}` leads nowhere"));
+        return Some(format!("broken link `{target}`"));
     }
     let has_heading = heading.is_empty()
         || tree
@@ -112,7 +111,7 @@ mod tests {
 
     #[test]
     fn a_missing_file_and_a_missing_heading_are_found() {
-        assert_eq!(found("[x](gone.md)"), ["the link `gone.md` leads nowhere"]);
+        assert_eq!(found("[x](gone.md)"), ["broken link `gone.md`"]);
         assert_eq!(
             found("[x](other.md#three)"),
             ["docs/other.md has no heading `#three`"]

@@ -1,5 +1,4 @@
-//! The core's own clippy.toml replaces that of the workspace, so it must be
-//! there and ban what makes a decision unrepeatable.
+//! Checks that the core's clippy.toml, which overrides the workspace's, bans nondeterministic APIs.
 
 use std::path::Path;
 
@@ -21,7 +20,7 @@ const BANNED: [&str; 10] = [
     "std::thread::sleep",
 ];
 
-/// What the file lacks.
+/// Reports each missing ban.
 pub(super) fn core_bans_what_it_must(tree: &Tree) -> Vec<Finding> {
     let path = Path::new(FILE);
     let text = tree.text(path).unwrap_or_default();

@@ -1,6 +1,5 @@
-//! `cargo xtask tidy`: the rules of STYLE.md and ARCHITECTURE.md that a program
-//! can check. Every check takes text and returns findings, so each is tested
-//! with a few lines; only this file touches the tree. Never repairs anything.
+//! `cargo xtask tidy`: automated checks for the rules in STYLE.md and ARCHITECTURE.md. Reports
+//! findings without modifying files.
 
 mod dependencies;
 mod exceptions;
@@ -19,7 +18,7 @@ pub use dependencies::{Ours, ours_of};
 pub use table::{Row, TableError, parse_table};
 pub use tree::{Tree, TreeError};
 
-/// One breach: where, and what to do about it.
+/// A rule violation and its location.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Finding {
     /// The file, from the top of the tree.
@@ -49,24 +48,24 @@ impl std::fmt::Display for Finding {
     }
 }
 
-/// Why the tree could not be judged.
+/// The checks could not be run.
 #[derive(Debug, thiserror::Error)]
 pub enum TidyError {
     /// The tree could not be read.
-    #[error("could not read the tree")]
+    #[error("failed to read the tree")]
     Tree(#[from] TreeError),
     /// The dependency table could not be read.
-    #[error("could not read the dependency table of ARCHITECTURE.md")]
+    #[error("failed to read the dependency table of ARCHITECTURE.md")]
     Table(#[from] TableError),
     /// A generated file could not be made.
-    #[error("the generated files")]
+    #[error("failed to check the generated files")]
     Generate(#[from] crate::generate::GenerateError),
     /// Cargo did not answer.
     #[error("`cargo metadata` failed")]
     Metadata(#[from] cargo_metadata::Error),
 }
 
-/// Checks the tree below `root`. An empty answer is a tidy tree.
+/// Runs all checks on the repository at `root`.
 pub fn tidy(root: &Path) -> Result<Vec<Finding>, TidyError> {
     let tree = Tree::read(root)?;
     let mut findings = dependency_findings(root, &tree)?;
@@ -84,13 +83,11 @@ pub fn tidy(root: &Path) -> Result<Vec<Finding>, TidyError> {
     findings.extend(mutants::stale(&tree));
     findings.extend(runbooks::check(&tree)?);
     let stale = crate::generate::stale(root)?;
-    findings.extend(stale.iter().map(|path| {
-        Finding::new(
-            path,
-            None,
-            "is not what the code says: cargo xtask generate",
-        )
-    }));
+    findings.extend(
+        stale
+            .iter()
+            .map(|path| Finding::new(path, None, "is out of date; run `cargo xtask generate`")),
+    );
     findings.sort();
     Ok(findings)
 }

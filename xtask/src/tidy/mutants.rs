@@ -1,5 +1,4 @@
-//! A mutant whose text is gone switches nothing off. Whoever changes the text
-//! knows best where the rule went: it is a finding at once, not weeks later.
+//! Checks that every mutant still matches the source, so that it is updated together with the code.
 
 use std::path::Path;
 
@@ -7,7 +6,7 @@ use super::Finding;
 use super::tree::Tree;
 use crate::mutants::{LIST, parse};
 
-/// Mutants that cannot be made from this tree.
+/// Reports mutants that can no longer be applied.
 pub(super) fn stale(tree: &Tree) -> Vec<Finding> {
     let path = Path::new(LIST);
     let found = |what: String| Finding::new(path, None, what);

@@ -1,6 +1,5 @@
-//! Whoever is woken finds a page: every alert has one of its name, every page has an
-//! alert, and the list of both is whole. What alerts and dashboard ask for is a metric
-//! that there is: a name that nobody exports would stay silent for ever.
+//! Checks that alerts, runbooks and the runbook index correspond, and that alerts and the dashboard
+//! use only documented metrics. An alert on a misspelled metric would never fire.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -26,13 +25,13 @@ pub(super) fn check(tree: &Tree) -> Result<Vec<Finding>, TreeError> {
     for alert in &alerts {
         let page = format!("{PAGES}/{alert}.md");
         if !tree.has(Path::new(&page)) {
-            found(RULES, format!("{alert} has no page: {page}"));
+            found(RULES, format!("{alert} has no runbook: {page}"));
         }
         if !rules.contains(&format!("runbook: {page}\n")) {
-            found(RULES, format!("{alert} does not lead to its page"));
+            found(RULES, format!("{alert} does not link to its runbook"));
         }
         if !list.contains(&format!("]({alert}.md)")) {
-            found(LIST, format!("{alert} is not in the list"));
+            found(LIST, format!("{alert} is not in the index"));
         }
     }
     for file in tree.texts() {
@@ -55,14 +54,14 @@ pub(super) fn check(tree: &Tree) -> Result<Vec<Finding>, TreeError> {
     Ok(findings)
 }
 
-/// Words that are names of our metrics.
+/// The Katazuke and MySQL metric names in `text`.
 fn metrics(text: &str) -> BTreeSet<&str> {
     let words = text.split(|c: char| !(c.is_ascii_alphanumeric() || matches!(c, '_' | ':')));
     let ours = |word: &&str| word.starts_with("katazuke_") || word.starts_with("mysql_");
     words.filter(ours).collect()
 }
 
-/// By its name, that of its histogram, or that of its family (`mysql_global_status_*`).
+/// Whether the metric, its histogram or its family (`mysql_global_status_*`) is documented.
 fn is_known(metric: &str, known: &str) -> bool {
     let histogram = metric.trim_end_matches("_bucket");
     let mut families = known.match_indices("_*`").filter_map(|(end, _)| {
@@ -110,9 +109,9 @@ mod tests {
         assert_eq!(
             found(&[(RULES, &other)]),
             [
-                "monitoring/rules.yaml: B has no page: docs/runbooks/B.md",
-                "monitoring/rules.yaml: B does not lead to its page",
-                "docs/runbooks/README.md: B is not in the list",
+                "monitoring/rules.yaml: B has no runbook: docs/runbooks/B.md",
+                "monitoring/rules.yaml: B does not link to its runbook",
+                "docs/runbooks/README.md: B is not in the index",
                 "docs/runbooks/A.md: has no alert",
             ]
         );

@@ -1,5 +1,4 @@
-//! Rules for Rust files. Reads lines, not syntax: a rule that needs a parser
-//! belongs to clippy.
+//! Line-based checks for Rust files. Rules that need a parser belong in clippy.
 
 use std::path::Path;
 
@@ -11,7 +10,7 @@ use super::tree::File;
 const FORBIDDEN: [(&str, &str); 5] = [
     (
         concat!("#[", "ignore"),
-        "a test that needs something is in a tier that says so loudly",
+        "move the test to a tier that provides its prerequisites",
     ),
     (concat!("TO", "DO"), "open an issue, or do it"),
     (concat!("FIX", "ME"), "open an issue, or fix it"),
@@ -19,7 +18,7 @@ const FORBIDDEN: [(&str, &str); 5] = [
     (concat!("todo", "!("), "unfinished"),
 ];
 
-/// So near before a pause stands the deadline of its loop.
+/// How many lines before a sleep are searched for a deadline.
 const LOOP_LINES: usize = 25;
 
 /// All findings in one file.
@@ -50,7 +49,7 @@ fn length(file: &File) -> Option<Finding> {
     let what = if allowed == LINES_MAX {
         format!("has {lines} lines; {LINES_MAX} is the limit")
     } else {
-        format!("has {lines} lines; its exception ends at {allowed}")
+        format!("has {lines} lines; its exception allows {allowed}")
     };
     (lines > allowed).then(|| Finding::new(&file.path, None, what))
 }
@@ -71,9 +70,7 @@ fn forbidden(file: &File) -> Vec<Finding> {
     findings
 }
 
-/// A test waits for a condition with a deadline; a fixed sleep is either too
-/// short (flaky) or too long (slow). The pause of a loop that has a deadline is
-/// not meant.
+/// Reports fixed sleeps, which make tests flaky or slow. Polling loops with a deadline are allowed.
 fn sleeps_in_tests(file: &File) -> Vec<Finding> {
     if allows_sleep(&file.path) {
         return Vec::new();
@@ -90,7 +87,7 @@ fn sleeps_in_tests(file: &File) -> Vec<Finding> {
             .any(|line| line.contains("deadline") || line.contains("elapsed("));
         lines[*index].contains(concat!("sleep", "(")) && !is_pause
     });
-    let what = "a test that sleeps: wait for the condition with a deadline";
+    let what = "fixed sleep in a test; poll for the condition with a deadline";
     tests
         .map(|index| Finding::new(&file.path, Some(index + 1), what))
         .collect()

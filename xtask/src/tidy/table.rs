@@ -1,5 +1,4 @@
-//! Reads the dependency table of ARCHITECTURE.md. The page is the rule; there is
-//! no second list in code that could differ from it.
+//! Parses the dependency table in ARCHITECTURE.md, the only source of the dependency rules.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +6,7 @@ use std::collections::BTreeSet;
 const FIRST_COLUMN: &str = "crate";
 const COLUMNS: usize = 4;
 
-/// Which names a cell allows.
+/// The crates that a table cell allows.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Allowed {
     /// The cell says "any".
@@ -25,7 +24,7 @@ impl Allowed {
     }
 }
 
-/// What one crate may use.
+/// The allowed and banned dependencies of one crate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Row {
     /// Folder below `crates/`.
@@ -38,7 +37,7 @@ pub struct Row {
     pub never: BTreeSet<String>,
 }
 
-/// Why the table could not be read.
+/// The table is missing or malformed.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TableError {
     /// No table begins with the right heading.
@@ -117,7 +116,7 @@ fn allowed(cell: &str) -> Allowed {
     }
 }
 
-/// Only what stands in backticks is a name; the words around it are for people.
+/// Extracts the names in backticks and ignores other text.
 fn names(cell: &str) -> BTreeSet<String> {
     cell.split('`')
         .skip(1)

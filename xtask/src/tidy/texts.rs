@@ -1,11 +1,10 @@
-//! Rules for every text file: nothing that is true on one machine only. A path
-//! or a mirror of whoever wrote a file is noise for everybody else, and may be
-//! a secret.
+//! Checks text files for machine-specific paths and hosts, which are not portable and may be
+//! private.
 
 use super::Finding;
 use super::tree::File;
 
-/// Folders of particular machines, in two halves (see `sources`).
+/// Machine-specific directories, split so that this file passes its own check.
 const MACHINE_PATHS: [&str; 5] = [
     concat!("/wo", "rk/"),
     concat!("/ro", "ot/"),
@@ -14,7 +13,7 @@ const MACHINE_PATHS: [&str; 5] = [
     concat!("/Use", "rs/"),
 ];
 
-/// Hosts that an address in a tracked file may name. Public, and not a mirror.
+/// Hosts that URLs in tracked files may use.
 const HOSTS: [&str; 24] = [
     "127.0.0.1",
     "localhost",
@@ -42,7 +41,7 @@ const HOSTS: [&str; 24] = [
     "www.rfc-editor.org",
 ];
 
-/// Names below these are examples or names inside a cluster.
+/// Example and in-cluster domains.
 const DOMAINS: [&str; 6] = [
     "example",
     "example.com",
@@ -58,18 +57,18 @@ pub(super) fn check(file: &File) -> Vec<Finding> {
     for (number, line) in file.lines() {
         let mut found = |what: String| findings.push(Finding::new(&file.path, Some(number), what));
         for path in MACHINE_PATHS.iter().filter(|path| has_path(line, path)) {
-            found(format!("`{path}` is a path of one machine"));
+            found(format!("`{path}` is a machine-specific path"));
         }
         for host in hosts(line).filter(|host| !is_public(host)) {
             found(format!(
-                "`{host}` is not on the list of public hosts in tidy/texts.rs"
+                "`{host}` is not on the list of public hosts in tidy/portability.rs"
             ));
         }
     }
     findings
 }
 
-/// The path as such, not as the end of a longer one (`.../my/work/`).
+/// Whether `path` occurs on the line, other than inside a longer path.
 fn has_path(line: &str, path: &str) -> bool {
     line.match_indices(path).any(|(at, _)| {
         let before = line[..at].chars().next_back();

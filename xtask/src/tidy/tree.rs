@@ -1,5 +1,4 @@
-//! The files that git knows or would add, as values. Binary files are left out:
-//! they have no lines to judge.
+//! Loads the repository's text files, except those that Git ignores.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -8,9 +7,9 @@ use std::process::Command;
 /// A text file of the tree.
 #[derive(Debug, Clone)]
 pub struct File {
-    /// From the top of the tree.
+    /// The path relative to the repository root.
     pub path: PathBuf,
-    /// All of it.
+    /// The file content.
     pub text: String,
 }
 
@@ -38,7 +37,7 @@ impl File {
     }
 }
 
-/// Why the tree could not be read.
+/// The source tree could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum TreeError {
     /// git did not list it.
@@ -56,11 +55,11 @@ pub enum TreeError {
         path: PathBuf,
     },
     /// A listed file could not be read.
-    #[error("could not read {path}")]
+    #[error("failed to read {path}")]
     Read {
         /// Which.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
 }
@@ -73,7 +72,7 @@ pub struct Tree {
 }
 
 impl Tree {
-    /// Reads what git tracks and what it would add.
+    /// Reads tracked files and untracked files that are not ignored.
     pub fn read(root: &Path) -> Result<Self, TreeError> {
         let mut tree = Self::default();
         for path in list(root)? {

@@ -1,4 +1,4 @@
-//! Objects that every cluster has: the StorageClass and the address of DNS.
+//! Built-in objects of the local cluster: the CSI driver, StorageClass and DNS Service.
 
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
@@ -13,7 +13,7 @@ use super::ClusterError;
 const MANIFESTS: &str = include_str!("manifests.yaml");
 const SYSTEM: &str = "kube-system";
 
-/// Creates them; ones that exist stay as they are.
+/// Creates the objects that do not exist yet.
 pub(super) async fn create(client: &Client) -> Result<(), ClusterError> {
     // `---` between documents is the file's own rule; see its first lines.
     let mut documents = MANIFESTS.split("\n---\n");
@@ -40,7 +40,7 @@ where
         Ok(_) => Ok(()),
         Err(kube::Error::Api(status)) if status.reason == "AlreadyExists" => Ok(()),
         Err(source) => Err(ClusterError::Api {
-            doing: "create the cluster's own objects",
+            doing: "create the add-on objects",
             source: Box::new(source),
         }),
     }

@@ -1,5 +1,4 @@
-//! Reads the API server's audit log, so that tests can count who wrote what.
-//! It only reads; the log belongs to the API server.
+//! Reads the API server's audit log, so that tests can count writes per user.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader, Seek, SeekFrom};
@@ -43,14 +42,14 @@ pub struct AuditEvent {
     pub stage_timestamp: String,
 }
 
-/// Who asked.
+/// The authenticated user of a request.
 #[derive(Debug, Clone, Deserialize)]
 pub struct AuditUser {
     /// `system:serviceaccount:<namespace>:<name>` for a Pod.
     pub username: String,
 }
 
-/// What a request was about.
+/// The object that a request refers to.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct AuditObject {
@@ -66,7 +65,7 @@ pub struct AuditObject {
     pub api_group: String,
 }
 
-/// On what condition something was to be deleted.
+/// The options of a delete request.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub struct AuditDeletion {
@@ -74,7 +73,7 @@ pub struct AuditDeletion {
     pub preconditions: AuditPreconditions,
 }
 
-/// What had to be so.
+/// The preconditions of a delete request.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub struct AuditPreconditions {
@@ -82,7 +81,7 @@ pub struct AuditPreconditions {
     pub uid: Option<String>,
 }
 
-/// How a request ended.
+/// The response status.
 #[derive(Debug, Clone, Deserialize)]
 pub struct AuditStatus {
     /// HTTP status.
@@ -91,12 +90,12 @@ pub struct AuditStatus {
 }
 
 impl AuditEvent {
-    /// Whether it asked for a change.
+    /// Whether the request uses a mutating verb.
     pub fn is_write(&self) -> bool {
         ["create", "update", "patch", "delete", "deletecollection"].contains(&self.verb.as_str())
     }
 
-    /// Whether it was done as asked.
+    /// Whether the response status is 2xx.
     pub fn is_done(&self) -> bool {
         let code = self.response_status.as_ref().map(|status| status.code);
         code.is_some_and(|code| (200..300).contains(&code))
@@ -108,25 +107,24 @@ impl AuditLog {
         Self { path }
     }
 
-    /// The file.
+    /// The path of the log file.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Where the log ends now; give it to `since` later.
+    /// The current end offset, for a later call to `events_since`.
     pub fn position(&self) -> Result<u64, ClusterError> {
         let file = std::fs::metadata(&self.path);
         Ok(file
             .map_err(|source| HostError::File {
-                doing: "measure",
+                doing: "stat",
                 path: self.path.clone(),
                 source,
             })?
             .len())
     }
 
-    /// All that was logged after a position. A line that is still being
-    /// written is left for the next call.
+    /// The events after `position`. Skips an incomplete last line.
     pub fn since(&self, position: u64) -> Result<Vec<AuditEvent>, ClusterError> {
         let failed = |source| HostError::File {
             doing: "read",

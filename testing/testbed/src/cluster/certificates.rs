@@ -1,5 +1,4 @@
-//! The cluster's certificate authority, made anew by each `up`, and a
-//! kubeconfig for every user. Keys never leave the state folder.
+//! Generates the CA, certificates and kubeconfigs in the state directory for each new cluster.
 
 use std::fs::Permissions;
 use std::net::Ipv4Addr;
@@ -26,14 +25,13 @@ pub(super) const PROVISIONER: &str = "volume-provisioner";
 pub(super) const DNS: &str = "coredns";
 pub(super) const SERVICE_ACCOUNTS: &str = "service-accounts";
 
-/// Everybody who may do everything. The controllers are among them: with an
-/// account per controller the first Pod would have to wait some seconds.
+/// The superuser group. It includes the controller manager, because per-controller service accounts
+/// would delay the first Pod by several seconds.
 const MASTERS: &str = "system:masters";
 
 type Authority = Issuer<'static, KeyPair>;
 
-/// Whom a certificate is for. Each has a name of its own, because the audit
-/// log tells writers apart by it.
+/// A certificate subject. Names are unique so that the audit log can distinguish clients.
 struct Subject<'a> {
     file: &'a str,
     name: &'a str,
@@ -42,12 +40,12 @@ struct Subject<'a> {
     names: &'a [&'a str],
 }
 
-/// Makes all certificates and kubeconfigs.
+/// Generates all certificates and kubeconfigs.
 pub(super) fn make(layout: &Layout, nodes: &[NodeNumber]) -> Result<(), ClusterError> {
     create_folder(&layout.certificates())?;
     std::fs::set_permissions(layout.certificates(), Permissions::from_mode(0o700)).map_err(
         |source| HostError::File {
-            doing: "protect",
+            doing: "set permissions on",
             path: layout.certificates(),
             source,
         },

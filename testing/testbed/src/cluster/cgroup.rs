@@ -105,14 +105,13 @@ fn mounted(kind: &str) -> Result<Vec<PathBuf>, ClusterError> {
         .collect())
 }
 
-/// The group of processes that are not Pods: the node's own, or a host's.
+/// The cgroup for a node's or host's processes that run outside Pods.
 pub(super) fn own_group(name: &str) -> String {
     format!("{name}/own")
 }
 
-/// Makes the groups of a node in every hierarchy: the kubelet wants to find
-/// its root there. Those of a crash go first: a machine that boots has none,
-/// and the kubelet would try for seconds to make sense of each.
+/// Creates a node's cgroups in every hierarchy, as the kubelet requires. First removes those left
+/// by a crash, on each of which the kubelet would spend seconds.
 pub(super) fn make_for_node(name: &str) -> Result<(), ClusterError> {
     for group in ours()?.iter().filter(|group| group.ends_with(name)) {
         remove(group)?;
@@ -136,12 +135,12 @@ pub(super) fn make_for_node(name: &str) -> Result<(), ClusterError> {
     Ok(())
 }
 
-/// Makes the group of a host that has no Pods; one hierarchy is enough.
+/// Creates the cgroup of a host without Pods, in the freezer hierarchy only.
 pub(super) fn make_for_host(name: &str) -> Result<(), ClusterError> {
     Ok(create_folder(&freezer().join(own_group(name)))?)
 }
 
-/// The files through which a process joins its group.
+/// The `cgroup.procs` files that a process writes to join the host's cgroups.
 pub(super) fn joins(name: &str) -> Result<Vec<PathBuf>, ClusterError> {
     let groups = hierarchies()?
         .into_iter()
@@ -149,9 +148,8 @@ pub(super) fn joins(name: &str) -> Result<Vec<PathBuf>, ClusterError> {
     Ok(groups.filter(|file| file.exists()).collect())
 }
 
-/// While it lives, this program and what it starts belong to a group: if it is
-/// killed, whoever cleans up finds what it had running, which an orphaned
-/// child that has not yet asked to die with its parent would escape.
+/// Keeps this process and its children in a cgroup until dropped. If the process is killed,
+/// teardown can find even children that have not set a parent-death signal yet.
 #[derive(Debug)]
 pub(super) struct Membership {
     before: PathBuf,
@@ -210,7 +208,7 @@ fn children(group: &Path) -> Vec<PathBuf> {
         .collect()
 }
 
-/// Stops every process of a node where it stands.
+/// Suspends every process of a node.
 pub(super) fn freeze(name: &str) -> Result<(), ClusterError> {
     let group = freezer().join(name);
     let (control, value, status, frozen) = match Version::detect() {
@@ -230,7 +228,7 @@ pub(super) fn freeze(name: &str) -> Result<(), ClusterError> {
     Ok(())
 }
 
-/// Lets them go on.
+/// Resumes the processes of a frozen node.
 pub(super) fn thaw(name: &str) -> Result<(), ClusterError> {
     let (control, value) = match Version::detect() {
         Version::V1 => ("freezer.state", "THAWED"),
@@ -239,8 +237,8 @@ pub(super) fn thaw(name: &str) -> Result<(), ClusterError> {
     Ok(set(&freezer().join(name).join(control), value)?)
 }
 
-/// Kills everything in the group at one moment: frozen processes can neither
-/// fork nor act on the death of another.
+/// Kills all processes in the cgroup. Freezes them first, so that none can fork or react to
+/// another's exit.
 pub(super) fn kill_all(name: &str) -> Result<(), ClusterError> {
     if !freezer().join(name).exists() {
         return Ok(());
@@ -271,8 +269,8 @@ fn is_populated(name: &str) -> Result<bool, ClusterError> {
     })
 }
 
-/// Our groups, whatever made them: runc makes some in the v2 hierarchy that
-/// is mounted beside the others, without being asked.
+/// The cluster's top-level cgroups, including those that runc creates in the v2 hierarchy of a
+/// hybrid system.
 pub(super) fn ours() -> Result<Vec<PathBuf>, ClusterError> {
     let mut mounted_all = mounted("cgroup")?;
     mounted_all.extend(mounted("cgroup2")?);
@@ -287,7 +285,7 @@ pub(super) fn ours() -> Result<Vec<PathBuf>, ClusterError> {
         .collect())
 }
 
-/// Removes a group with all below it; it must have no processes.
+/// Removes a cgroup recursively. It must contain no processes.
 pub(super) fn remove(group: &Path) -> Result<(), ClusterError> {
     for child in children(group) {
         remove(&child)?;

@@ -1,6 +1,7 @@
-//! One cluster per machine, one command per cluster. A claim must never be
-//! stolen while the folder that it names still exists. It also holds what has to
-//! be put back on the machine: the state folder may be deleted under a cluster.
+//! Allows one cluster per machine and one command per cluster at a time.
+//!
+//! The owner file is valid while the state directory it names exists. It also stores the host state
+//! to restore, because that directory may be deleted while the cluster runs.
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::Write;
@@ -15,11 +16,10 @@ use super::ClusterError;
 use super::host_changes::Before;
 use super::layout::{CLAIM, Layout};
 
-/// A child that a killed command was just starting shares its lock until it
-/// becomes another program.
+/// A forked child of a killed command keeps the lock until it calls exec.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// Held while a command changes the cluster; the kernel drops it with the process.
+/// Held while a command changes the cluster. Released when the process exits.
 #[derive(Debug)]
 pub(super) struct Exclusive {
     _lock: File,
@@ -56,13 +56,13 @@ impl Exclusive {
     }
 }
 
-/// Whose cluster runs on this machine.
+/// The owner of the cluster on this machine.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Owner {
     Nobody,
     Ours,
     Other(PathBuf),
-    /// Its folder was deleted under it: anybody may clean up after it.
+    /// The state directory was deleted, so any checkout may clean up.
     Abandoned,
 }
 
@@ -87,12 +87,12 @@ pub(super) fn owner(layout: &Layout) -> Owner {
     }
 }
 
-/// What the claim says about the machine before it was changed.
+/// The host state that was saved before the cluster started.
 pub(super) fn before() -> Option<Before> {
     read_claim().map(|claim| claim.before)
 }
 
-/// Refuses if the machine runs somebody else's cluster.
+/// Fails if another checkout's cluster is running.
 pub(super) fn refuse_other(layout: &Layout) -> Result<(), ClusterError> {
     match owner(layout) {
         Owner::Nobody | Owner::Ours | Owner::Abandoned => Ok(()),
@@ -100,8 +100,7 @@ pub(super) fn refuse_other(layout: &Layout) -> Result<(), ClusterError> {
     }
 }
 
-/// Written before anything is changed, so that whatever is found later has an
-/// owner and can be put back.
+/// Creates the owner file. Call before changing the host, so that changes can be reverted.
 pub(super) fn claim(layout: &Layout, before: Before) -> Result<(), ClusterError> {
     let folder = layout.state.clone();
     let text = serde_json::to_string_pretty(&Claim { folder, before })?;

@@ -1,5 +1,5 @@
-//! The client host: programs that run here reach Services and Pods, and go on
-//! doing so while nodes crash. It is not a node; no Pod ever runs on it.
+//! The client host: a network namespace that reaches Services and Pods. It is not a node, so node
+//! faults do not affect it.
 
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use super::layout::{CLIENT_ADDRESS, CLIENT_NAMESPACE, Layout, NodeNumber};
 use super::node;
 use super::process::{self, Lives, Network, Start};
 
-/// Starts its kube-proxy.
+/// Starts kube-proxy on the client host.
 pub(super) fn start(
     layout: &Layout,
     localkube: &Path,

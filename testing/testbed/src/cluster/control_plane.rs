@@ -1,6 +1,5 @@
-//! The control plane: processes in one namespace, each of which can be killed
-//! and started again by itself. They are always stopped with SIGKILL; the API
-//! server takes half a minute to end in peace.
+//! Starts the control plane processes in one network namespace. Each can be restarted separately.
+//! They are stopped with SIGKILL, because a graceful API server shutdown takes 30 s.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -17,28 +16,25 @@ use super::layout::{
 use super::process::{self, Lives, Network, Start};
 
 const ETCD: &str = "http://127.0.0.1:2379";
-/// Also the name of the process's record.
+/// Also the name of the process record, like the two constants below.
 pub(super) const API_SERVER_PROCESS: &str = API_SERVER;
-/// As well.
 pub(super) const ETCD_PROCESS: &str = "etcd";
-/// As well.
 pub(super) const DNS_PROCESS: &str = "coredns";
 
-/// A node is called NotReady after this. Shorter, and a restart of the API
-/// server on a loaded machine would already look like the loss of all nodes.
+/// Time until a node becomes NotReady. With less, an API server restart on a loaded machine would
+/// mark all nodes NotReady.
 const NODE_GRACE_SECONDS: u8 = 20;
 /// Pods of a node that is NotReady are evicted after this.
 const TOLERATION_SECONDS: u8 = 30;
 
-/// Who did what, without bodies: enough to count writes, small enough to keep. Of
-/// a deletion also on what condition: with whose uid.
+/// Logs metadata only, except for deletions, whose UID precondition tests check.
 const AUDIT_POLICY: &str = "apiVersion: audit.k8s.io/v1
 kind: Policy
 omitStages: [RequestReceived]
 rules: [{level: Request, verbs: [delete, deletecollection]}, {level: Metadata}]
 ";
 
-/// The way into the cluster must work before anything can be waited for.
+/// Starts etcd, the API server and the port forwarder that makes it reachable.
 pub(super) fn start_first(layout: &Layout, localkube: &Path) -> Result<(), ClusterError> {
     write(&layout.config("audit-policy.yaml"), AUDIT_POLICY)?;
     start_etcd(layout, localkube)?;
@@ -55,7 +51,7 @@ pub(super) fn start_first(layout: &Layout, localkube: &Path) -> Result<(), Clust
     start_in(layout, localkube, "forward", forward, how)
 }
 
-/// These end when the API server does not answer, so they come after it.
+/// Starts the components that exit if the API server is not ready.
 pub(super) fn start_rest(layout: &Layout, localkube: &Path) -> Result<(), ClusterError> {
     write(&layout.config("Corefile"), corefile(layout))?;
     let again = (Network::OfItsHost, Lives::Again);
@@ -213,7 +209,7 @@ fn provisioner(layout: &Layout) -> Vec<OsString> {
     ]
 }
 
-/// Short times to live: after a failover a name must not point to the past.
+/// The CoreDNS configuration. Short TTLs avoid stale records after a failover.
 fn corefile(layout: &Layout) -> String {
     format!(
         ".:53 {{

@@ -1,5 +1,4 @@
-//! What can go wrong with the cluster. The messages are read by people who did
-//! not build it, so each says what to do next where that is known.
+//! Errors of the local cluster.
 
 use std::path::PathBuf;
 
@@ -7,10 +6,10 @@ use crate::host::HostError;
 use crate::image::ImageError;
 use crate::workload::WorkloadError;
 
-/// The cluster could not be made, used, broken or removed.
+/// An operation on the local cluster failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ClusterError {
-    /// The machine did not do its part.
+    /// A host operation failed.
     #[error(transparent)]
     Host(#[from] HostError),
     /// A program of the tests is not there.
@@ -68,7 +67,7 @@ pub enum ClusterError {
         folder: PathBuf,
     },
     /// Another command is working on the same cluster.
-    #[error("another `cargo xtask cluster` command is at work in {folder}")]
+    #[error("another `cargo xtask cluster` command is running in {folder}")]
     Busy {
         /// The state folder.
         folder: PathBuf,
@@ -78,7 +77,8 @@ pub enum ClusterError {
     NotUp,
     /// `up` was interrupted or something died.
     #[error(
-        "the local cluster is damaged ({what}); `cargo xtask cluster up --fresh` makes a new one"
+        "the local cluster is broken ({what}); recreate it with `cargo xtask cluster up \
+         --fresh`"
     )]
     Damaged {
         /// What is missing.
@@ -99,7 +99,7 @@ pub enum ClusterError {
         most: u8,
     },
     /// No node has this name.
-    #[error("there is no node {name}; there are {names}")]
+    #[error("node {name} does not exist; available nodes: {names}")]
     UnknownNode {
         /// What was asked for.
         name: String,
@@ -107,40 +107,40 @@ pub enum ClusterError {
         names: String,
     },
     /// The node is not running, so it cannot be broken further.
-    #[error("node {node} is down; `cargo xtask cluster node {node} start` starts it")]
+    #[error("node {node} is down; start it with `cargo xtask cluster node {node} start`")]
     NodeDown {
         /// The node.
         node: String,
     },
     /// The node runs already.
-    #[error("node {node} is running already")]
+    #[error("node {node} is already running")]
     NodeRunning {
         /// The node.
         node: String,
     },
     /// There is no such process.
-    #[error("{what} does not run")]
+    #[error("{what} is not running")]
     NotRunning {
         /// Which.
         what: String,
     },
     /// Certificates could not be made.
-    #[error("could not make the certificate of {subject}")]
+    #[error("failed to generate the certificate for {subject}")]
     Certificate {
         /// Whose.
         subject: String,
-        /// Why.
+        /// The underlying error.
         source: rcgen::Error,
     },
     /// A manifest of the cluster's own does not parse: a fault of this project.
-    #[error("a built-in manifest is wrong")]
+    #[error("a built-in manifest is invalid")]
     Manifest(#[from] serde_yaml_ng::Error),
     /// The API server could not be reached or refused.
-    #[error("the API server: {doing}")]
+    #[error("API request failed: {doing}")]
     Api {
-        /// What was being done.
+        /// The operation that failed.
         doing: &'static str,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: Box<kube::Error>,
     },
@@ -149,24 +149,24 @@ pub enum ClusterError {
     Kubeconfig {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: kube::config::KubeconfigError,
     },
     /// Something took longer than it ever should.
-    #[error("waited {seconds} s for {what}; see the logs in {logs}")]
+    #[error("timed out after {seconds} s waiting for {what}; see the logs in {logs}")]
     Timeout {
         /// What was waited for.
         what: String,
-        /// How long.
+        /// The timeout.
         seconds: u64,
         /// Where the reason may be found.
         logs: PathBuf,
     },
     /// A line of the audit log is not what the API server writes.
-    #[error("a line of the audit log does not parse")]
+    #[error("invalid JSON in the audit log or a cluster state file")]
     Audit(#[from] serde_json::Error),
     /// Something survived its removal.
-    #[error("could not remove {what}")]
+    #[error("failed to remove {what}")]
     Stuck {
         /// What.
         what: String,

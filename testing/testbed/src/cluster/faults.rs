@@ -1,7 +1,5 @@
-//! Breaking the cluster on purpose, and undoing it. Every fault has its undo,
-//! and an undo may be repeated: crash, power loss → start; freeze → thaw;
-//! partition → heal; latency → no latency; cut → mend; API server and etcd kill →
-//! start (in handle.rs).
+//! Injects and reverts node and network faults: crash, power loss, freeze, partition, latency and
+//! link cuts. Control plane faults are in `handle`.
 
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
@@ -24,7 +22,7 @@ pub struct Cut {
 }
 
 impl Cut {
-    /// Neither hears the other.
+    /// The cuts for both directions between two addresses.
     pub fn between(one: Ipv4Addr, other: Ipv4Addr) -> [Self; 2] {
         [(one, other), (other, one)].map(|(from, to)| Self { from, to })
     }
@@ -45,12 +43,12 @@ impl Node {
         }
     }
 
-    /// Its name in Kubernetes and on this machine.
+    /// The name of the Node, its cgroup and its network namespace.
     pub fn name(&self) -> String {
         self.number.name()
     }
 
-    /// Its address in the cluster.
+    /// The node's IP address.
     pub fn address(&self) -> Ipv4Addr {
         self.number.address()
     }
@@ -60,12 +58,12 @@ impl Node {
         self.cluster.layout.node(self.number).join("pod-logs")
     }
 
-    /// Whether it has not crashed; a frozen node runs.
+    /// Whether the node is up. A frozen node counts as running.
     pub fn is_running(&self) -> bool {
         process::init_of(&self.name()).is_some()
     }
 
-    /// A command line to be continued with a program to run on the node.
+    /// A command prefix that runs a program in the node's namespaces.
     pub fn enter(&self) -> Result<Command, ClusterError> {
         let init = process::init_of(&self.name())
             .ok_or_else(|| ClusterError::NodeDown { node: self.name() })?;
@@ -77,14 +75,13 @@ impl Node {
         Ok(command)
     }
 
-    /// Everything on the node dies at one moment, and nobody hears of it: no
-    /// connection is closed. What was written to a volume stays.
+    /// Kills all processes on the node without closing their connections. Volume data is kept.
     pub fn crash(&self) -> Result<(), ClusterError> {
         self.unplug()?;
         cgroup::kill_all(&self.name())
     }
 
-    /// A crash that also loses what was not synced to a volume.
+    /// Crashes the node and discards volume writes that were not synced.
     pub fn power_loss(&self) -> Result<(), ClusterError> {
         let volumes = self.volumes()?;
         self.unplug()?;
@@ -112,27 +109,27 @@ impl Node {
         node::boot(&self.cluster.layout, self.number, &self.cluster.localkube)
     }
 
-    /// Every process of the node stops; connections stay open and silent.
+    /// Suspends all processes on the node. Connections stay open.
     pub fn freeze(&self) -> Result<(), ClusterError> {
         cgroup::freeze(&self.name())
     }
 
-    /// They go on as if nothing had been.
+    /// Resumes a frozen node.
     pub fn thaw(&self) -> Result<(), ClusterError> {
         cgroup::thaw(&self.name())
     }
 
-    /// The node runs but reaches nobody, and nobody reaches it.
+    /// Drops all traffic to and from the node.
     pub fn partition(&self) -> Result<(), ClusterError> {
         change_set(SWITCH, Change::Add, "isolated", &self.name())
     }
 
-    /// It is reachable again.
+    /// Ends a partition.
     pub fn heal(&self) -> Result<(), ClusterError> {
         change_set(SWITCH, Change::Remove, "isolated", &self.name())
     }
 
-    /// What others send to its Pods arrives 100 ms later.
+    /// Delays incoming traffic to the node's Pods by 100 ms.
     pub fn add_latency(&self) -> Result<(), ClusterError> {
         match self.is_running() {
             true => latency::add(&self.cluster.layout, self.number),
@@ -140,17 +137,17 @@ impl Node {
         }
     }
 
-    /// It arrives as ever.
+    /// Removes the delay.
     pub fn remove_latency(&self) -> Result<(), ClusterError> {
         latency::remove(&self.cluster.layout, self.number)
     }
 
-    /// Waits until the API server calls it Ready.
+    /// Waits until the node's Ready condition is True.
     pub fn wait_ready(&self) -> Result<(), ClusterError> {
         self.wait_for("True")
     }
 
-    /// Waits until the API server has noticed that it is silent.
+    /// Waits until the node's Ready condition is Unknown.
     pub fn wait_lost(&self) -> Result<(), ClusterError> {
         self.wait_for("Unknown")
     }
@@ -163,8 +160,7 @@ impl Node {
         })
     }
 
-    /// Mounted volumes, each once: by the path where the kubelet mounted it
-    /// first. (It shows up below our own folder as well, and in each Pod.)
+    /// The global mount path of each mounted volume, without its bind mounts.
     fn volumes(&self) -> Result<Vec<String>, ClusterError> {
         let mounts = run(self
             .enter()?
@@ -176,7 +172,7 @@ impl Node {
             .collect())
     }
 
-    /// A dead machine sends no RST: its cable goes before its processes.
+    /// Disconnects the node, so that killing its processes sends no RST.
     fn unplug(&self) -> Result<(), ClusterError> {
         self.cable("down")
     }
@@ -192,12 +188,12 @@ impl Node {
 }
 
 impl Cluster {
-    /// Breaks one direction of a link; undone by `mend`.
+    /// Drops packets in one direction until `restore_link` is called.
     pub fn cut(&self, cut: Cut) -> Result<(), ClusterError> {
         self.change_cut(Change::Add, cut)
     }
 
-    /// Undoes `cut`.
+    /// Reverts `cut_link`. Idempotent.
     pub fn mend(&self, cut: Cut) -> Result<(), ClusterError> {
         self.change_cut(Change::Remove, cut)
     }

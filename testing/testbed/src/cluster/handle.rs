@@ -1,5 +1,4 @@
-//! The handle to a running cluster, for the command line, tests and the demo.
-//! It holds no state of its own: two handles to one cluster are the same.
+//! A stateless handle to the running local cluster.
 
 use std::ffi::OsStr;
 use std::net::SocketAddr;
@@ -26,8 +25,8 @@ pub struct Cluster {
     pub(super) localkube: PathBuf,
 }
 
-/// Where a stand-in for the API server runs, and whose name it speaks in: the
-/// certificate is the API server's own, so clients trust it as they trust that.
+/// Settings for a proxy in front of the API server. It uses the API server's certificate, so
+/// clients already trust it.
 #[derive(Debug, Clone)]
 pub struct StandIn {
     /// The network namespace, which every node and Pod reaches.
@@ -56,7 +55,7 @@ impl Cluster {
         })
     }
 
-    /// For an administrator on this machine.
+    /// The path of the admin kubeconfig.
     pub fn kubeconfig(&self) -> PathBuf {
         self.layout.kubeconfig()
     }
@@ -94,14 +93,14 @@ impl Cluster {
         ready::block_on(async { ready::list(&ready::client(&self.layout).await?).await })
     }
 
-    /// kubectl, ready to be given arguments.
+    /// A kubectl command for this cluster.
     pub fn kubectl_command(&self) -> Command {
         let mut command = Command::new(&self.localkube);
         command.arg("kubectl").env("KUBECONFIG", self.kubeconfig());
         command
     }
 
-    /// Runs kubectl to its end and returns what it printed.
+    /// Runs kubectl and returns its standard output.
     pub fn kubectl<S: AsRef<OsStr>>(
         &self,
         arguments: impl IntoIterator<Item = S>,
@@ -109,7 +108,7 @@ impl Cluster {
         Ok(run(self.kubectl_command().args(arguments))?)
     }
 
-    /// The same, with a text on its standard input.
+    /// Runs kubectl with `text` on standard input.
     pub fn kubectl_fed<S: AsRef<OsStr>>(
         &self,
         arguments: impl IntoIterator<Item = S>,
@@ -123,15 +122,15 @@ impl Cluster {
         self.kubectl_fed(["apply", "-f", "-"], manifest)
     }
 
-    /// What kstatus, the library by which GitOps tools and Helm judge objects,
-    /// makes of an object, in JSON.
+    /// Evaluates an object with kstatus, the readiness library of Helm and GitOps tools. Returns
+    /// JSON.
     pub fn kstatus(&self, object: &str) -> Result<String, ClusterError> {
         let mut command = Command::new(&self.localkube);
         Ok(feed(command.arg("kstatus"), object)?)
     }
 
-    /// A command line to be continued with a program of this machine: it will
-    /// reach Services and Pods, and nothing else, from a host that never crashes.
+    /// A command prefix that runs a local program on the client host, where it can reach Services
+    /// and Pods.
     pub fn on_client_host(&self) -> Command {
         let mut command = Command::new("nsenter");
         command.arg(format!("--net={}", self.client_namespace().display()));
@@ -143,7 +142,7 @@ impl Cluster {
         Path::new("/run/netns").join(CLIENT_NAMESPACE)
     }
 
-    /// What was asked of the API server since the cluster came up.
+    /// The API server's audit log.
     pub fn audit_log(&self) -> AuditLog {
         AuditLog::at(self.layout.audit_log())
     }
@@ -153,7 +152,7 @@ impl Cluster {
         self.layout.logs()
     }
 
-    /// What a program needs that stands in for the API server, beside it.
+    /// The settings for a proxy in the control plane's network namespace.
     pub fn stand_in(&self) -> StandIn {
         StandIn {
             namespace: Path::new("/run/netns").join(CONTROL_PLANE),
@@ -170,7 +169,7 @@ impl Cluster {
         process::kill_recorded(&self.layout, control_plane::API_SERVER_PROCESS)
     }
 
-    /// Starts the API server if it does not run, and waits until it answers.
+    /// Starts the API server if needed and waits until it is ready.
     pub fn api_server_start(&self) -> Result<(), ClusterError> {
         if !process::is_running(&self.layout, control_plane::API_SERVER_PROCESS) {
             control_plane::start_api_server(&self.layout, &self.localkube)?;
@@ -178,12 +177,12 @@ impl Cluster {
         self.wait_for_api_server()
     }
 
-    /// Kills etcd, under an API server that runs on; undone by `etcd_start`.
+    /// Kills etcd and leaves the API server running; undone by `etcd_start`.
     pub fn etcd_kill(&self) -> Result<(), ClusterError> {
         process::kill_recorded(&self.layout, control_plane::ETCD_PROCESS)
     }
 
-    /// Starts etcd if it does not run, and waits until the API server answers.
+    /// Starts etcd if needed and waits until the API server is ready.
     pub fn etcd_start(&self) -> Result<(), ClusterError> {
         if !process::is_running(&self.layout, control_plane::ETCD_PROCESS) {
             control_plane::start_etcd(&self.layout, &self.localkube)?;
@@ -198,23 +197,22 @@ impl Cluster {
         })
     }
 
-    /// Kubernetes' own controllers stand still, the one that writes where Services lead
-    /// among them; undone by `controllers_thaw`.
+    /// Suspends kube-controller-manager, including the EndpointSlice controller.
     pub fn controllers_freeze(&self) -> Result<(), ClusterError> {
         process::signal_recorded(&self.layout, CONTROLLERS, Signal::SIGSTOP)
     }
 
-    /// They go on.
+    /// Resumes kube-controller-manager.
     pub fn controllers_thaw(&self) -> Result<(), ClusterError> {
         process::signal_recorded(&self.layout, CONTROLLERS, Signal::SIGCONT)
     }
 
-    /// Kills the name server; undone by `dns_start`.
+    /// Kills CoreDNS; undone by `dns_start`.
     pub fn dns_kill(&self) -> Result<(), ClusterError> {
         process::kill_recorded(&self.layout, control_plane::DNS_PROCESS)
     }
 
-    /// Starts the name server if it does not run.
+    /// Starts CoreDNS if it is not running.
     pub fn dns_start(&self) -> Result<(), ClusterError> {
         match process::is_running(&self.layout, control_plane::DNS_PROCESS) {
             true => Ok(()),
@@ -226,13 +224,12 @@ impl Cluster {
         self.layout.images()
     }
 
-    /// Loads an archive into every node that runs; one that is down keeps what
-    /// it had.
+    /// Imports an image archive on every running node.
     pub(crate) fn import_image(&self, archive: &Path) -> Result<(), ClusterError> {
         self.ctr_images(&["import".as_ref(), archive.as_os_str()])
     }
 
-    /// Gives an image one name more in every node that runs.
+    /// Tags an image on every running node.
     pub fn tag_image(&self, image: &str, tag: &str) -> Result<(), ClusterError> {
         self.ctr_images(&[
             "tag".as_ref(),

@@ -1,7 +1,5 @@
-//! What the cluster cannot help changing on the machine, written down before
-//! it is changed and put back at the end: kernel settings that the kubelet
-//! writes, controllers of the cgroup v2 root, and empty folders that are mount
-//! points inside the nodes.
+//! Saves and restores the host state that the cluster changes: sysctls written by the kubelet, root
+//! cgroup v2 controllers, and directories used as mount points.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -36,7 +34,7 @@ pub(super) const MOUNT_POINTS: [&str; 6] = [
     "/var/log/containers",
 ];
 
-/// The machine before a cluster changes it.
+/// The host state before the cluster started.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Before {
     kernel_settings: BTreeMap<String, String>,
@@ -46,7 +44,7 @@ pub(super) struct Before {
     disabled_controllers: BTreeSet<String>,
 }
 
-/// Looks; changes nothing.
+/// Reads the current host state.
 pub(super) fn look() -> Result<Before, ClusterError> {
     let settings = KERNEL_SETTINGS
         .iter()
@@ -60,7 +58,7 @@ pub(super) fn look() -> Result<Before, ClusterError> {
     })
 }
 
-/// Makes the mount points that are missing.
+/// Creates missing mount points.
 pub(super) fn make_mount_points() -> Result<(), ClusterError> {
     for folder in MOUNT_POINTS {
         create_folder(Path::new(folder))?;
@@ -68,7 +66,7 @@ pub(super) fn make_mount_points() -> Result<(), ClusterError> {
     Ok(())
 }
 
-/// Makes the machine what it was.
+/// Restores the saved host state.
 pub(super) fn restore(before: Before) -> Result<(), ClusterError> {
     let Before {
         kernel_settings,

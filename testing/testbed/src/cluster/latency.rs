@@ -1,6 +1,5 @@
-//! Latency: what is sent to the Pods of a node waits in a queue, and a program lets each
-//! packet go when its time has come. Small kernels have no netem, and this needs none.
-//! It drops nothing by itself, and a queue that nobody reads holds nothing up.
+//! Delays packets to a node's Pods with NFQUEUE, because minimal kernels lack netem. Packets bypass
+//! the queue when no process reads it.
 
 use std::collections::VecDeque;
 use std::ffi::OsString;
@@ -18,14 +17,14 @@ use super::layout::{Layout, NodeNumber};
 use super::network::in_namespace;
 use super::process::{self, Lives, Network, Start};
 
-/// From one continent to another.
+/// Typical of an intercontinental link.
 const LATENCY: Duration = Duration::from_millis(100);
 const QUEUE: u16 = 7;
-/// More than a node's Pods are sent while they wait.
+/// The queue length; more than a node receives during one delay.
 const PACKETS_MAX: u32 = 65_536;
-/// How exact it is.
+/// Determines the accuracy of the delay.
 const LOOK_EVERY: Duration = Duration::from_millis(1);
-/// nftables would do without iptables, if the kernel had its word for a queue.
+/// Uses iptables, because the kernel may lack the nftables queue expression.
 const RULE: [&str; 9] = [
     "FORWARD",
     "--in-interface",
@@ -39,7 +38,7 @@ const RULE: [&str; 9] = [
     "--wait",
 ];
 
-/// What arrives at a node for its Pods takes longer from now on.
+/// Starts delaying packets to the node's Pods.
 pub(super) fn add(layout: &Layout, node: NodeNumber) -> Result<(), ClusterError> {
     remove(layout, node)?;
     let host = node.name();
@@ -56,7 +55,7 @@ pub(super) fn add(layout: &Layout, node: NodeNumber) -> Result<(), ClusterError>
     Ok(())
 }
 
-/// Undoes it; where there is none, nothing happens.
+/// Removes the delay. Idempotent.
 pub(super) fn remove(layout: &Layout, node: NodeNumber) -> Result<(), ClusterError> {
     while succeed(&mut rule(&node.name(), "--delete")) {}
     process::kill_recorded(layout, &record(node))
@@ -73,7 +72,7 @@ fn rule(host: &str, verb: &str) -> Command {
     command
 }
 
-/// Holds back what comes into the queue of this network; runs until it is killed.
+/// Delays the queued packets of this network namespace. Runs until killed.
 pub fn hold_back() -> io::Result<()> {
     let mut queue = Queue::open()?;
     queue.bind(QUEUE)?;

@@ -1,5 +1,4 @@
-//! Names, addresses and files of the cluster, in one place: nothing else spells
-//! out a path or an IP address.
+//! Names, addresses and file paths of the local cluster.
 
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
@@ -16,11 +15,11 @@ pub const CLIENT_NAMESPACE: &str = "kz-client";
 /// Addresses .11 and up are the nodes'; more than this makes no sense on one machine.
 pub const NODES_MAX: u8 = 9;
 
-/// Every network namespace, cgroup and link of ours begins with this.
+/// The prefix of the cluster's network namespaces, cgroups and links.
 pub(super) const PREFIX: &str = "kz-";
 pub(super) const SWITCH: &str = "kz-sw";
 pub(super) const CONTROL_PLANE: &str = "kz-cp";
-/// The group of what brings a cluster up, while it does.
+/// The cgroup of a running `cluster up` command.
 pub(super) const BRINGING_UP: &str = "kz-up";
 pub(super) const CLIENT_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 10, 0, 9);
 pub(super) const CONTROL_PLANE_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 10, 0, 10);
@@ -32,10 +31,9 @@ pub(super) const DNS_SERVICE_ADDRESS: &str = "10.96.0.10";
 pub(super) const API_ON_HOST: &str = "127.0.0.1:26443";
 /// The API server inside the cluster's network.
 pub(super) const API_PORT: u16 = 6443;
-/// What stands in for it, while something does.
+/// The port of the stale API proxy.
 pub(super) const API_STAND_IN_PORT: u16 = 6444;
-/// Says on the machine whose cluster is running; gone after a reboot, as the
-/// cluster is.
+/// Records which checkout owns the cluster. Like the cluster, it does not survive a reboot.
 pub(super) const CLAIM: &str = "/run/katazuke-local-cluster";
 
 /// One node's number, from which its names and addresses follow.
@@ -123,12 +121,12 @@ impl Layout {
         self.state.join("config").join(name)
     }
 
-    /// For people and tests on the host.
+    /// The admin kubeconfig for use on the host.
     pub(super) fn kubeconfig(&self) -> PathBuf {
         self.state.join("kubeconfig")
     }
 
-    /// For a program of the cluster itself.
+    /// The kubeconfig of a cluster component.
     pub(super) fn kubeconfig_of(&self, user: &str) -> PathBuf {
         self.config(&format!("{user}.kubeconfig"))
     }

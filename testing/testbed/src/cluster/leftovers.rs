@@ -1,5 +1,4 @@
-//! What there is on the machine that a cluster could leave behind. It only
-//! looks. A test takes a snapshot before and after; the two must be equal.
+//! Lists host resources that a cluster could leak. Tests compare snapshots from before and after.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -10,7 +9,7 @@ use crate::host::{read, run};
 use super::layout::{API_ON_HOST, CLAIM, Layout};
 use super::{ClusterError, cgroup, cgroup_v2, host_changes, process};
 
-/// Counters and the like: they change by themselves.
+/// Sysctls that change independently of the cluster, such as counters.
 const VOLATILE_SETTINGS: [&str; 12] = [
     "kernel/random/",
     "kernel/ns_last_pid",
@@ -27,16 +26,16 @@ const VOLATILE_SETTINGS: [&str; 12] = [
     "net/netfilter/nf_conntrack_count",
 ];
 
-/// One line per thing.
+/// The host's resources, one line each.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Snapshot {
     lines: BTreeSet<String>,
 }
 
-/// What is there of a cluster now: empty when none is up.
+/// Descriptions of the cluster's host resources. Empty after a complete teardown.
 pub type Leftovers = Vec<String>;
 
-/// Things that exist only because of a local cluster.
+/// Lists the host resources that belong to a local cluster.
 pub fn leftovers() -> Result<Leftovers, ClusterError> {
     let layout = Layout::of_this_checkout();
     let mut lines = BTreeSet::new();
@@ -49,7 +48,7 @@ pub fn leftovers() -> Result<Leftovers, ClusterError> {
     add(&mut lines, "process", processes(&layout));
     add(
         &mut lines,
-        "claim",
+        "owner file",
         Path::new(CLAIM).exists().then_some(CLAIM),
     );
     add(
@@ -72,7 +71,7 @@ pub fn leftovers() -> Result<Leftovers, ClusterError> {
 }
 
 impl Snapshot {
-    /// Looks at the whole machine, except for other people's processes.
+    /// Captures the host state, excluding unrelated processes.
     pub fn take() -> Result<Self, ClusterError> {
         let mut lines: BTreeSet<String> = leftovers()?.into_iter().collect();
         add(&mut lines, "mount", mounts()?);
@@ -102,7 +101,7 @@ impl Snapshot {
         Ok(Self { lines })
     }
 
-    /// Lines that came (`+`) or went (`-`) since an earlier snapshot.
+    /// Lines added (`+`) or removed (`-`) since an earlier snapshot.
     pub fn changes_since(&self, earlier: &Self) -> Vec<String> {
         let came = self
             .lines
@@ -124,7 +123,8 @@ fn add<T: std::fmt::Display>(
     lines.extend(things.into_iter().map(|thing| format!("{kind}: {thing}")));
 }
 
-/// Processes in our namespaces, and any that was started with a path of ours.
+/// Processes in the cluster's namespaces or cgroups, or with the state directory in their
+/// arguments.
 fn processes(layout: &Layout) -> Vec<String> {
     let state = layout.state.display().to_string();
     let in_groups = process::all_pids().into_iter().filter_map(|pid| {
@@ -141,7 +141,7 @@ fn processes(layout: &Layout) -> Vec<String> {
     in_groups.chain(in_namespaces).collect()
 }
 
-/// Without the fields that number mounts.
+/// The mount table, without mount IDs.
 fn mounts() -> Result<Vec<String>, ClusterError> {
     Ok(read(Path::new("/proc/self/mounts"))?
         .lines()

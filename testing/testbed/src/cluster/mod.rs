@@ -1,14 +1,10 @@
-//! A real Kubernetes with several nodes on one machine, to be broken on
-//! purpose. Its files, in order of execution:
+//! A multi-node Kubernetes cluster on one machine, with fault injection.
 //!
-//! layout (where things are) → claim (one cluster per machine) → host_changes
-//! (what to put back) → network → certificates → control_plane → node → client
-//! → addons → ready; then faults, latency and audit while it runs; teardown and
-//! leftovers at the end. process and cgroup are what they all stand on.
-//! kernel checks the prerequisites, and guest tests the cluster on cgroup v2.
+//! `up` runs the startup sequence and `teardown` reverts it. `handle`, `faults` and `audit` operate
+//! on a running cluster. `guest` tests the cluster on cgroup v2.
 //!
-//! It must never touch the host's own interfaces, routes or mounts, and never
-//! send a packet off the machine: no namespace has a default route.
+//! The host's interfaces and routes are unchanged. No network namespace has a default route, so
+//! traffic cannot leave the machine.
 
 mod addons;
 mod audit;

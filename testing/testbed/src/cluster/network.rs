@@ -1,6 +1,5 @@
-//! One switch and one cable per host, all inside namespaces: the machine itself
-//! gets no interface, no route and no rule. No namespace has a default route,
-//! so nothing can leave.
+//! The cluster network: one bridge and a veth pair per host, all inside network namespaces without
+//! a default route.
 
 use std::fmt::Write as _;
 use std::net::Ipv4Addr;
@@ -17,8 +16,7 @@ use super::process::namespaces;
 
 const BRIDGE: &str = "kz-br0";
 
-/// Frames between the two ports of a pair are dropped, and all frames of an
-/// isolated port. Elements are added and removed by the faults.
+/// Drops all frames to and from the bridge ports in the `isolated` set.
 const SWITCH_RULES: &str = "table bridge faults {
     set isolated { type ifname; }
     chain forward {
@@ -48,7 +46,7 @@ const HOST_RULES: &str = "table inet faults {
 }
 ";
 
-/// Makes the switch and the hosts.
+/// Creates the bridge and the hosts' network namespaces.
 pub(super) fn make(nodes: &[NodeNumber]) -> Result<(), ClusterError> {
     let mut hosts = vec![
         (CONTROL_PLANE.to_owned(), CONTROL_PLANE_ADDRESS),
@@ -120,8 +118,8 @@ fn inside(namespace: &str, program: &str, input: &str) -> Result<(), ClusterErro
     Ok(())
 }
 
-/// A command line that continues inside a namespace. Not `ip netns exec`,
-/// which mounts a fresh /sys and so hides the cgroups.
+/// A command prefix that enters a network namespace. `ip netns exec` would remount /sys and hide
+/// the cgroups.
 pub(super) fn in_namespace(namespace: &str) -> Command {
     let mut command = bound("nsenter");
     command.arg(format!("--net=/run/netns/{namespace}"));
@@ -154,7 +152,7 @@ pub(super) fn change_set(
     }
 }
 
-/// What to do with an element of a set.
+/// An operation on an nftables set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Change {
     Add,
@@ -170,7 +168,7 @@ impl Change {
     }
 }
 
-/// Removes our namespaces; links and rules go with them.
+/// Deletes the cluster's network namespaces with their links and rules.
 pub(super) fn remove() -> Result<(), ClusterError> {
     for namespace in namespaces() {
         run(Command::new("ip").args(["netns", "delete", &namespace]))?;

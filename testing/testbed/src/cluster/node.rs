@@ -1,6 +1,5 @@
-//! A node: network, mount and PID namespaces around containerd, the kubelet,
-//! kube-proxy and the volume service. All use their well-known paths, because
-//! each node has its own folders mounted there. A node never sees another's.
+//! A node: containerd, the kubelet, kube-proxy and the volume driver in separate network, mount and
+//! PID namespaces. Each node mounts its own directories over the standard paths.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -18,7 +17,7 @@ use super::up::Artifacts;
 const INIT: &str = include_str!("node-init.sh");
 const CONTAINERD_ROOT: &str = "containerd-root";
 
-/// Writes a new node's files: as of now it has the images and an empty disk.
+/// Writes a new node's configuration and installs its images.
 pub(super) fn prepare(
     layout: &Layout,
     node: NodeNumber,
@@ -129,9 +128,8 @@ state = '{folder}/containerd-state'
     )
 }
 
-/// Heartbeats every 5 s fit the grace of 20 s; volumes grow within seconds
-/// because Pods are looked at every 5 s instead of every minute. Images are
-/// never collected: they could not be pulled again.
+/// The kubelet configuration. Heartbeats every 5 s suit the 20 s grace period, and a 5 s Pod sync
+/// speeds up volume expansion. Image GC is off because images cannot be pulled again.
 fn kubelet(layout: &Layout, node: NodeNumber, folder: &Path) -> String {
     let (name, folder) = (node.name(), folder.display());
     let certificate = |path: std::path::PathBuf| path.display().to_string();

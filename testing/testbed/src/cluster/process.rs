@@ -1,6 +1,5 @@
-//! Starting and killing the cluster's processes. A pid is only ever killed
-//! together with the start time that was seen with it, so that a number which
-//! the kernel gave to somebody else is left alone.
+//! Starts and kills the cluster's processes. Checks the start time before signaling a PID, in case
+//! it was reused.
 
 use std::ffi::OsString;
 use std::os::unix::fs::MetadataExt;
@@ -19,22 +18,20 @@ use super::layout::{Layout, PREFIX};
 
 const NAMESPACES: &str = "/run/netns";
 
-/// Joins the groups named before `--`, then becomes the rest. The process is in
-/// its group before it can do anything, so it is found there even if the
-/// program that started it is killed at once.
+/// Joins the cgroups listed before `--`, then execs the remaining arguments. Teardown can thus find
+/// the process even if its parent is killed immediately.
 const JOIN_AND_BECOME: &str =
     r#"while [ "$1" != -- ]; do echo $$ > "$1" || exit 1; shift; done; shift; exec "$@""#;
 
-/// Starts in the background and prints the pid. The shell in between ends at
-/// once, so the process belongs to init and never becomes a zombie of ours.
+/// Starts a background process and prints its PID. It is reparented to init, which reaps it.
 const IN_BACKGROUND: &str =
     r#"log=$1; shift; setsid sh -c "$@" >> "$log" 2>&1 < /dev/null & echo $!"#;
 
-/// What to start and where.
+/// A process to start.
 pub(super) struct Start<'a> {
     /// Also the name of its record and log.
     pub(super) name: &'a str,
-    /// Its host: cgroup of that name, and network namespace unless `on_host`.
+    /// The virtual host, which names the cgroup and the network namespace.
     pub(super) host: &'a str,
     /// Whether it stays in the machine's own network namespace.
     pub(super) network: Network,
@@ -42,28 +39,27 @@ pub(super) struct Start<'a> {
     pub(super) command: Vec<OsString>,
 }
 
-/// What becomes of it when it ends.
+/// Whether to restart a process when it exits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Lives {
-    /// Nothing: it is killed and started on purpose.
+    /// Tests kill and restart it explicitly.
     Once,
-    /// It is started again, as a kubelet does with a static Pod: the scheduler
-    /// ends itself when its cache does not fit a Pod that was made anew while
-    /// the API server was away.
+    /// Like a static Pod. The scheduler exits on a cache mismatch if a Pod was recreated during an
+    /// API server outage.
     Again,
 }
 
-/// Runs the rest for ever.
+/// Runs its arguments in an endless loop.
 const AGAIN: &str = r#"while :; do "$@"; sleep 0.5; done"#;
 
-/// Which network a process sees.
+/// The network namespace that a process runs in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Network {
     OfItsHost,
     OfTheMachine,
 }
 
-/// A process that cannot be confused with a later one.
+/// A PID with its start time, which detects PID reuse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Identity {
     pid: i32,
@@ -81,7 +77,7 @@ fn record_of(layout: &Layout, name: &str) -> PathBuf {
     layout.processes().join(format!("{name}.json"))
 }
 
-/// Writes down the intent, starts, writes down what was started.
+/// Starts a process. Writes its record first and adds the PID afterwards.
 pub(super) fn start(layout: &Layout, what: &Start) -> Result<(), ClusterError> {
     create_folder(&layout.logs())?;
     let shown = what
@@ -155,7 +151,7 @@ pub(super) fn kill_recorded(layout: &Layout, name: &str) -> Result<(), ClusterEr
     Ok(remove_file(&record_of(layout, name))?)
 }
 
-/// Sends a signal to the recorded process and to all that it started: they are one group.
+/// Signals the process group of the recorded process.
 pub(super) fn signal_recorded(
     layout: &Layout,
     name: &str,
@@ -195,7 +191,7 @@ pub(super) fn records(layout: &Layout) -> Vec<String> {
     names.collect()
 }
 
-/// Kills whatever runs in one of our network namespaces, records or not.
+/// Kills every process in the cluster's network namespaces, recorded or not.
 pub(super) fn kill_in_our_namespaces() -> Result<(), ClusterError> {
     for process in in_our_namespaces() {
         kill_one(process)?;
@@ -203,7 +199,7 @@ pub(super) fn kill_in_our_namespaces() -> Result<(), ClusterError> {
     Ok(())
 }
 
-/// Processes in our network namespaces: also those that a test started there.
+/// Processes in the cluster's network namespaces, including those started by tests.
 pub(super) fn in_our_namespaces() -> Vec<Identity> {
     let ours: Vec<u64> = namespaces()
         .iter()
@@ -219,7 +215,7 @@ pub(super) fn in_our_namespaces() -> Vec<Identity> {
         .collect()
 }
 
-/// Our named network namespaces that exist.
+/// The names of the cluster's existing network namespaces.
 pub(super) fn namespaces() -> Vec<String> {
     let entries = std::fs::read_dir(NAMESPACES)
         .into_iter()
@@ -242,8 +238,7 @@ pub(super) fn all_pids() -> Vec<i32> {
         .collect()
 }
 
-/// Process 1 of a node, seen from the host: the one in the node's own group
-/// that is number 1 in its PID namespace.
+/// The host PID of a node's init process.
 pub(super) fn init_of(node: &str) -> Option<Pid> {
     cgroup::processes(&cgroup::own_group(node))
         .into_iter()

@@ -1,5 +1,4 @@
-//! Waiting for the cluster, with an end: each wait names what it waits for and
-//! fails after a time that is far beyond what was ever measured.
+//! Waits for the API server and nodes to become ready, with a generous timeout.
 
 use std::time::{Duration, Instant};
 
@@ -14,8 +13,7 @@ use super::layout::{Layout, NodeNumber};
 const SECONDS_MAX: u64 = 120;
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Runs one piece of asynchronous work; the rest of the orchestration waits
-/// for processes and files, for which threads are simpler.
+/// Runs a future to completion from synchronous code.
 pub(super) fn block_on<T>(
     work: impl Future<Output = Result<T, ClusterError>> + Send,
 ) -> Result<T, ClusterError>
@@ -59,7 +57,7 @@ pub(super) async fn client(layout: &Layout) -> Result<Client, ClusterError> {
     })
 }
 
-/// Waits until the API server says that it is ready.
+/// Waits until `/readyz` succeeds.
 pub(super) async fn api_server(layout: &Layout, client: &Client) -> Result<(), ClusterError> {
     until(layout, "the API server to be ready", || async {
         let Ok(request) = http::Request::get("/readyz").body(Vec::new()) else {
@@ -73,7 +71,7 @@ pub(super) async fn api_server(layout: &Layout, client: &Client) -> Result<(), C
     .await
 }
 
-/// Waits until all nodes are Ready and Pods can be made.
+/// Waits until all nodes are Ready and the default ServiceAccount exists.
 pub(super) async fn nodes(
     layout: &Layout,
     client: &Client,

@@ -1,6 +1,5 @@
-//! Takes the cluster down, whatever state it is in: it goes by what exists on
-//! the machine, and only then by what was written down. Logs stay until the
-//! next `up`. It never kills by a program's name.
+//! Removes the cluster from any state. Finds processes by cgroup, record and namespace, not by
+//! program name. Logs are kept until the next `up`.
 
 use std::path::Path;
 use std::process::Command;
@@ -14,7 +13,7 @@ use super::{ClusterError, cgroup, host_changes, network, process};
 
 const LOOP_SECONDS_MAX: u64 = 20;
 
-/// Takes the cluster of this checkout down; nothing running is fine.
+/// Removes this checkout's cluster. Succeeds if none is running.
 pub fn down() -> Result<(), ClusterError> {
     let layout = Layout::of_this_checkout();
     claim::refuse_other(&layout)?;
@@ -22,7 +21,7 @@ pub fn down() -> Result<(), ClusterError> {
     remove_all(&layout)
 }
 
-/// Removes all that there is of a cluster.
+/// Removes the cluster's processes, cgroups, network and files.
 pub(super) fn remove_all(layout: &Layout) -> Result<(), ClusterError> {
     kill_everything(layout)?;
     release_loop_devices(layout)?;
@@ -48,7 +47,7 @@ pub(super) fn remove_all(layout: &Layout) -> Result<(), ClusterError> {
     claim::release()
 }
 
-/// By cgroup first: that finds Pods as well, and what no record knows of.
+/// Kills by cgroup first, which includes Pods and unrecorded processes.
 fn kill_everything(layout: &Layout) -> Result<(), ClusterError> {
     // Before the others, into which what it holds would move.
     cgroup::kill_all(BRINGING_UP)?;
@@ -76,8 +75,7 @@ fn kill_everything(layout: &Layout) -> Result<(), ClusterError> {
     process::kill_in_our_namespaces()
 }
 
-/// The kernel frees a loop device when the last mount of it goes, which is
-/// shortly after the last process of its node.
+/// Waits for the kernel to free the loop devices, shortly after a node's last process exits.
 fn release_loop_devices(layout: &Layout) -> Result<(), ClusterError> {
     let deadline = Instant::now() + Duration::from_secs(LOOP_SECONDS_MAX);
     while let Some(device) = loop_devices(&layout.nodes())?.first() {

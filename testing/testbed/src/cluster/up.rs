@@ -1,7 +1,5 @@
-//! Brings the cluster up: the page to read first. Everything slow is made once
-//! and kept in the cache; what is left takes seconds. A cluster is never
-//! half there: its settings are written last, and what an interrupted run left
-//! is removed before the next begins.
+//! Starts the local cluster, which takes seconds once binaries and images are cached. The settings
+//! file is written last to mark success. Remains of an interrupted start are removed first.
 
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -21,7 +19,7 @@ use super::{
     process, ready, teardown,
 };
 
-/// What to bring up.
+/// Options for [`up`].
 #[derive(Debug, Clone)]
 pub struct Options {
     /// How many nodes.
@@ -32,7 +30,7 @@ pub struct Options {
     pub progress: Progress,
 }
 
-/// What to do with a cluster that runs already.
+/// How to handle a cluster that is already running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Existing {
     /// Use it as it is.
@@ -41,14 +39,14 @@ pub enum Existing {
     Replace,
 }
 
-/// What must be known about a running cluster, by whoever comes later.
+/// The settings that later commands need to attach to the cluster.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Settings {
     pub(super) nodes: u8,
     pub(super) localkube: PathBuf,
 }
 
-/// Without these there is no cluster; the others are killed on purpose.
+/// Processes that must be running for a cluster to be reused.
 const VITAL: [&str; 2] = [control_plane::ETCD_PROCESS, "forward"];
 
 /// The programs and images that a cluster is started from.
@@ -60,7 +58,7 @@ pub(super) struct Artifacts {
 /// Creates a node's containerd root at the given path.
 type InstallImages = dyn Fn(&Path) -> Result<(), ClusterError> + Sync;
 
-/// Brings a cluster up, or finds the one that is.
+/// Starts a cluster or attaches to the running one.
 pub fn up(options: &Options) -> Result<Cluster, ClusterError> {
     up_with(options, || {
         ensure_packages(&options.progress)?;
@@ -87,7 +85,7 @@ pub(super) fn up_with(
     if options.existing == Existing::Keep
         && let Some(cluster) = running(&layout)?
     {
-        progress.step("the cluster is up already");
+        progress.step("the cluster is already running");
         return Ok(cluster);
     }
     teardown::remove_all(&layout)?;
@@ -101,7 +99,7 @@ pub(super) fn up_with(
     Cluster::attach()
 }
 
-/// The cluster that is up, or nothing, or why the one that is there is no use.
+/// Returns the running cluster, if any. Fails if a required process has exited.
 fn running(layout: &Layout) -> Result<Option<Cluster>, ClusterError> {
     if claim::owner(layout) != Owner::Ours || !layout.settings().exists() {
         return Ok(None);
@@ -132,7 +130,7 @@ fn make(
     }
     network::make(nodes)?;
     certificates::make(layout, nodes)?;
-    progress.step("network and certificates made");
+    progress.step("network and certificates created");
     control_plane::start_first(layout, &artifacts.localkube)?;
     boot_all(layout, nodes, artifacts)?;
     progress.step("API server and nodes started");
@@ -150,7 +148,7 @@ fn boot_all(
     })
 }
 
-/// Does the same to all nodes at once; the first failure is returned.
+/// Runs `work` for all nodes in parallel and returns the first error.
 pub(super) fn at_once<F>(nodes: &[NodeNumber], work: F) -> Result<(), ClusterError>
 where
     F: Fn(NodeNumber) -> Result<(), ClusterError> + Sync,

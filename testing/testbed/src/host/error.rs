@@ -1,17 +1,16 @@
-//! What can go wrong on the machine itself. Every variant names the thing that
-//! was asked for, because its message is all that a user sees.
+//! Errors of commands, files and packages on the host.
 
 use std::path::PathBuf;
 
-/// A program, file or package of the machine did not do what was asked.
+/// An operation on the host failed.
 #[derive(Debug, thiserror::Error)]
 pub enum HostError {
     /// The program could not even be started.
-    #[error("could not start `{command}`")]
+    #[error("failed to start `{command}`")]
     Start {
         /// The command line.
         command: String,
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
     /// The program ran and reported failure.
@@ -25,18 +24,19 @@ pub enum HostError {
         output: String,
     },
     /// A file operation failed.
-    #[error("could not {doing} {path}")]
+    #[error("failed to {doing} {path}")]
     File {
         /// A verb: "read", "write", ...
         doing: &'static str,
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
     /// Only root can make namespaces, mounts and loop devices.
     #[error(
-        "the local cluster makes namespaces, mounts and loop devices and therefore needs root; run it with sudo"
+        "the local cluster needs root to create namespaces, mounts and loop devices; run it \
+         with sudo"
     )]
     NotRoot,
     /// Programs are missing and this user cannot install them.

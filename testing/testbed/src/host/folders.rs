@@ -1,19 +1,17 @@
-//! Where things are kept. Never the system's own folders: what a task makes is
-//! in the project or in the user's cache.
+//! Paths of the project and the user's cache directory.
 
 use std::fs::{File, OpenOptions};
 use std::path::{Path, PathBuf};
 
 use super::{HostError, create_folder};
 
-/// The top folder of this checkout.
+/// The root directory of this checkout.
 pub fn project_root() -> PathBuf {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));
     here.ancestors().nth(2).unwrap_or(here).to_path_buf()
 }
 
-/// This program, also after cargo has built it anew while it ran: Linux then
-/// says "(deleted)" behind the name at which the new one stands.
+/// The path of this executable, without the " (deleted)" suffix that Linux adds after a rebuild.
 pub fn this_program() -> std::io::Result<PathBuf> {
     let path = std::env::current_exe()?;
     let text = path.to_string_lossy();
@@ -22,7 +20,7 @@ pub fn this_program() -> std::io::Result<PathBuf> {
         .map_or_else(|| path.clone(), PathBuf::from))
 }
 
-/// What takes minutes to make and is the same for every checkout.
+/// The directory for slow-to-build artifacts, shared by all checkouts.
 pub fn cache_folder() -> PathBuf {
     let from = |name: &str| {
         std::env::var_os(name)
@@ -35,9 +33,8 @@ pub fn cache_folder() -> PathBuf {
         .join("katazuke")
 }
 
-/// Makes a thing of the cache unless it is there. Two tasks that want the same
-/// at once do not disturb each other: the second waits and finds it made. So
-/// `make` must let the thing appear last, and complete.
+/// Builds a cache entry under a lock unless it exists. `make` must create the entry atomically, as
+/// its last step.
 pub fn made_once<E: From<HostError>>(
     thing: &Path,
     make: impl FnOnce() -> Result<(), E>,

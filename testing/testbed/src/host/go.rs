@@ -213,7 +213,7 @@ fn sources(folder: &Path, files: &mut Vec<PathBuf>) -> Result<(), HostError> {
     Ok(())
 }
 
-/// What the programs are made of; their tests are not in them.
+/// Whether the file is a build input. Tests are excluded.
 fn is_source(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let kinds = [".go", ".mod", ".sum"];

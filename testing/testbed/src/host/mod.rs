@@ -1,5 +1,4 @@
-//! The machine that the tasks run on: its programs, packages and folders.
-//! Nothing here knows what a cluster is.
+//! Commands, packages and files on the host machine.
 
 mod cargo;
 mod conda;

@@ -1,5 +1,4 @@
-//! Debian packages that the local cluster runs on. Installs only what is
-//! missing, and only as root; anybody else is told the exact command.
+//! Installs missing Debian packages. Without root, reports the command to run instead.
 
 use std::fs::File;
 use std::path::Path;

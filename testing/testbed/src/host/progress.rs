@@ -1,9 +1,8 @@
-//! One line per step with the seconds since the start: bringing a cluster up
-//! the first time takes minutes, and silence would look like a hang.
+//! Progress output: one line per step, with the elapsed seconds.
 
 use std::time::Instant;
 
-/// Prints what is being done, or nothing.
+/// A progress reporter.
 #[derive(Debug, Clone, Copy)]
 pub struct Progress {
     started: Instant,
@@ -27,7 +26,7 @@ impl Progress {
         }
     }
 
-    /// Says what was reached.
+    /// Reports a step.
     pub fn step(&self, what: &str) {
         if self.shown {
             eprintln!("{:7.1} s  {what}", self.seconds());

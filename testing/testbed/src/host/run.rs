@@ -1,5 +1,4 @@
-//! Running programs and touching files, with errors that name the command or
-//! the path. Nothing here retries or ignores a failure.
+//! Command and file helpers whose errors include the command line or path.
 
 use std::io::Write;
 use std::path::Path;
@@ -9,18 +8,17 @@ use sha2::{Digest, Sha256};
 
 use super::HostError;
 
-/// The end of a program's output is where it says why it failed.
+/// Errors keep the end of a command's output, which usually has the cause.
 const OUTPUT_SHOWN_BYTES: usize = 2000;
 
-/// A program that is killed when we are: what an interrupted task started must
-/// not go on making things after the clean-up.
+/// A command that is killed when its parent exits, so that it cannot outlive the cleanup.
 pub fn bound(program: &str) -> Command {
     let mut command = Command::new("setpriv");
     command.args(["--pdeathsig", "KILL", program]);
     command
 }
 
-/// The command line as a person would type it.
+/// Formats the program and its arguments.
 pub fn line_of(command: &Command) -> String {
     let words = std::iter::once(command.get_program()).chain(command.get_args());
     words
@@ -29,7 +27,7 @@ pub fn line_of(command: &Command) -> String {
         .join(" ")
 }
 
-/// Runs to the end; returns standard output, or the failure with its output.
+/// Runs a command and returns its standard output. An error includes the output.
 pub fn run(command: &mut Command) -> Result<String, HostError> {
     command.stdin(Stdio::null());
     let output = command.output().map_err(|source| HostError::Start {
@@ -39,7 +37,7 @@ pub fn run(command: &mut Command) -> Result<String, HostError> {
     judge(command, &output)
 }
 
-/// Starts and does not wait.
+/// Spawns a command.
 pub fn start(command: &mut Command) -> Result<Child, HostError> {
     command.spawn().map_err(|source| HostError::Start {
         command: line_of(command),
@@ -47,7 +45,7 @@ pub fn start(command: &mut Command) -> Result<Child, HostError> {
     })
 }
 
-/// Runs to the end with `input` on standard input; otherwise like `run`.
+/// Like `run`, with `input` on standard input.
 pub fn feed(command: &mut Command, input: &str) -> Result<String, HostError> {
     let line = line_of(command);
     let failed = |source| HostError::Start {
@@ -118,7 +116,7 @@ pub fn sha256(path: &Path) -> Result<String, HostError> {
         .collect())
 }
 
-/// Names a cached thing by what it was made from.
+/// Hashes build inputs into a cache key.
 pub fn key_of(inputs: &[&str]) -> String {
     let mut hash = Sha256::new();
     for input in inputs {
@@ -139,7 +137,7 @@ pub fn read(path: &Path) -> Result<String, HostError> {
     })
 }
 
-/// Writes a file, making its folder first.
+/// Writes a file, creating its parent directories.
 pub fn write(path: &Path, text: impl AsRef<[u8]>) -> Result<(), HostError> {
     if let Some(folder) = path.parent() {
         create_folder(folder)?;
@@ -151,7 +149,7 @@ pub fn write(path: &Path, text: impl AsRef<[u8]>) -> Result<(), HostError> {
     })
 }
 
-/// Makes a folder and those above it; one that exists is fine.
+/// Creates a directory and its parents if they are missing.
 pub fn create_folder(path: &Path) -> Result<(), HostError> {
     std::fs::create_dir_all(path).map_err(|source| HostError::File {
         doing: "create",
@@ -179,7 +177,7 @@ pub(super) fn symlink(target: &Path, link: &Path) -> Result<(), HostError> {
     })
 }
 
-/// Removes a folder with all it holds; a missing one is fine.
+/// Removes a directory recursively if it exists.
 pub fn remove_folder(path: &Path) -> Result<(), HostError> {
     absent_is_fine(std::fs::remove_dir_all(path)).map_err(|source| HostError::File {
         doing: "remove",
@@ -188,7 +186,7 @@ pub fn remove_folder(path: &Path) -> Result<(), HostError> {
     })
 }
 
-/// Removes a file; a missing one is fine.
+/// Removes a file if it exists.
 pub fn remove_file(path: &Path) -> Result<(), HostError> {
     absent_is_fine(std::fs::remove_file(path)).map_err(|source| HostError::File {
         doing: "remove",

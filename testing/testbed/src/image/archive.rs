@@ -1,5 +1,4 @@
-//! Writes a docker-archive: the one format that containerd imports and that
-//! needs no tool to write. One layer, no history.
+//! Writes single-layer images in the docker-archive format, which containerd imports.
 
 use std::fs::File;
 use std::io::{Read, Write};
@@ -12,14 +11,13 @@ use sha2::{Digest, Sha256};
 use super::ImageError;
 use crate::host::{run, sha256};
 
-/// What an image is, apart from its files.
+/// The name and entrypoint of an image.
 pub(super) struct Recipe<'a> {
     pub(super) name: &'a str,
     pub(super) entrypoint: &'a [&'a str],
 }
 
-/// Packs `layer` (a tar of the root file system) into `to`. A reader never
-/// sees half an archive.
+/// Atomically writes an image archive with `layer`, a tar of the root file system.
 pub(super) fn write_archive(recipe: &Recipe, layer: &Path, to: &Path) -> Result<(), ImageError> {
     let digest = sha256(layer)?;
     let unfinished = to.with_extension("unfinished");
@@ -86,7 +84,7 @@ fn append(
     archive.append_data(&mut header, name, content)
 }
 
-/// A layer with one program and the folders that any program may count on.
+/// Writes a layer with one binary and `/tmp`.
 pub(super) fn write_program_layer(program: &Path, at: &str, to: &Path) -> Result<(), ImageError> {
     let write = || -> std::io::Result<()> {
         let mut layer = tar::Builder::new(File::create(to)?);

@@ -1,22 +1,22 @@
-//! What can go wrong while an image is made or loaded.
+//! Errors from building and loading images.
 
 use std::path::PathBuf;
 
 use crate::cluster::ClusterError;
 use crate::host::HostError;
 
-/// An image could not be made or loaded.
+/// An image could not be built or loaded.
 #[derive(Debug, thiserror::Error)]
 pub enum ImageError {
-    /// The machine did not do its part.
+    /// A host operation failed.
     #[error(transparent)]
     Host(#[from] HostError),
     /// The archive file could not be written.
-    #[error("could not write the image archive {path}")]
+    #[error("failed to write the image archive {path}")]
     Archive {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
     /// Building a MySQL image uses chroot.
@@ -47,7 +47,7 @@ pub enum ImageError {
         path: PathBuf,
     },
     /// What is to be changed for a test stands nowhere, or in several places.
-    #[error("`{text}` does not stand once in {file}")]
+    #[error("`{text}` must occur exactly once in {file}")]
     NotOnce {
         /// What.
         text: String,
@@ -57,17 +57,17 @@ pub enum ImageError {
     /// The containerd that imports the images did not start.
     #[error("containerd did not start within {seconds} s; its log is {log}")]
     Containerd {
-        /// How long it was waited for.
+        /// The timeout.
         seconds: u64,
         /// Where it says why.
         log: PathBuf,
     },
     /// Loading into a node failed.
-    #[error("could not load {image} into the cluster")]
+    #[error("failed to load {image} into the cluster")]
     Load {
         /// The image's name.
         image: &'static str,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: Box<ClusterError>,
     },

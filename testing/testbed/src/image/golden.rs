@@ -1,6 +1,5 @@
-//! A containerd root with the images unpacked, made once. Every node starts
-//! from hard links to it: layers are read-only, so nodes share the disk blocks
-//! and a node is ready in a fraction of a second.
+//! A cached containerd root with the images unpacked. Nodes hard-link its read-only layers, which
+//! saves disk space and startup time.
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -27,7 +26,7 @@ pub struct Golden {
     root: PathBuf,
 }
 
-/// Unpacks the images, or finds them unpacked.
+/// Unpacks the images unless they are cached.
 pub fn golden(programs: &LocalKube, progress: &Progress) -> Result<Golden, ImageError> {
     let mut mysql = vec![MysqlImage::V9_7.archive(progress)?];
     match MysqlImage::V8_4.check_available() {
@@ -81,8 +80,7 @@ fn pause_archive(pause: &Path, folder: &Path) -> Result<PathBuf, ImageError> {
     Ok(archive)
 }
 
-/// Runs a containerd of its own in namespaces of its own: the host never sees
-/// the mounts that unpacking needs.
+/// Imports the archives with a temporary containerd, whose mounts are hidden from the host.
 fn import(folder: &Path, archives: &[PathBuf]) -> Result<(), ImageError> {
     let (socket, log) = (folder.join("s"), folder.join("log"));
     let config = folder.join("containerd.toml");
@@ -145,7 +143,7 @@ fn wait_for(socket: &Path, log: &Path) -> Result<(), ImageError> {
     Ok(())
 }
 
-/// Lets it finish writing. An error here would only hide a better one.
+/// Stops containerd gracefully. Ignores errors, which would mask an import error.
 fn stop(containerd: &mut Child) {
     if let Ok(pid) = i32::try_from(containerd.id()) {
         let _ = nix::sys::signal::kill(

@@ -1,5 +1,4 @@
-//! The katazuke image: one static binary. Loading a fresh build into a running
-//! cluster takes seconds, so that a change can be tried at once.
+//! Builds the Katazuke image from one static binary and loads it into a running cluster.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -14,12 +13,12 @@ use crate::host::{HostError, create_folder, line_of, project_root, remove_file, 
 
 const AT: &str = "/usr/bin/katazuke";
 
-/// Which of two binaries.
+/// The Cargo profile.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Build {
     /// Compiled in a minute: for tests and the demo.
     Debug,
-    /// What users run: for figures.
+    /// For benchmarks.
     Release,
 }
 
@@ -85,7 +84,7 @@ pub(super) fn run_build(cargo: &mut Command) -> Result<(), ImageError> {
     .into())
 }
 
-/// Puts the binary that was built last into every running node, as an image.
+/// Loads the most recently built binary into every running node as an image.
 pub fn load_katazuke(cluster: &Cluster, build: Build) -> Result<(), ImageError> {
     load_program(cluster, &binary(build))
 }

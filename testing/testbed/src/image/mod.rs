@@ -1,5 +1,4 @@
-//! Images without a registry: made here, kept in the cache, put into nodes.
-//! Nothing is ever pulled, so every name begins with `localhost/`.
+//! Builds, caches and loads container images without a registry. All names start with `localhost/`.
 
 mod archive;
 mod error;
@@ -20,7 +19,7 @@ pub use release::{RELEASE, load_release, release_manifests};
 pub const MYSQL: &str = "localhost/katazuke/mysql:9.7";
 /// MySQL 8.4, resembling the official image. Nodes have it if micromamba is installed.
 pub const MYSQL_8_4: &str = "localhost/katazuke/mysql:8.4";
-/// The one server binary of this project.
+/// The operator and agent image.
 pub const KATAZUKE: &str = "localhost/katazuke/katazuke:dev";
 /// PID 1 of every Pod sandbox.
 pub const PAUSE: &str = "localhost/katazuke/pause:1";

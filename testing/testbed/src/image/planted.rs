@@ -1,5 +1,4 @@
-//! Katazuke with safety rules off, for tests that have to notice. Built from a copy of
-//! the tree; the tree that people work in, and what is built of it, are never touched.
+//! Builds Katazuke with injected bugs that tests must detect, from a copy of the source tree.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -10,12 +9,12 @@ use crate::cluster::Cluster;
 use crate::host::{create_folder, project_root, read, run, write};
 use crate::source_edit::Edit;
 
-/// Builds it, and puts it into every running node, as the image that Pods name. The next
-/// [`load_katazuke`](super::load_katazuke) puts the right one back.
+/// Builds the modified binary and replaces the Katazuke image on every running node.
+/// [`load_katazuke`](super::load_katazuke) restores the normal image.
 ///
 /// # Errors
 ///
-/// The text is not there, or not alone; it does not compile; a node does not take it.
+/// Fails if an edit does not match exactly once, or if the build or import fails.
 pub fn load_planted(cluster: &Cluster, bugs: &[Edit]) -> Result<(), ImageError> {
     let folder = project_root().join("target/planted");
     let tree = folder.join("tree");
@@ -34,7 +33,7 @@ pub fn load_planted(cluster: &Cluster, bugs: &[Edit]) -> Result<(), ImageError> 
     load_program(cluster, &program)
 }
 
-/// Files keep their times, so that cargo builds little the next time.
+/// Copies the sources, preserving timestamps for incremental builds.
 fn copy_tree(tree: &Path) -> Result<(), ImageError> {
     create_folder(tree)?;
     let copy = "git ls-files -z --cached --others --exclude-standard \

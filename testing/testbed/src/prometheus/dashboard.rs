@@ -1,11 +1,10 @@
-//! The queries of the dashboard, with values for its variables: what Grafana would
-//! ask. Never changes the dashboard.
+//! Extracts the Grafana dashboard's queries and substitutes their variables.
 
 use serde_json::Value;
 
 use super::PrometheusError;
 
-/// One query.
+/// A PromQL query of the dashboard.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Query {
     /// The title of its panel, or the name of its variable.
@@ -14,7 +13,7 @@ pub struct Query {
     pub expr: String,
 }
 
-/// What Grafana puts in by itself.
+/// Values for Grafana's built-in variables.
 const BUILT_IN: [(&str, &str); 3] = [
     ("$__rate_interval", "20s"),
     ("$__interval", "10s"),
@@ -51,7 +50,7 @@ pub fn queries(
     Ok(found)
 }
 
-/// Those of a folded row are inside of it.
+/// Recurses into collapsed rows, which contain their panels.
 fn of_panels(panels: &Value, found: &mut Vec<Query>) {
     for panel in each(panels) {
         for target in each(&panel["targets"]) {

@@ -1,49 +1,49 @@
-//! What can go wrong with Prometheus, in sentences.
+//! Errors of the test Prometheus server.
 
 use std::collections::BTreeSet;
 
 use crate::host::HostError;
 
-/// Something was not possible.
+/// Prometheus could not be configured, started or queried.
 #[derive(Debug, thiserror::Error)]
 pub enum PrometheusError {
     /// A program failed, or a file.
     #[error(transparent)]
     Host(#[from] HostError),
     /// The rules are no YAML.
-    #[error("could not read the rules")]
+    #[error("failed to read the rules")]
     Yaml(#[from] serde_yaml_ng::Error),
     /// An answer, or the dashboard, is not what it has to be.
-    #[error("could not read JSON")]
+    #[error("failed to read JSON")]
     Json(#[from] serde_json::Error),
     /// A file or a socket of this machine.
-    #[error("{doing}")]
+    #[error("failed to {doing}")]
     Io {
-        /// What was being done.
+        /// The operation that failed.
         doing: &'static str,
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
     /// Such a duration is in no rule so far.
-    #[error("`{text}` is no number with one unit (s, m, h, d)")]
+    #[error("invalid duration `{text}`: expected a number and one unit (s, m, h, d)")]
     Duration {
         /// As it is written.
         text: String,
     },
     /// It ended, or never answered.
-    #[error("Prometheus did not answer within {seconds} s; it said:\n{said}")]
+    #[error("Prometheus was not ready within {seconds} s; log:\n{said}")]
     Silent {
-        /// How long it was asked.
+        /// The timeout.
         seconds: u64,
         /// Its log.
         said: String,
     },
-    /// Something did not happen in time.
-    #[error("{what}: not within {seconds} s; what fires is {firing:?}")]
+    /// A wait timed out.
+    #[error("timed out after {seconds} s waiting for {what}; firing alerts: {firing:?}")]
     InVain {
         /// What was waited for.
         what: String,
-        /// How long.
+        /// The timeout.
         seconds: u64,
         /// The alerts.
         firing: BTreeSet<String>,

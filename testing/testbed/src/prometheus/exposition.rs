@@ -1,7 +1,5 @@
-//! A program's `/metrics`, as text that the test writes: for series that cannot be
-//! caused within a test, such as a certificate near its end. `NOW` in it is the time in
-//! seconds: a counter that rises. Serves on loopback, to whoever asks for whatever,
-//! until it is dropped.
+//! Serves test-defined metrics on loopback, for conditions that a test cannot cause, such as an
+//! expiring certificate. `NOW` in the text is replaced with the Unix time in seconds.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -11,10 +9,10 @@ use std::thread::JoinHandle;
 use super::PrometheusError;
 use crate::workload::wall_micros;
 
-/// What is told now; `None` ends it.
+/// The current response body. `None` stops the server.
 type Text = Arc<Mutex<Option<String>>>;
 
-/// At work until it is dropped.
+/// A metrics endpoint that runs until dropped.
 #[derive(Debug)]
 pub struct Exposition {
     address: SocketAddr,
@@ -23,7 +21,7 @@ pub struct Exposition {
 }
 
 impl Exposition {
-    /// Begins to tell this, in the format of OpenMetrics without its last line.
+    /// Starts serving `text`, which is OpenMetrics without the `# EOF` line.
     pub fn new(text: &str) -> Result<Self, PrometheusError> {
         let failed = |source| PrometheusError::Io {
             doing: "listen on loopback",
@@ -41,12 +39,12 @@ impl Exposition {
         })
     }
 
-    /// Tells this from now on.
+    /// Replaces the served metrics.
     pub fn now(&self, text: &str) {
         self.set(Some(text.to_owned()));
     }
 
-    /// Where it listens.
+    /// The listen address.
     pub fn address(&self) -> SocketAddr {
         self.address
     }

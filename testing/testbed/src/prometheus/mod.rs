@@ -1,9 +1,5 @@
-//! A real Prometheus for the tests of `monitoring/`: what it scrapes, records and
-//! alerts on is what users get, only quicker. Knows nothing of the local cluster;
-//! `stage` tells it which Pods there are.
-//!
-//! program (Debian's) → quick (rules in the time of a test) → server → dashboard
-//! (its queries) and exposition (series that nobody could cause).
+//! Runs Prometheus with the shipped rules and scrape configuration to test `monitoring/`. The
+//! caller supplies the scrape targets.
 
 mod dashboard;
 mod error;
@@ -21,7 +17,7 @@ pub use program::{Programs, programs};
 pub use quick::quick;
 pub use server::{Port, Prometheus, Sample};
 
-/// The alerts, as they are written.
+/// The shipped alerting rules.
 pub const RULES: &str = include_str!("../../../../monitoring/rules.yaml");
 /// The dashboard, as Grafana imports it.
 pub const DASHBOARD: &str = include_str!("../../../../monitoring/dashboard.json");

@@ -1,5 +1,5 @@
-//! Prometheus and promtool, from Debian's package: unpacked into the cache and never
-//! installed, so that no service begins to run on this machine.
+//! Unpacks Prometheus and promtool from Debian's package into the cache. Installing it would start
+//! a system service.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -11,7 +11,7 @@ use crate::host::{
 
 const PACKAGE: &str = "prometheus";
 
-/// Where they are.
+/// The paths of the binaries.
 #[derive(Debug, Clone)]
 pub struct Programs {
     /// The server.
@@ -20,7 +20,7 @@ pub struct Programs {
     pub promtool: PathBuf,
 }
 
-/// Unpacks them, or finds them in the cache.
+/// Unpacks the binaries unless they are cached.
 pub fn programs(progress: &Progress) -> Result<Programs, HostError> {
     let folder = cache_folder().join("prometheus");
     made_once(&folder, || unpack(&folder, progress))?;

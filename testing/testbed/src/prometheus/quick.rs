@@ -1,5 +1,4 @@
-//! The rules in the time of a test. The one place that knows how much quicker: what
-//! takes an hour to fire fires within seconds, by the same expressions.
+//! Shortens the durations in alerting rules, so that alerts fire within seconds in tests.
 
 use serde_json::Value;
 
@@ -7,10 +6,10 @@ use super::PrometheusError;
 
 /// A minute is two seconds.
 const TIMES: u64 = 30;
-/// Nobody waits longer than this for an alert whose cause holds.
+/// The upper limit of a scaled `for` duration.
 const FOR_SECONDS_MAX: u64 = 10;
 
-/// `for`, the windows in brackets, and how many seconds a metric in seconds may say.
+/// Scales down `for` durations, range selectors and thresholds on `_seconds` metrics.
 pub fn quick(rules: &str) -> Result<String, PrometheusError> {
     let mut rules: Value = serde_yaml_ng::from_str(rules)?;
     let groups = rules["groups"].as_array_mut().into_iter().flatten();

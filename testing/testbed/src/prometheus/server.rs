@@ -1,6 +1,5 @@
-//! A Prometheus of one's own: data in a folder that goes with it, ended when it is
-//! dropped and also when whoever started it dies. Asked by promtool, which may have
-//! to enter the same network first, so there is no client of HTTP here.
+//! A Prometheus server with temporary storage. Queries use promtool, because the server may run in
+//! another network namespace.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -21,7 +20,7 @@ const READY_SECONDS_MAX: u64 = 60;
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 const PORTS: &str = "ports.json";
 
-/// A port of a Pod, with what Kubernetes would tell Prometheus of it.
+/// A Pod port with its Kubernetes service discovery labels.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Port {
     /// Address and number.
@@ -41,7 +40,7 @@ pub struct Sample {
 }
 
 impl Sample {
-    /// A label; empty where there is none, as in Prometheus.
+    /// The value of a label, or an empty string if it is absent.
     pub fn label(&self, name: &str) -> &str {
         self.labels.get(name).map_or("", String::as_str)
     }
@@ -52,8 +51,8 @@ impl Sample {
     }
 }
 
-/// At work until it is dropped. It ends with the thread that started it, so it is no
-/// thing to be shared between tests.
+/// A running server. It stops when dropped or when the starting thread exits, so tests cannot share
+/// it.
 #[derive(Debug)]
 pub struct Prometheus {
     child: Child,
@@ -64,11 +63,11 @@ pub struct Prometheus {
 }
 
 impl Prometheus {
-    /// Starts one with these rules; in another network namespace, if one is named.
+    /// Starts a server with `rules`, optionally in another network namespace.
     pub fn start(rules: &str, network: Option<PathBuf>) -> Result<Self, PrometheusError> {
         let programs = programs(&Progress::shown())?;
         let io = |doing| move |source| PrometheusError::Io { doing, source };
-        let folder = tempfile::tempdir().map_err(io("make a folder for Prometheus"))?;
+        let folder = tempfile::tempdir().map_err(io("create the Prometheus directory"))?;
         let within = |name: &str| folder.path().join(name);
         write(&within("rules.yaml"), rules)?;
         write(&within(PORTS), "[]")?;
@@ -76,7 +75,7 @@ impl Prometheus {
         // Free here; nobody else listens in the namespace of the clients.
         let free = TcpListener::bind(("127.0.0.1", 0)).and_then(|free| free.local_addr());
         let address = free.map_err(io("find a free port"))?.to_string();
-        let log = File::create(within("log")).map_err(io("make a log for Prometheus"))?;
+        let log = File::create(within("log")).map_err(io("create the Prometheus log file"))?;
         let mut command = inside(network.as_deref(), "setpriv");
         command
             .args(["--pdeathsig", "KILL"])
@@ -118,7 +117,7 @@ impl Prometheus {
         Ok(())
     }
 
-    /// Looks until it is so.
+    /// Polls until the condition holds or the timeout expires.
     pub fn until(
         &self,
         what: &str,
@@ -139,8 +138,7 @@ impl Prometheus {
         Ok(())
     }
 
-    /// From now on these are the ports of all Pods. Which of them are scraped, and
-    /// under which labels, is decided by what users get.
+    /// Replaces the discovered targets. The shipped scrape configuration filters and relabels them.
     pub fn ports(&self, ports: &[Port]) -> Result<(), PrometheusError> {
         let groups = ports
             .iter()
@@ -154,18 +152,17 @@ impl Prometheus {
         let whole = path.with_extension("whole");
         write(&whole, text)?;
         std::fs::rename(&whole, &path).map_err(|source| PrometheusError::Io {
-            doing: "tell Prometheus of the Pods",
+            doing: "update the Prometheus targets",
             source,
         })
     }
 
-    /// Asks for what holds now. A query that is wrong is an error; one that finds
-    /// nothing has an empty answer.
+    /// Runs an instant query. Fails if it is invalid; an empty result is not an error.
     pub fn query(&self, expr: &str) -> Result<Vec<Sample>, PrometheusError> {
         Ok(serde_json::from_str(&self.answer(expr)?)?)
     }
 
-    /// The alerts that fire now: their names, each with its cluster if it has one.
+    /// The names of the firing alerts, each followed by its cluster if it has one.
     pub fn firing(&self) -> Result<BTreeSet<String>, PrometheusError> {
         let alerts = self.query("ALERTS{alertstate=\"firing\"}")?;
         let names = alerts.iter().map(|alert| {
@@ -205,7 +202,7 @@ fn inside(network: Option<&Path>, program: impl AsRef<std::ffi::OsStr>) -> Comma
     command
 }
 
-/// What users get, with a file in the place of the API server.
+/// The shipped scrape configuration, with file-based service discovery.
 fn configuration(folder: &Path) -> Result<String, PrometheusError> {
     let mut scraped = scrape_configs();
     for job in &mut scraped {

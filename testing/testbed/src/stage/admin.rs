@@ -1,5 +1,5 @@
-//! Somebody with all rights at the console of one instance: what a person who
-//! means well, or does not, could type there. Uses the agent's own account.
+//! Privileged SQL sessions on a test instance, which simulate manual changes. Uses the agent's
+//! account.
 
 use std::time::Duration;
 
@@ -10,10 +10,9 @@ use mysql_async::{Conn, OptsBuilder};
 use super::passwords::Passwords;
 use super::{Stage, StageError};
 
-/// A statement that hangs is an answer, too.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// An open session; what it holds (locks) it holds until it is dropped.
+/// An open session. Its locks are held until it is dropped.
 pub struct Admin<'a> {
     stage: &'a Stage,
     pod: String,
@@ -22,14 +21,14 @@ pub struct Admin<'a> {
 
 impl std::fmt::Debug for Admin<'_> {
     fn fmt(&self, to: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        to.debug_struct("Admin")
+        to.debug_struct("AdminSession")
             .field("pod", &self.pod)
             .finish_non_exhaustive()
     }
 }
 
 impl Stage {
-    /// A session on the instance in this Pod, by its own socket.
+    /// Connects to the Pod's mysqld through its Unix socket.
     pub fn admin(
         &self,
         namespace: &str,
@@ -41,7 +40,7 @@ impl Stage {
         let password = passwords.of(&found.metadata.uid.unwrap_or_default());
         let password = password.ok_or_else(|| StageError::Lacks {
             what: pod.to_owned(),
-            field: "password that was heard",
+            field: "recorded agent password",
         })?;
         let socket = processes.path(&format!("{}/mysqld.sock", wire::layout::RUN_DIR));
         let options = OptsBuilder::default()
@@ -88,7 +87,7 @@ impl Admin<'_> {
         }
     }
 
-    /// One value, as text.
+    /// Returns the single value of a query as text.
     pub fn value(&mut self, query: &str) -> Result<String, StageError> {
         let doing = format!("{}: {query}", self.pod);
         let lacks = || StageError::Lacks {

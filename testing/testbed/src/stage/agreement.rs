@@ -1,5 +1,4 @@
-//! What the servers hold, each asked itself: the same rows, the same GTIDs, the
-//! same checksum, and every row that was promised.
+//! Checks that all instances have the same rows, GTIDs and checksum, and every acknowledged write.
 
 use std::net::SocketAddr;
 
@@ -10,10 +9,10 @@ use crate::cluster::CLIENT_NAMESPACE;
 use crate::terminal::Terminal;
 use crate::workload::{History, Login, Reading, Target, Verdict, read_through};
 
-/// Replicas catch up, and a re-cloned one may just have started.
+/// Allows for replication lag and a recent re-clone.
 const AGREE_SECONDS_MAX: u64 = 300;
 
-/// What one instance holds.
+/// The data read from one instance.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Copy {
     /// The Pod.
@@ -22,7 +21,7 @@ pub struct Copy {
     pub reading: Reading,
 }
 
-/// All instances, equal.
+/// The identical data of all instances, checked against the write history.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Agreement {
     /// Each instance.
@@ -32,7 +31,7 @@ pub struct Agreement {
 }
 
 impl Stage {
-    /// How an application logs in.
+    /// The credentials from the cluster's application Secret.
     pub fn login(&self, name: &Name) -> Result<Login, StageError> {
         let secret = manifests::names::app_secret(&name.name);
         let read = |key| self.secret(&name.namespace, &secret, key);
@@ -55,7 +54,7 @@ impl Stage {
         })
     }
 
-    /// Reads from every instance until all agree, and compares with the record.
+    /// Waits until all instances have the same data, then compares it with the write history.
     pub fn agreement(
         &self,
         name: &Name,
@@ -64,7 +63,7 @@ impl Stage {
         terminal: &mut Terminal,
     ) -> Result<Agreement, StageError> {
         let wait = Wait {
-            what: "all instances to hold the same",
+            what: "all instances to have the same data",
             seconds_max: AGREE_SECONDS_MAX,
         };
         let copies = self.wait(&wait, terminal, name, |stage| {
@@ -108,7 +107,7 @@ impl Stage {
     }
 }
 
-/// Nobody agrees with nobody.
+/// Returns false for an empty list.
 fn agree(copies: &[Copy]) -> bool {
     let executed = |copy: &Copy| copy.reading.executed.parse::<GtidSet>().ok();
     let Some(first) = copies.first() else {

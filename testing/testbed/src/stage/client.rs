@@ -1,5 +1,4 @@
-//! The handle: the local cluster and a client of its API server. Blocking,
-//! because its callers do one thing after another.
+//! The test harness and its blocking Kubernetes API client.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -29,14 +28,14 @@ pub struct Stage<C = Cluster> {
 
 impl<C: std::fmt::Debug> std::fmt::Debug for Stage<C> {
     fn fmt(&self, to: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        to.debug_struct("Stage")
+        to.debug_struct("TestHarness")
             .field("cluster", &self.cluster)
             .finish_non_exhaustive()
     }
 }
 
 impl Stage {
-    /// The stage on a running cluster.
+    /// Connects to the running local cluster.
     pub fn on(cluster: Cluster) -> Result<Self, StageError> {
         let path = cluster.kubeconfig();
         Self::connect(cluster, load_kubeconfig(path))
@@ -68,7 +67,7 @@ impl<C> Stage<C> {
         })
     }
 
-    /// A client of the API server, for what the stage has no word for.
+    /// The underlying Kubernetes client.
     pub fn client(&self) -> Client {
         self.client.clone()
     }
@@ -87,12 +86,12 @@ impl<C> Stage<C> {
         })
     }
 
-    /// Goes on beside whatever else is done, until it ends or is aborted.
+    /// Spawns a background task.
     pub fn beside(&self, task: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
         self.runtime.spawn(task)
     }
 
-    /// Waits for what has an answer of its own for a failure.
+    /// Runs a future to completion.
     pub fn block_on<T>(&self, future: impl Future<Output = T>) -> T {
         self.runtime.block_on(future)
     }
@@ -105,7 +104,7 @@ impl<C> Stage<C> {
         Api::namespaced(self.client(), namespace)
     }
 
-    /// What a MySQLCluster says now; `None` when there is none.
+    /// Reads a MySQLCluster. Returns `None` if it does not exist.
     pub fn look(&self, name: &Name) -> Result<Option<Picture>, StageError> {
         let clusters: Api<MySQLCluster> = self.api(&name.namespace);
         let found = self.ask(format!("read {name}"), clusters.get_opt(&name.name))?;
@@ -132,7 +131,7 @@ impl<C> Stage<C> {
         Ok(self.ask("list the operators", list)?.items)
     }
 
-    /// One object.
+    /// Reads a namespaced object.
     pub fn get<K>(&self, namespace: &str, name: &str) -> Result<K, StageError>
     where
         K: Resource<Scope = NamespaceResourceScope> + Clone + std::fmt::Debug + DeserializeOwned,

@@ -1,4 +1,4 @@
-//! What a [`Stage`](super::Stage) needs from its Kubernetes cluster besides the API.
+//! What the test harness needs from its Kubernetes cluster besides the API.
 
 use crate::cluster::Cluster;
 

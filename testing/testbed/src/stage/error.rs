@@ -1,5 +1,4 @@
-//! What can go wrong on the stage, in sentences that help whoever reads a
-//! failed run.
+//! Errors of the test harness.
 
 use std::path::PathBuf;
 
@@ -9,7 +8,7 @@ use crate::image::ImageError;
 use crate::prometheus::PrometheusError;
 use crate::workload::WorkloadError;
 
-/// Something was not possible, or did not happen in time.
+/// A harness operation failed or timed out.
 #[derive(Debug, thiserror::Error)]
 pub enum StageError {
     /// The local cluster.
@@ -28,28 +27,28 @@ pub enum StageError {
     #[error(transparent)]
     Workload(#[from] WorkloadError),
     /// An object could not be written.
-    #[error("could not write an object as JSON")]
+    #[error("failed to write an object as JSON")]
     Json(#[from] serde_json::Error),
     /// The asynchronous runtime did not start.
-    #[error("could not start the runtime")]
+    #[error("failed to start the runtime")]
     Runtime {
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
     /// The kubeconfig could not be used.
-    #[error("the kubeconfig {path}")]
+    #[error("failed to load the kubeconfig {path}")]
     Kubeconfig {
         /// Which.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: Box<kube::config::KubeconfigError>,
     },
     /// The API server refused or could not be reached.
-    #[error("{doing}")]
+    #[error("API request failed: {doing}")]
     Api {
-        /// What was being done.
+        /// The operation that failed.
         doing: String,
-        /// Why.
+        /// The underlying error.
         source: Box<kube::Error>,
     },
     /// An object is not what it has to be.
@@ -61,7 +60,7 @@ pub enum StageError {
         field: &'static str,
     },
     /// No process of a Pod is what was looked for.
-    #[error("no {program} runs in Pod {pod} on {node}")]
+    #[error("no {program} process in Pod {pod} on {node}")]
     NoProcess {
         /// What was looked for.
         program: &'static str,
@@ -71,27 +70,27 @@ pub enum StageError {
         node: String,
     },
     /// A signal could not be sent.
-    #[error("could not kill process {pid}")]
+    #[error("failed to kill process {pid}")]
     Kill {
         /// Which.
         pid: i32,
-        /// Why.
+        /// The underlying error.
         source: nix::errno::Errno,
     },
     /// A server refused a statement.
-    #[error("{doing}")]
+    #[error("MySQL request failed: {doing}")]
     Mysql {
-        /// What was being done.
+        /// The operation that failed.
         doing: String,
-        /// Why.
+        /// The underlying error.
         source: Box<mysql_async::Error>,
     },
     /// A server did not answer.
-    #[error("{doing}: no answer within {seconds} s")]
+    #[error("{doing}: timed out after {seconds} s")]
     Hangs {
-        /// What was being done.
+        /// The operation that failed.
         doing: String,
-        /// How long.
+        /// The timeout.
         seconds: u64,
     },
     /// A Pod could not start, or its command failed.
@@ -105,12 +104,12 @@ pub enum StageError {
     /// The user asked to stop.
     #[error("interrupted by a signal")]
     Interrupted,
-    /// Something did not happen in time.
-    #[error("{what}: not within {seconds} s\n{seen}")]
+    /// A wait timed out.
+    #[error("timed out after {seconds} s waiting for {what}\n{seen}")]
     InVain {
         /// What was waited for.
         what: String,
-        /// How long.
+        /// The timeout.
         seconds: u64,
         /// Situation, why, instances, events, and where the logs are.
         seen: String,

@@ -1,5 +1,4 @@
-//! What there is to say about a cluster when something did not happen: the
-//! reader of a failed run has nothing else.
+//! Collects cluster diagnostics for failure reports.
 
 use std::path::Path;
 
@@ -12,8 +11,7 @@ use crate::host::{remove_folder, write};
 const EVENTS_SHOWN: usize = 20;
 
 impl<C: Environment> Stage<C> {
-    /// Situation, why, conditions, instances, Pods, events, and where logs are.
-    /// What cannot be read is left out and said so: it must not hide the rest.
+    /// Describes the status, Pods, events and log locations. Read errors are reported inline.
     pub fn explain(&self, name: &Name) -> String {
         let mut lines = self.resource_lines(name);
         match self.pods(name) {
@@ -82,8 +80,8 @@ impl<C: Environment> Stage<C> {
 }
 
 impl Stage {
-    /// Leaves in a folder what there is to see now: the same, and the logs of operators
-    /// and instances as long as their Pods are there.
+    /// Saves the cluster description and the logs of existing operator and instance Pods in
+    /// `folder`.
     pub fn keep_evidence(&self, name: &Name, folder: &Path) -> Result<(), StageError> {
         remove_folder(folder)?;
         write(&folder.join("cluster.txt"), self.explain(name))?;

@@ -1,4 +1,4 @@
-//! Breaking one MySQLCluster. Faults of whole nodes are the local cluster's.
+//! Faults for one MySQLCluster or the operator. Node faults are in `cluster`.
 
 use std::collections::BTreeMap;
 
@@ -18,8 +18,7 @@ use super::{Name, Picture, Stage, StageError};
 const LEASE: &str = "katazuke-operator";
 
 impl<C> Stage<C> {
-    /// Deletes a Pod without any grace: its object is gone at once, whatever
-    /// its processes do.
+    /// Deletes a Pod with a zero grace period, without waiting for its processes to exit.
     pub fn force_delete(&self, namespace: &str, pod: &str) -> Result<(), StageError> {
         let found: Pod = self.get(namespace, pod)?;
         let only_this = Preconditions {
@@ -36,20 +35,20 @@ impl<C> Stage<C> {
             .map(drop)
     }
 
-    /// Asks for a planned change of the primary.
+    /// Requests a switchover.
     pub fn switch_over(&self, name: &Name, id: &str, to: Option<&str>) -> Result<(), StageError> {
         let request = to.map_or_else(|| id.to_owned(), |to| format!("{id} to={to}"));
         let patch = json!({"metadata": {"annotations": {SWITCHOVER: request}}});
         self.change(name, patch)
     }
 
-    /// Changes the resource as a person does with `kubectl patch --type=merge`.
+    /// Applies a JSON merge patch to the MySQLCluster.
     pub fn change(&self, name: &Name, patch: serde_json::Value) -> Result<(), StageError> {
         let clusters = self.api::<MySQLCluster>(&name.namespace);
         let parameters = PatchParams::default();
         let patch = Patch::Merge(patch);
         let patched = clusters.patch(&name.name, &parameters, &patch);
-        self.ask("change the resource", patched).map(drop)
+        self.ask("patch the MySQLCluster", patched).map(drop)
     }
 }
 
@@ -60,8 +59,8 @@ impl Stage {
             .signal_mysqld(Signal::SIGKILL)
     }
 
-    /// SIGKILL to the operator that leads: it lets go of nothing. Its Pod goes
-    /// as well, so that the kubelet's back-off does not spare it the next time.
+    /// Kills the leader with SIGKILL, so that it cannot release its Lease. Also deletes its Pod to
+    /// avoid the kubelet's restart backoff.
     pub fn kill_operator(&self) -> Result<(), StageError> {
         let pod = self.leader()?;
         let uid = pod.metadata.uid.clone().unwrap_or_default();
@@ -72,7 +71,7 @@ impl Stage {
         self.force_delete(OPERATOR_NAMESPACE, &name)
     }
 
-    /// Puts another record into the status, as one who restores an older copy does.
+    /// Overwrites `status.ha` with an older record, as a restore from backup would.
     pub fn restore_record(&self, name: &Name, older: &Picture) -> Result<(), StageError> {
         let status = older.resource.status.as_ref();
         let record = json!(status.and_then(|status| status.ha.as_ref()));
@@ -95,15 +94,15 @@ impl Stage {
         })
     }
 
-    /// The Pod of the operator that leads.
+    /// The operator Pod that holds the Lease.
     pub fn leader(&self) -> Result<Pod, StageError> {
         self.leader_if_any()?.ok_or_else(|| StageError::Lacks {
             what: format!("Lease {LEASE}"),
-            field: "holder that is there",
+            field: "existing holder",
         })
     }
 
-    /// Nobody leads between two leaders: the Lease was given back, or names one that is gone.
+    /// The leader's Pod, or `None` if the Lease was released or its holder was deleted.
     pub fn leader_if_any(&self) -> Result<Option<Pod>, StageError> {
         let lease: Lease = self.get(OPERATOR_NAMESPACE, LEASE)?;
         let holder = lease.spec.and_then(|spec| spec.holder_identity);
@@ -113,7 +112,7 @@ impl Stage {
         // The identity begins with the Pod's name.
         let pod = holder.split(['/', '_']).next().unwrap_or(&holder);
         let pods = self.api::<Pod>(OPERATOR_NAMESPACE);
-        self.ask("read the Pod that leads", pods.get_opt(pod))
+        self.ask("read the leader Pod", pods.get_opt(pod))
     }
 }
 

@@ -1,4 +1,4 @@
-//! Installing Katazuke as a user does: kubectl and the files of deploy/.
+//! Installs Katazuke with kubectl from `deploy/`.
 
 use std::path::Path;
 
@@ -15,7 +15,7 @@ use crate::terminal::Terminal;
 const DEPLOYED_SECONDS_MAX: u64 = 120;
 
 impl Stage {
-    /// Applies deploy/ and waits until both operators are there.
+    /// Applies `deploy/` and waits until both operator Pods are available.
     pub fn install(&self, terminal: &mut Terminal) -> Result<(), StageError> {
         self.apply(&project_root().join("deploy"))?;
         self.operators(2, terminal)
@@ -28,8 +28,8 @@ impl Stage {
         self.operators(2, terminal)
     }
 
-    /// Applies deploy/game-days/ and arms the operators, which those of these clusters may
-    /// break as well; waits until both are there.
+    /// Installs and enables game days, and waits for the rollout. Game days of the listed clusters
+    /// may also inject operator faults.
     pub fn install_game_days(
         &self,
         may_break_operators: &[Name],
@@ -44,8 +44,8 @@ impl Stage {
         self.deployed(game_days::SERVICE_ACCOUNT, 1, terminal)
     }
 
-    /// As the owner of the namespace: game days may reach this cluster. How far they may
-    /// go is in the cluster's own spec.
+    /// Adds the RBAC objects and namespace label that allow game days on this cluster. Its spec
+    /// still limits the faults.
     pub fn allow_game_days(&self, of: &Name) -> Result<(), StageError> {
         let Name { namespace, name } = of;
         for object in game_days::allow(namespace, name)? {
@@ -67,7 +67,7 @@ impl Stage {
         Ok(())
     }
 
-    /// Makes a namespace; one that exists is fine.
+    /// Creates a namespace if it does not exist.
     pub fn make_namespace(&self, name: &str) -> Result<(), StageError> {
         let kind = "{\"apiVersion\":\"v1\",\"kind\":\"Namespace\"";
         let text = format!("{kind},\"metadata\":{{\"name\":\"{name}\"}}}}");
@@ -80,7 +80,7 @@ impl Stage {
         self.apply(file.path())
     }
 
-    /// Applies a manifest as somebody else, by force.
+    /// Applies a manifest as another field manager, forcing conflicts.
     pub fn apply_as(&self, manager: &str, text: &str) -> Result<(), StageError> {
         let file = written(text)?;
         let mut kubectl = self.cluster.kubectl_command();
@@ -92,19 +92,19 @@ impl Stage {
         Ok(())
     }
 
-    /// New Pods for the operators, with the image that the nodes have now.
+    /// Restarts the operator Pods with the currently loaded image.
     pub fn restart_operators(&self, terminal: &mut Terminal) -> Result<(), StageError> {
         self.change_operators(&["rollout", "restart"], &[])?;
         self.operators(2, terminal)
     }
 
-    /// Scales the operator, and waits until as many are available.
+    /// Scales the operator and waits for the rollout.
     pub fn scale_operator(&self, count: i32, terminal: &mut Terminal) -> Result<(), StageError> {
         self.change_operators(&["scale"], &[&format!("--replicas={count}")])?;
         self.operators(count, terminal)
     }
 
-    /// kubectl with the Deployment of the operators between these words.
+    /// Runs `kubectl <verb> deployment/<operator> <more>`.
     fn change_operators(&self, verb: &[&str], more: &[&str]) -> Result<(), StageError> {
         let operators = format!("deployment/{OPERATOR_SERVICE_ACCOUNT}");
         let namespace = ["--namespace", OPERATOR_NAMESPACE];
@@ -117,7 +117,7 @@ impl Stage {
         self.deployed(OPERATOR_SERVICE_ACCOUNT, count, terminal)
     }
 
-    /// As the Deployment is now, and none of its former Pods.
+    /// Waits until exactly `count` Pods exist, all updated and available.
     fn deployed(&self, name: &str, count: i32, terminal: &mut Terminal) -> Result<(), StageError> {
         let about = Name::new(OPERATOR_NAMESPACE, name);
         let what = format!("{count} Pods of {name} to be available");

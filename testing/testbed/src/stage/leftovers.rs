@@ -1,6 +1,5 @@
-//! What a deleted cluster left behind: every kind that the API server knows, in
-//! every namespace, by label, owner and name; volumes by their claim; and
-//! processes. It only looks.
+//! Finds objects, volumes and processes that remain after a cluster is deleted. Searches every kind
+//! and namespace by owner, label and name.
 
 use k8s_openapi::api::core::v1::PersistentVolume;
 use kube::Api;
@@ -10,7 +9,7 @@ use kube::discovery::{Discovery, verbs};
 use super::faults::mysqld_processes;
 use super::{Name, Stage, StageError};
 
-/// Something that is there and should not be.
+/// An object or process that should have been removed.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Leftover {
     /// What it is.
@@ -27,12 +26,11 @@ impl std::fmt::Display for Leftover {
     }
 }
 
-/// They tell what happened and expire by themselves.
+/// Events expire automatically.
 const TOLD_AND_EXPIRING: &str = "Event";
 
 impl Stage {
-    /// Everything that belongs to the cluster `name` with this uid, except the
-    /// claims and volumes that its policy retains when `retained` says so.
+    /// The objects that belong to the cluster. Excludes PVCs and volumes if `retained` is set.
     pub fn leftovers(
         &self,
         name: &Name,
@@ -54,7 +52,7 @@ impl Stage {
         Ok(found)
     }
 
-    /// Every mysqld that runs in a Pod that is not there any more.
+    /// The mysqld processes whose Pod no longer exists.
     pub fn stray_mysqlds(&self) -> Result<Vec<Leftover>, StageError> {
         let pods: Api<k8s_openapi::api::core::v1::Pod> = Api::all(self.client());
         let list = async { pods.list_metadata(&ListParams::default()).await };
@@ -70,13 +68,16 @@ impl Stage {
         let leftover = |(pod, pid)| Leftover {
             kind: "process".to_owned(),
             what: format!("mysqld {pid}"),
-            because: format!("its Pod {pod} is gone"),
+            because: format!("Pod {pod} no longer exists"),
         };
         Ok(strays.map(leftover).collect())
     }
 
     fn kinds(&self) -> Result<Vec<ApiResource>, StageError> {
-        let discovery = self.ask("ask for all kinds", Discovery::new(self.client()).run())?;
+        let discovery = self.ask(
+            "discover API resources",
+            Discovery::new(self.client()).run(),
+        )?;
         let resources = discovery
             .groups()
             .flat_map(kube::discovery::ApiGroup::recommended_resources);
@@ -117,7 +118,7 @@ impl Stage {
             is_ours.then(|| Leftover {
                 kind: "PersistentVolume".to_owned(),
                 what: volume.metadata.name.unwrap_or_default(),
-                because: format!("was claimed by {namespace}/{claim}"),
+                because: format!("was bound to PVC {namespace}/{claim}"),
             })
         };
         Ok(list.items.into_iter().filter_map(leftover).collect())
@@ -128,15 +129,15 @@ fn reason(object: &PartialObjectMeta<DynamicObject>, name: &Name, uid: &str) -> 
     let metadata = &object.metadata;
     let owners = metadata.owner_references.iter().flatten();
     if owners.into_iter().any(|owner| owner.uid == uid) {
-        return Some("owned by it".to_owned());
+        return Some("owned by the cluster".to_owned());
     }
     let labels = metadata.labels.iter().flatten();
     if let Some((label, _)) = labels.into_iter().find(|(_, value)| *value == uid) {
-        return Some(format!("labelled {label}"));
+        return Some(format!("has the cluster's UID in label {label}"));
     }
     let own = metadata.name.as_deref().unwrap_or_default();
     let is_near = metadata.namespace.as_deref() == Some(&name.namespace);
-    (is_near && is_named_after(own, &name.name)).then(|| "named after it".to_owned())
+    (is_near && is_named_after(own, &name.name)).then(|| "named after the cluster".to_owned())
 }
 
 /// `shop`, `shop-0`, `data-shop-0-0`; not `shopping`.

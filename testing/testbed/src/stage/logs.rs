@@ -1,6 +1,5 @@
-//! Errors in the logs of operators and agents. An ERROR line is a promise that
-//! a person should look; one that a test or the demo causes on purpose is on a
-//! written list, with the reason.
+//! Scans operator and agent logs for panics and ERROR lines. Intentional errors must be listed with
+//! a reason.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -12,7 +11,7 @@ use super::{Stage, StageError};
 /// Part of a line, and why it is expected.
 const EXPECTED: [(&str, &str); 0] = [];
 
-/// One line that should not be there.
+/// An unexpected error or panic in a log.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ErrorLine {
     /// Its log.
@@ -21,7 +20,7 @@ pub struct ErrorLine {
     pub text: String,
 }
 
-/// What has been found so far. Logs go with their Pods, so scan often.
+/// An incremental log scanner. Scan often, because logs are deleted with their Pods.
 #[derive(Debug, Default)]
 pub struct LogScan {
     read_until: BTreeMap<PathBuf, usize>,
@@ -29,7 +28,7 @@ pub struct LogScan {
 }
 
 impl LogScan {
-    /// Reads what the logs of operators and instances gained.
+    /// Reads new lines from the operator and instance logs.
     pub fn scan(&mut self, stage: &Stage) -> Result<(), StageError> {
         for node in stage.cluster.nodes() {
             for log in container_logs(&node.pod_logs(), &["operator", "mysqld"]) {
@@ -43,7 +42,7 @@ impl LogScan {
         Ok(())
     }
 
-    /// What the logs hold already counts for nothing.
+    /// Ignores everything logged so far.
     pub fn skip(&mut self, stage: &Stage) -> Result<(), StageError> {
         self.scan(stage)?;
         self.found.clear();
@@ -82,7 +81,7 @@ pub fn container_logs(folder: &Path, containers: &[&str]) -> Vec<PathBuf> {
     ours.flat_map(|container| entries(&container)).collect()
 }
 
-/// What Katazuke writes.
+/// A JSON log line of Katazuke.
 #[derive(Deserialize)]
 struct Said {
     level: String,
@@ -91,8 +90,8 @@ struct Said {
 }
 
 impl Said {
-    /// mysqld's own words, which the agent passes on: it calls every lost
-    /// connection an error, and faults are what this is for.
+    /// Whether the agent forwarded the line from mysqld, which logs every lost connection as an
+    /// error.
     fn is_of_mysqld(&self) -> bool {
         self.target == "mysqld"
     }

@@ -1,12 +1,5 @@
-//! A local Kubernetes with Katazuke on it: what the demo, the bench and the
-//! tests of the cluster tier stand on. It does what a user with kubectl could
-//! do, breaks what a user could not, and looks. Everything waits with a
-//! deadline, and a wait that ends in vain tells what was seen.
-//!
-//! client (the API server) → install → picture (what a MySQLCluster says) →
-//! wait → faults, process, passwords and admin (breaking it) → agreement (what the
-//! servers hold) → leftovers, logs and explain (what there is to find) and monitored
-//! (what Prometheus makes of it).
+//! The harness for end-to-end tests, the demo and benchmarks. It installs Katazuke, injects faults
+//! and checks the results. Every wait has a timeout and reports diagnostics when it expires.
 
 mod admin;
 mod agreement;
@@ -41,7 +34,7 @@ pub use process::{Processes, Volume};
 pub use wait::Wait;
 pub use writes::{OperatorDeletion, OperatorWrite};
 
-/// Which MySQLCluster.
+/// The namespace and name of a MySQLCluster.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Name {
     /// Its namespace.

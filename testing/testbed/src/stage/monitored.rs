@@ -1,6 +1,5 @@
-//! A Prometheus beside the local cluster, in the network of a client: it scrapes the
-//! operators and the agents as a user's would, and is told of their Pods at every
-//! look. Watches only.
+//! Runs Prometheus on the client host to scrape operators and agents. Targets are refreshed before
+//! each query.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +11,7 @@ use manifests::monitoring::meta_label;
 use super::{Stage, StageError};
 use crate::prometheus::{Port, Prometheus, Sample};
 
-/// At work until it is dropped, in the thread that began it.
+/// A Prometheus server that runs until dropped or until the starting thread exits.
 #[derive(Debug)]
 pub struct Monitored<'a> {
     stage: &'a Stage,
@@ -21,7 +20,7 @@ pub struct Monitored<'a> {
 }
 
 impl Stage {
-    /// Begins to scrape, and to alert by these rules.
+    /// Starts Prometheus with the given alerting rules.
     pub fn monitor(&self, rules: &str) -> Result<Monitored<'_>, StageError> {
         let network = Some(self.cluster.client_namespace());
         Ok(Monitored {
@@ -33,24 +32,24 @@ impl Stage {
 }
 
 impl Monitored<'_> {
-    /// What a query finds now.
+    /// Runs an instant query.
     pub fn query(&self, expr: &str) -> Result<Vec<Sample>, StageError> {
         self.look()?;
         Ok(self.prometheus.query(expr)?)
     }
 
-    /// The alerts that fire now: their names, each with its cluster if it has one.
+    /// The names of the firing alerts, each followed by its cluster if it has one.
     pub fn firing(&self) -> Result<BTreeSet<String>, StageError> {
         self.look()?;
         Ok(self.prometheus.firing()?)
     }
 
-    /// From now on it does not know of a Pod, as with a missing PodMonitor.
+    /// Stops scraping a Pod, as if its PodMonitor were missing.
     pub fn overlook(&mut self, pod: &str) {
         self.overlooked.insert(pod.to_owned());
     }
 
-    /// Knows of all Pods again.
+    /// Resumes scraping all Pods.
     pub fn overlook_none(&mut self) {
         self.overlooked.clear();
     }
@@ -69,7 +68,7 @@ impl Monitored<'_> {
     }
 }
 
-/// What Prometheus would find out about a Pod by itself: a target for each port.
+/// One target per container port, as Kubernetes service discovery would report.
 fn ports(pod: &Pod) -> Vec<Port> {
     let text = |value: &Option<String>| value.clone().unwrap_or_default();
     let status = pod.status.clone().unwrap_or_default();

@@ -1,7 +1,7 @@
-//! Listens for the agents' passwords. Each is made at a boot of mysqld, written
-//! for it to the Pod's memory volume and removed when mysqld has read it: who
-//! wants to play an administrator has to be there when it happens. Only root on
-//! the machine can, and only for as long as this lives.
+//! Records the test agents' MySQL passwords for admin sessions. Requires root on the host.
+//!
+//! An agent generates its password at each mysqld start and deletes the init file once mysqld has
+//! read it, so the watcher must already be running.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -12,14 +12,13 @@ use std::time::{Duration, Instant};
 
 use super::process::{KATAZUKE, by_pod};
 
-/// A boot reads its file within a second or two.
+/// The init file exists for only a second or two.
 const LOOK_EVERY: Duration = Duration::from_millis(25);
-/// New Pods are looked for this often.
 const PODS_EVERY: Duration = Duration::from_millis(500);
 
 type Found = Arc<Mutex<BTreeMap<String, String>>>;
 
-/// At work until it is dropped.
+/// Polls the agents' init files until dropped.
 #[derive(Debug)]
 pub struct Passwords {
     found: Found,
@@ -28,7 +27,7 @@ pub struct Passwords {
 }
 
 impl Passwords {
-    /// Begins to listen.
+    /// Starts the polling thread.
     pub fn listen() -> Self {
         let (found, stop) = (Found::default(), Arc::new(AtomicBool::new(false)));
         let (heard, end) = (found.clone(), stop.clone());
@@ -40,7 +39,7 @@ impl Passwords {
         }
     }
 
-    /// The last one heard from the Pod with this uid.
+    /// The latest password of the Pod with this UID.
     pub fn of(&self, pod_uid: &str) -> Option<String> {
         let found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
         found.get(pod_uid).cloned()

@@ -1,5 +1,4 @@
-//! What a MySQLCluster said at one moment. Only reads it; what it means was
-//! judged by the operator.
+//! Accessors for the status of a MySQLCluster and its Pods.
 
 use std::net::Ipv4Addr;
 
@@ -7,7 +6,7 @@ use api::MySQLCluster;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
-/// One reading of the resource.
+/// A MySQLCluster as read at one point in time.
 #[derive(Debug, Clone)]
 pub struct Picture {
     /// The resource.
@@ -15,12 +14,12 @@ pub struct Picture {
 }
 
 impl Picture {
-    /// What this version of it says.
+    /// Wraps a resource.
     pub fn of(resource: MySQLCluster) -> Self {
         Self { resource }
     }
 
-    /// `status.situation`, or that there is none yet.
+    /// `status.situation`, or a placeholder if it is unset.
     pub fn situation(&self) -> &str {
         let status = self.resource.status.as_ref();
         status
@@ -51,7 +50,7 @@ impl Picture {
         self.ha().map_or(0, |ha| ha.epoch)
     }
 
-    /// The last request for a switchover that was done or refused.
+    /// The last switchover request that was completed or rejected.
     pub fn handled_request(&self) -> Option<&str> {
         self.ha()?.handled_requests.last().map(String::as_str)
     }
@@ -100,7 +99,7 @@ impl Picture {
             .is_some_and(|condition| condition.status == "True")
     }
 
-    /// Whether the status is about the spec as it is now.
+    /// Whether `observedGeneration` matches the current generation.
     pub fn is_current(&self) -> bool {
         let observed = self
             .resource
@@ -110,7 +109,7 @@ impl Picture {
         observed == self.resource.metadata.generation
     }
 
-    /// All is as the present spec wants it.
+    /// Whether the status is current, Ready and Healthy.
     pub fn is_settled(&self) -> bool {
         self.is_current() && self.is("Ready") && self.is("Healthy")
     }
@@ -122,7 +121,7 @@ impl Picture {
         u64::try_from(time.0.as_microsecond()).ok()
     }
 
-    /// Situation and why, on one line.
+    /// The situation and status message on one line.
     pub fn sentence(&self) -> String {
         match self.why() {
             "" => self.situation().to_owned(),
@@ -131,8 +130,7 @@ impl Picture {
     }
 }
 
-/// The annotation of a consent, from a sentence that has the command for it: as it
-/// stands there.
+/// Extracts an approval annotation (`key=value`) from the kubectl command in a status message.
 pub fn consent_in(sentence: &str, kind: &str) -> Option<String> {
     let annotation = format!("mysql.katazuke.dev/{kind}=");
     let (_, rest) = sentence.split_once(&format!("{annotation}'"))?;
@@ -145,7 +143,7 @@ pub fn pod_address(pod: &Pod) -> Option<Ipv4Addr> {
     pod.status.as_ref()?.pod_ip.as_ref()?.parse().ok()
 }
 
-/// Whether a Pod is there to stay and Ready, by the API server's word.
+/// Whether a Pod is Ready and not terminating.
 pub fn pod_is_ready(pod: &Pod) -> bool {
     let conditions = pod
         .status

@@ -1,5 +1,5 @@
-//! The processes of a Pod, seen from the machine: what can be done to them that
-//! no user of Kubernetes could do. Only processes in a Pod's cgroup are touched.
+//! Injects process and volume faults into a Pod from the host. Only affects processes in a Pod's
+//! cgroup.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -21,7 +21,7 @@ pub(super) const MYSQLD: &str = "mysqld";
 /// The operator's program, and the agent's.
 pub(super) const KATAZUKE: &str = "katazuke";
 
-/// Agent and mysqld of one Pod, in one life.
+/// The PIDs of a Pod's agent and mysqld at the time of lookup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Processes {
     /// The Pod.
@@ -30,8 +30,7 @@ pub struct Processes {
     mysqld: Option<i32>,
 }
 
-/// The data volume of a Pod, held open: it can be written to after its
-/// processes died.
+/// An open handle to a Pod's data volume, which stays usable after the Pod's processes exit.
 #[derive(Debug)]
 pub struct Volume {
     folder: File,
@@ -57,7 +56,7 @@ impl Stage {
 }
 
 impl Processes {
-    /// To mysqld alone; its agent sees what happens to it.
+    /// Sends a signal to mysqld.
     pub fn signal_mysqld(&self, signal: Signal) -> Result<(), StageError> {
         let lacking = || StageError::NoProcess {
             program: MYSQLD,
@@ -67,41 +66,40 @@ impl Processes {
         send(self.mysqld.ok_or_else(lacking)?, signal)
     }
 
-    /// Whether this very mysqld runs on.
+    /// Whether the same mysqld process is still running.
     pub fn mysqld_runs(&self) -> bool {
         self.mysqld
             .is_some_and(|pid| kill(Pid::from_raw(pid), None).is_ok())
     }
 
-    /// To the agent alone.
+    /// Sends a signal to the agent.
     pub fn signal_agent(&self, signal: Signal) -> Result<(), StageError> {
         send(self.agent, signal)
     }
 
-    /// The container may use so much more memory than it uses now; `None` is
-    /// without a bound.
+    /// Limits the container to its current memory use plus `more_bytes`. `None` removes the limit.
     pub fn bound_memory(&self, more_bytes: Option<u64>) -> Result<(), StageError> {
         Ok(limit_memory(self.agent, more_bytes)?)
     }
 
-    /// How many writes a second mysqld may do on a device; 0 is without a bound.
+    /// Limits mysqld's write IOPS on a device. 0 removes the limit.
     pub fn throttle_mysqld(&self, device: &str, per_second: u32) -> Result<(), StageError> {
         Ok(limit_write_iops(self.agent, device, per_second)?)
     }
 
-    /// To both, the agent first.
+    /// Sends a signal to the agent, then to mysqld.
     pub fn signal_both(&self, signal: Signal) -> Result<(), StageError> {
         self.signal_agent(signal)?;
         self.mysqld.map_or(Ok(()), |pid| send(pid, signal))
     }
 
-    /// A path as the Pod sees it, from here.
+    /// Translates a path in the container to a host path.
     pub(super) fn path(&self, inside: &str) -> PathBuf {
         let root = Path::new("/proc").join(self.agent.to_string()).join("root");
         root.join(inside.trim_start_matches('/'))
     }
 
-    /// Its data volume.
+    /// Opens the data volume.
     pub fn volume(&self) -> Result<Volume, StageError> {
         let path = self.path(wire::layout::VOLUME);
         let folder = File::open(&path).map_err(|source| file("open", &path, source))?;
@@ -109,11 +107,10 @@ impl Processes {
     }
 }
 
-/// Stands where something else was written.
 const DAMAGE: [u8; 64] = [0xa5; 64];
-/// Takes what the disk of a full volume has left, until it is removed.
+/// The file that occupies a volume's free space.
 const BALLAST: &str = "ballast";
-/// What did not fit is tried with so much less, so many times.
+/// Each retry after ENOSPC allocates this much less.
 const SMALLER_BYTES: u64 = 256 * 1024;
 const SMALLER_MAX: u64 = 8;
 
@@ -122,7 +119,7 @@ impl Volume {
         Path::new("/proc/self/fd").join(self.folder.as_raw_fd().to_string())
     }
 
-    /// A new, empty disk would look like this.
+    /// Deletes all files, simulating a replaced disk.
     pub fn wipe(&self) -> Result<(), StageError> {
         let folder = self.path();
         let entries = std::fs::read_dir(&folder).map_err(|source| file("list", &folder, source))?;
@@ -138,7 +135,7 @@ impl Volume {
         Ok(())
     }
 
-    /// What was written to it is on the disk when this returns.
+    /// Flushes the file system to disk.
     pub fn sync(&self) -> Result<(), StageError> {
         let path = self.path();
         let failed = |source: nix::Error| file("sync", &path, source.into());
@@ -148,13 +145,13 @@ impl Volume {
     /// `major:minor` of the device that it is on.
     pub fn device(&self) -> Result<String, StageError> {
         let path = self.path();
-        let failed = |source| file("look at", &path, source);
+        let failed = |source| file("stat", &path, source);
         let device = self.folder.metadata().map_err(failed)?.dev();
         let (major, minor) = (nix::sys::stat::major(device), nix::sys::stat::minor(device));
         Ok(format!("{major}:{minor}"))
     }
 
-    /// Fills it up to so many bytes.
+    /// Fills the volume until only `bytes_left` bytes are free.
     pub fn fill_up_to(&self, bytes_left: u64) -> Result<(), StageError> {
         let path = self.path().join(BALLAST);
         let failed = |source| file("fill", &path, source);
@@ -177,7 +174,7 @@ impl Volume {
         result.map_err(|source| failed(source.into()))
     }
 
-    /// Undoes `fill_up_to`; twice is once.
+    /// Reverts `fill_leaving`. Idempotent.
     pub fn empty(&self) -> Result<(), StageError> {
         let path = self.path().join(BALLAST);
         match std::fs::remove_file(&path) {
@@ -188,7 +185,7 @@ impl Volume {
         }
     }
 
-    /// From now on every read and write of it fails, until it is mounted anew.
+    /// Shuts down the file system, so that all I/O fails until it is remounted.
     pub fn shut_down(&self) -> Result<(), StageError> {
         // The child has no descriptors of ours, but may look at them.
         let folder = Path::new("/proc")
@@ -201,8 +198,7 @@ impl Volume {
         Ok(())
     }
 
-    /// Takes the last bytes of the newest relay log away, as a crash in the
-    /// middle of a write would.
+    /// Removes `bytes` from the end of the newest relay log, simulating a torn write.
     pub fn tear_relay_log(&self, bytes: u64) -> Result<(), StageError> {
         let folder = self.path().join("data");
         let logs = relay_logs(&folder).map_err(|source| file("list", &folder, source))?;
@@ -210,14 +206,14 @@ impl Volume {
             what: folder.display().to_string(),
             field: "relay log",
         })?;
-        let failed = |source| file("cut", path, source);
+        let failed = |source| file("truncate", path, source);
         let log = File::options().write(true).open(path).map_err(failed)?;
         let length = log.metadata().map_err(failed)?.len();
         log.set_len(length.saturating_sub(bytes)).map_err(failed)
     }
 
-    /// Some bytes before the end of the last relay log but one are not what was
-    /// written; what is wrong at the end of the last one a boot cuts off.
+    /// Overwrites bytes near the end of the second-newest relay log. Damage at the end of the
+    /// newest would be truncated at startup.
     pub fn damage_relay_log(&self, before_the_end: u64) -> Result<(), StageError> {
         let folder = self.path().join("data");
         let logs = relay_logs(&folder).map_err(|source| file("list", &folder, source))?;
@@ -225,7 +221,7 @@ impl Volume {
             what: folder.display().to_string(),
             field: "second relay log",
         })?;
-        let failed = |source| file("damage", path, source);
+        let failed = |source| file("corrupt", path, source);
         let log = File::options().write(true).open(path).map_err(failed)?;
         let length = log.metadata().map_err(failed)?.len();
         let at = length.saturating_sub(before_the_end);
@@ -233,7 +229,7 @@ impl Volume {
     }
 }
 
-/// From the oldest to the newest.
+/// The relay log files, oldest first.
 fn relay_logs(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
     let prefix = format!("{}.0", wire::layout::RELAY_LOG_BASENAME);
     let is_log = |path: &PathBuf| {

@@ -1,4 +1,4 @@
-//! Waiting with an end. The one place in the tests and the demo that pauses.
+//! Polls for a condition with a timeout.
 
 use std::time::{Duration, Instant};
 
@@ -7,7 +7,7 @@ use crate::terminal::Terminal;
 
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// What to wait for and for how long.
+/// The description and timeout of a wait.
 #[derive(Debug)]
 pub struct Wait<'a> {
     /// A sentence: "shop to be Ready".
@@ -17,8 +17,8 @@ pub struct Wait<'a> {
 }
 
 impl<C: Environment> Stage<C> {
-    /// Looks until `found` answers. An API server that is away for a moment is
-    /// looked at again; a failure tells all that can be seen about `about`.
+    /// Polls until `found` returns a value, retrying API errors. A timeout includes diagnostics for
+    /// the cluster `about`.
     pub fn wait<T>(
         &self,
         wait: &Wait<'_>,
@@ -58,7 +58,7 @@ impl<C: Environment> Stage<C> {
         }
     }
 
-    /// Waits until the picture of a cluster is as wanted.
+    /// Waits until the cluster's status satisfies the predicate.
     pub fn wait_until(
         &self,
         wait: &Wait<'_>,

@@ -1,11 +1,11 @@
-//! What the operators wrote, by the API server's audit log. It only reads.
+//! Extracts the operator's write requests from the audit log.
 
 use manifests::OPERATOR_SERVICE_ACCOUNT;
 
 use super::{Stage, StageError};
 use crate::cluster::AuditEvent;
 
-/// One write of an operator; that of a Lease, which is its heartbeat, is none.
+/// A write request by the operator, other than to a Lease.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OperatorWrite {
     /// `services`.
@@ -19,7 +19,7 @@ pub struct OperatorWrite {
 }
 
 impl OperatorWrite {
-    /// Tells something and changes nothing.
+    /// Whether the request writes an Event.
     pub fn is_event(&self) -> bool {
         self.resource == "events"
     }
@@ -37,7 +37,7 @@ impl std::fmt::Display for OperatorWrite {
     }
 }
 
-/// What an operator asked to be deleted.
+/// A delete request by the operator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OperatorDeletion {
     /// Of what.
@@ -49,8 +49,7 @@ pub struct OperatorDeletion {
 }
 
 impl Stage {
-    /// Everything that operators asked to be deleted after a position of the audit
-    /// log, done or refused.
+    /// The operator's delete requests after an audit log position, including rejected ones.
     pub fn operator_deletions(&self, position: u64) -> Result<Vec<OperatorDeletion>, StageError> {
         let events = self.operator_events(position)?.into_iter();
         let deletions = events.filter(|event| event.verb.starts_with("delete"));
@@ -74,7 +73,7 @@ impl Stage {
         Ok(events)
     }
 
-    /// Everything that operators wrote after a position of the audit log.
+    /// The operator's write requests after an audit log position.
     pub fn operator_writes(&self, position: u64) -> Result<Vec<OperatorWrite>, StageError> {
         let events = self.operator_events(position)?;
         Ok(events.into_iter().filter_map(written).collect())

@@ -1,9 +1,8 @@
-//! What Kubernetes may answer a request from. Never guesses: whatever is not known
-//! to come from a watch cache is the API server's own business.
+//! Classifies API requests by whether the watch cache may serve them.
 
 use http::{Method, Uri};
 
-/// What may be answered from where.
+/// The consistency class of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Asked {
     /// A watch: told by the watch cache, however far behind that is.
@@ -18,7 +17,7 @@ pub(super) enum Asked {
     Write,
 }
 
-/// By method, path and query, as the API server itself decides it.
+/// Classifies a request by method, path and query, as the API server does.
 pub(super) fn asked(method: &Method, uri: &Uri) -> Asked {
     if method != Method::GET && method != Method::HEAD {
         return Asked::Write;

@@ -1,5 +1,4 @@
-//! Who sees the past, since when, and what was kept from whom. The one place that
-//! chooses what is stale. Holds no connection and no body of a write.
+//! Tracks frozen clients, their cached responses and the watch events withheld from them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -13,7 +12,7 @@ use tokio::sync::watch;
 use super::asked::Asked;
 use super::told::Told;
 
-/// An answer from a watch cache, as it was.
+/// A recorded response from the watch cache.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Recorded {
     pub(super) status: StatusCode,
@@ -21,7 +20,7 @@ pub(super) struct Recorded {
     pub(super) body: Bytes,
 }
 
-/// What a client that sees the past did and was not told, since that began.
+/// The requests and withheld events of a client since it was frozen.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
     /// Events that it was not told, in the order in which they came.
@@ -38,7 +37,7 @@ pub struct Report {
     pub writes: u64,
 }
 
-/// What becomes of a request.
+/// How the proxy handles a request.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Course {
     /// To the API server.
@@ -59,7 +58,7 @@ struct State {
     reports: BTreeMap<IpAddr, Report>,
 }
 
-/// See the module.
+/// The state shared by all proxy connections.
 pub(super) struct Desk {
     state: Mutex<State>,
     held: watch::Sender<BTreeSet<IpAddr>>,
@@ -77,7 +76,7 @@ impl Desk {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What is now is all that this client sees from now on.
+    /// Freezes the client's view at the current state.
     pub(super) fn hold(&self, client: IpAddr) {
         let mut state = self.state();
         let present = state.present.clone();
@@ -88,19 +87,19 @@ impl Desk {
         });
     }
 
-    /// Everybody sees the present, after all that was kept from them.
+    /// Unfreezes all clients, which then receive their withheld events.
     pub(super) fn release(&self) {
         self.state().past.clear();
         self.held.send_modify(BTreeSet::clear);
     }
 
-    /// Of the time in which it saw, or sees, the past.
+    /// The report for the client's current or most recent freeze.
     pub(super) fn report(&self, client: IpAddr) -> Report {
         let state = self.state();
         state.reports.get(&client).cloned().unwrap_or_default()
     }
 
-    /// Chooses, and counts.
+    /// Decides how to handle a request, and counts it if the client is frozen.
     pub(super) fn course(&self, client: IpAddr, asked: Asked, what: &str) -> Course {
         let mut state = self.state();
         let State {
@@ -129,12 +128,12 @@ impl Desk {
         Course::PassOn
     }
 
-    /// An answer that the watch cache gave, to be given again in the past.
+    /// Stores a response for replay to clients that are frozen later.
     pub(super) fn record(&self, what: &str, recorded: Recorded) {
         self.state().present.insert(what.to_owned(), recorded);
     }
 
-    /// These came for a client; kept from it if it sees the past.
+    /// Records watch events as withheld if the client is frozen.
     pub(super) fn heard(&self, client: IpAddr, told: Vec<Told>) {
         let mut state = self.state();
         if state.past.contains_key(&client) {
@@ -142,7 +141,7 @@ impl Desk {
         }
     }
 
-    /// Waits until this client sees the present.
+    /// Waits until the client is not frozen.
     pub(super) async fn presence(&self, client: IpAddr) {
         let mut held = self.held.subscribe();
         // It cannot end: the sender is ours.

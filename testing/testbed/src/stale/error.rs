@@ -1,5 +1,4 @@
-//! What can go wrong with the proxy itself. An answer of the API server that is an
-//! error is none: it is passed on.
+//! Errors of the proxy itself. API server errors are forwarded to the client.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -7,13 +6,13 @@ use std::path::PathBuf;
 use crate::host::HostError;
 use crate::workload::WorkloadError;
 
-/// The proxy could not be started, told or asked.
+/// The proxy could not be started or controlled.
 #[derive(Debug, thiserror::Error)]
 pub enum StaleError {
     /// The asynchronous runtime did not start.
-    #[error("could not start the runtime")]
+    #[error("failed to start the runtime")]
     Runtime {
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
     /// A certificate, a key or an address is of no use.
@@ -21,15 +20,15 @@ pub enum StaleError {
     Tls {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         why: String,
     },
     /// The client of the API server could not be made.
-    #[error("cannot make a client of {address}: {why}")]
+    #[error("failed to create a client for {address}: {why}")]
     Client {
         /// The API server.
         address: String,
-        /// Why.
+        /// The underlying error.
         why: String,
     },
     /// The port could not be taken.
@@ -37,28 +36,28 @@ pub enum StaleError {
     Listen {
         /// Where.
         address: SocketAddr,
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
     /// Standard input or output.
-    #[error("cannot read an order or write an answer")]
+    #[error("I/O error on the proxy's control channel")]
     Pipe {
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
     /// An order or an answer that is none.
-    #[error("an order or an answer does not parse")]
+    #[error("invalid JSON on the proxy's control channel")]
     Words(#[from] serde_json::Error),
-    /// A program of the machine.
+    /// A host operation failed.
     #[error(transparent)]
     Host(#[from] HostError),
     /// The program that is the proxy was not found.
     #[error(transparent)]
     Program(#[from] WorkloadError),
     /// It ended, or hangs.
-    #[error("the proxy did not answer within {seconds} s; its messages are in {log}")]
+    #[error("the proxy did not reply within {seconds} s; see {log}")]
     Silent {
-        /// How long it was given.
+        /// The timeout.
         seconds: u64,
         /// Its standard error.
         log: PathBuf,

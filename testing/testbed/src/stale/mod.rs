@@ -1,15 +1,8 @@
-//! An API server that answers from an old cache, for whom it is told to: a proxy
-//! between operators and the real one. Watches of the chosen client stay open and
-//! fall silent, and what may be answered from a watch cache is answered as it was
-//! when that began. Everything else is passed on as it is: a read that Kubernetes
-//! answers by quorum is never stale, and a write never is.
+//! A proxy that simulates an API server with a stale watch cache.
 //!
-//! asked (what a request may be answered from) → told (what a watch tells) →
-//! desk (who sees the past, and what was kept from whom) → proxy (the server) →
-//! orders (from standard input) → process (all of it, seen from the host).
-//!
-//! It must never change what it passes on, and never authenticate by itself: the
-//! client's own token goes to the API server.
+//! A frozen client's watches stay open but deliver no events, and its cacheable reads return
+//! responses from before the freeze. Consistent reads and writes are forwarded unchanged. The proxy
+//! forwards each client's token and has no client credentials of its own.
 
 mod asked;
 mod desk;

@@ -1,5 +1,4 @@
-//! Orders on standard input, an answer to each on standard output, one JSON value
-//! a line. Ends when standard input does: whoever gave the orders is gone.
+//! The proxy's control protocol: JSON lines on standard input and output. The proxy exits at EOF.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
@@ -13,27 +12,27 @@ use super::StaleError;
 use super::desk::{Desk, Report};
 use super::proxy::{Proxy, acceptor, nobody, serve};
 
-/// Where to listen, where to pass on, and in whose name to speak.
+/// The addresses and TLS files of the proxy.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Arguments {
-    /// Where to listen.
+    /// The listen address.
     #[arg(long)]
     pub listen: SocketAddr,
     /// The API server.
     #[arg(long)]
     pub api_server: String,
-    /// The certificate to show.
+    /// The server certificate.
     #[arg(long)]
     pub certificate: PathBuf,
     /// Its key.
     #[arg(long)]
     pub key: PathBuf,
-    /// Whom the API server is trusted by.
+    /// The CA certificate that verifies the API server.
     #[arg(long)]
     pub authority: PathBuf,
 }
 
-/// What may be ordered.
+/// A command to the proxy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Order {
     /// This client sees the past from now on.
@@ -44,7 +43,7 @@ pub(super) enum Order {
     Report(IpAddr),
 }
 
-/// What is answered; to each order one.
+/// The reply to a command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Reply {
     /// It listens, or it is done.
@@ -53,7 +52,7 @@ pub(super) enum Reply {
     Report(Report),
 }
 
-/// Serves, and does what it is told.
+/// Runs the proxy and handles control commands.
 pub async fn run(arguments: &Arguments) -> Result<(), StaleError> {
     let Arguments {
         listen,

@@ -1,5 +1,5 @@
-//! The proxy as a process inside the control plane's network, seen from the host.
-//! One whose starter died stops too: its standard input ends.
+//! Starts and controls the proxy process in the control plane's network namespace. It exits with
+//! its parent, because its standard input closes.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -18,10 +18,9 @@ use crate::cluster::{Cluster, StandIn};
 use crate::host::{HostError, create_folder, start};
 use crate::workload::program;
 
-/// It answers from memory.
 const ANSWER_SECONDS_MAX: u64 = 10;
 
-/// An API server that answers from an old cache, for whom it is told to.
+/// A handle to the running proxy.
 #[derive(Debug)]
 pub struct StaleApi {
     /// Where it listens.
@@ -37,7 +36,7 @@ struct Talk {
 }
 
 impl StaleApi {
-    /// Starts one beside the API server; its messages go to this file.
+    /// Starts the proxy with its standard error in `log`.
     pub fn start(cluster: &Cluster, log: &Path) -> Result<Self, StaleError> {
         let StandIn {
             namespace,
@@ -83,17 +82,17 @@ impl StaleApi {
         Ok(proxy)
     }
 
-    /// From now on this client is told nothing new.
+    /// Freezes the client's watches and cached reads.
     pub fn hold(&self, client: IpAddr) -> Result<(), StaleError> {
         self.order(&Order::Hold(client)).map(drop)
     }
 
-    /// Everybody is told everything.
+    /// Unfreezes all clients and delivers withheld events.
     pub fn release(&self) -> Result<(), StaleError> {
         self.order(&Order::Release).map(drop)
     }
 
-    /// What was kept from this client, and what it did meanwhile.
+    /// The client's requests and withheld events while it was frozen.
     pub fn report(&self, client: IpAddr) -> Result<Report, StaleError> {
         match self.order(&Order::Report(client))? {
             Reply::Report(report) => Ok(report),
@@ -126,7 +125,7 @@ impl StaleApi {
     }
 }
 
-/// Line by line, so that they can be waited for with an end.
+/// Sends lines to a channel, so that they can be read with a timeout.
 fn replies(from: Option<ChildStdout>) -> Receiver<String> {
     let (sender, receiver) = channel();
     let lines = from.map(|from| BufReader::new(from).lines());

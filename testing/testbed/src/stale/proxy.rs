@@ -1,6 +1,4 @@
-//! The server: TLS on both sides, HTTP/1.1, one request after another on each
-//! connection. It passes on what the desk does not keep back, as it is and once:
-//! what to make of a failure is the client's business.
+//! The HTTP/1.1 proxy server, with TLS on both sides. It does not retry requests.
 
 use std::convert::Infallible;
 use std::net::{IpAddr, SocketAddr};
@@ -32,21 +30,20 @@ use super::desk::{Course, Desk, Recorded};
 use super::told::Lines;
 use crate::host::read;
 
-/// A client that begins a connection and says nothing.
 const HANDSHAKE: Duration = Duration::from_secs(5);
-/// The API server takes no larger request either.
+/// The API server's request size limit.
 const BODY_BYTES_MAX: usize = 3 * 1024 * 1024;
 
 type AnswerBody = UnsyncBoxBody<Bytes, kube::Error>;
 type Answer = Response<AnswerBody>;
 
-/// What every connection needs.
+/// State shared by all connections.
 pub(super) struct Proxy {
     pub(super) desk: Arc<Desk>,
     pub(super) api_server: Client,
 }
 
-/// Serves with this certificate until the process ends.
+/// Creates a TLS acceptor from PEM files.
 pub(super) fn acceptor(certificate: &Path, key: &Path) -> Result<TlsAcceptor, StaleError> {
     let of = |path: &Path| {
         let path = path.to_path_buf();
@@ -72,7 +69,7 @@ pub(super) fn acceptor(certificate: &Path, key: &Path) -> Result<TlsAcceptor, St
     Ok(TlsAcceptor::from(Arc::new(config)))
 }
 
-/// A client of the API server that is nobody: each request brings its own token.
+/// An API client without credentials. Each forwarded request has its own token.
 pub(super) fn nobody(address: &str, authority: &Path) -> Result<Client, StaleError> {
     let failed = |why: &dyn std::fmt::Display| StaleError::Client {
         address: address.to_owned(),
@@ -88,7 +85,7 @@ pub(super) fn nobody(address: &str, authority: &Path) -> Result<Client, StaleErr
     Client::try_from(config).map_err(|error| failed(&error))
 }
 
-/// Accepts for ever.
+/// Accepts connections until the process exits.
 pub(super) async fn serve(listener: TcpListener, tls: TlsAcceptor, proxy: Arc<Proxy>) {
     loop {
         match listener.accept().await {
@@ -107,7 +104,7 @@ async fn connection(stream: TcpStream, client: SocketAddr, tls: TlsAcceptor, pro
     let stream = match tokio::time::timeout(HANDSHAKE, tls.accept(stream)).await {
         Ok(Ok(stream)) => stream,
         Ok(Err(error)) => return eprintln!("TLS with {client}: {error}"),
-        Err(_) => return eprintln!("TLS with {client}: nothing for {HANDSHAKE:?}"),
+        Err(_) => return eprintln!("TLS handshake with {client} timed out after {HANDSHAKE:?}"),
     };
     let from = client.ip();
     let service = service_fn(|request| {
@@ -130,7 +127,7 @@ impl Proxy {
             Course::PassOn => {}
             Course::Answer(recorded) => return again(recorded),
             Course::Unrecorded => {
-                let why = format!("nothing is recorded of {what}");
+                let why = format!("no cached response for {what}");
                 return trouble(StatusCode::SERVICE_UNAVAILABLE, &why);
             }
         }
@@ -164,7 +161,7 @@ impl Proxy {
         Ok(answer)
     }
 
-    /// Open and read at once, whoever it is for; told when the desk lets it.
+    /// Streams a watch to the client, buffering events while the client is frozen.
     fn watch(&self, client: IpAddr, answer: Response<Body>) -> Answer {
         let (desk, (sender, receiver)) = (self.desk.clone(), mpsc::unbounded_channel());
         let (head, mut body) = answer.into_parts();
@@ -211,7 +208,6 @@ impl Proxy {
     }
 }
 
-/// Each connection has its own.
 fn own_headers_removed(headers: &mut HeaderMap) {
     headers.remove(CONNECTION);
     headers.remove(TRANSFER_ENCODING);
@@ -229,7 +225,7 @@ fn again(recorded: Recorded) -> Answer {
     answer
 }
 
-/// As the API server words it, so that clients read it.
+/// An error response in the Kubernetes `Status` format.
 fn trouble(status: StatusCode, why: &str) -> Answer {
     let text = serde_json::json!({
         "kind": "Status",

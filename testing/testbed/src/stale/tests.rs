@@ -1,5 +1,4 @@
-//! The proxy over loopback, with a TLS server behind it that knows what it was
-//! asked. Waits for what is to come with an end.
+//! Tests the proxy against a fake API server on loopback.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -30,7 +29,7 @@ const WATCH: &str = "/api/v1/pods?watch=true&resourceVersion=7";
 const ANY: &str = "/api/v1/pods?resourceVersion=0";
 const NOW: &str = "/api/v1/pods";
 
-/// A CA, and a certificate by it for loopback.
+/// Writes a CA and a loopback certificate.
 fn certificates(folder: &Path) {
     let key = KeyPair::generate().unwrap();
     let mut ca = CertificateParams::default();
@@ -50,8 +49,8 @@ fn certificates(folder: &Path) {
     }
 }
 
-/// The API server: watches tell what is sent here, and each other answer says
-/// which one it is and whose token came with the request.
+/// A fake API server. Watches stream `events`; other responses echo a sequence number, the method
+/// and the token.
 #[derive(Clone)]
 struct Behind {
     events: broadcast::Sender<String>,
@@ -98,7 +97,7 @@ impl Behind {
     }
 }
 
-/// The proxy with all that is behind it, and a client before it.
+/// A client, the proxy and its upstream server.
 struct Row {
     desk: Arc<Desk>,
     behind: Behind,
@@ -156,7 +155,7 @@ impl Row {
         format!("{status} {}", String::from_utf8(body.to_vec()).unwrap())
     }
 
-    /// Waits until the desk has kept so many events back.
+    /// Waits until `count` events have been withheld.
     async fn kept(&self, count: usize) {
         let all = async {
             while self.desk.report(LOOPBACK).held.len() < count {

@@ -1,9 +1,8 @@
-//! What a watch tells, event by event, from the bytes of its stream. Reads which
-//! object it is about, and nothing else of it: a Secret's data is not looked at.
+//! Decodes watch streams. Parses only each object's identity, not its data.
 
 use serde::{Deserialize, Serialize};
 
-/// An event of a watch.
+/// The type of a watch event and the identity of its object.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Told {
     /// `ADDED`, `MODIFIED`, `DELETED`.
@@ -19,7 +18,7 @@ pub struct Told {
 }
 
 impl Told {
-    /// About the object of this kind, place and uid.
+    /// Whether the event is for the given object.
     pub fn is_of(&self, kind: &str, namespace: &str, uid: &str) -> bool {
         self.kind == kind && self.namespace == namespace && self.uid == uid
     }
@@ -48,14 +47,14 @@ struct Metadata {
     uid: String,
 }
 
-/// Puts the lines together that a stream brings in pieces.
+/// Reassembles JSON lines from stream chunks.
 #[derive(Debug, Default)]
 pub(super) struct Lines {
     rest: Vec<u8>,
 }
 
 impl Lines {
-    /// The events that these bytes complete. Bookmarks and errors tell of no object.
+    /// Returns the events that `bytes` completes, skipping bookmarks and errors.
     pub(super) fn take(&mut self, bytes: &[u8]) -> Vec<Told> {
         self.rest.extend_from_slice(bytes);
         let Some(end) = self.rest.iter().rposition(|byte| *byte == b'\n') else {

@@ -1,5 +1,4 @@
-//! What long tasks show: what is being done, how long so far, and a table at the
-//! end. Never decides anything; a task without a terminal gets plain lines.
+//! Progress output and result tables for long-running tasks.
 
 mod table;
 
@@ -10,10 +9,10 @@ pub use table::Table;
 
 use crate::host::Progress;
 
-/// Without a terminal, a wait says at most this often that it still waits.
+/// The minimum interval between waiting messages when standard error is not a terminal.
 const PLAIN_EVERY: Duration = Duration::from_secs(15);
 
-/// Lines with the seconds since the start, and one that changes while waiting.
+/// Prints timestamped steps and a status line that updates in place.
 #[derive(Debug)]
 pub struct Terminal {
     progress: Progress,
@@ -31,7 +30,7 @@ impl Terminal {
         }
     }
 
-    /// For work that says its own steps.
+    /// A progress reporter with the same start time.
     pub fn progress(&self) -> Progress {
         self.progress
     }
@@ -41,13 +40,13 @@ impl Terminal {
         self.progress.seconds()
     }
 
-    /// Says what was reached.
+    /// Prints a step.
     pub fn say(&mut self, what: &str) {
         self.clear();
         self.progress.step(what);
     }
 
-    /// Says what is being waited for; call it as often as you look.
+    /// Updates the status line. May be called on every poll.
     pub fn waiting(&mut self, what: &str) {
         let seconds = self.seconds();
         if self.rewrites {

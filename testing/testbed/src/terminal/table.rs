@@ -1,4 +1,4 @@
-//! A table of plain text: the first column to the left, numbers to the right.
+//! A plain-text table. The first column is left-aligned and the others are right-aligned.
 
 /// Rows of cells under a heading.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

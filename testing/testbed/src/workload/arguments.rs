@@ -1,5 +1,4 @@
-//! How the writer and the reader are told, on the command line of `cargo xtask
-//! workload`, what the demo and the tests want of them.
+//! Command-line arguments of `cargo xtask workload`.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -9,13 +8,13 @@ use verify::{Account, Address, Endpoint, Tables, Tls};
 /// The variable through which the password reaches the process.
 pub const PASSWORD_VARIABLE: &str = "KATAZUKE_WORKLOAD_PASSWORD";
 
-/// Who logs in.
+/// The MySQL account and database of the workload.
 #[derive(Debug, Clone, PartialEq, Eq, clap::Args)]
 pub struct Login {
     /// The account.
     #[arg(long)]
     pub user: String,
-    /// Its password; given by the environment, so that no process list shows it.
+    /// The password. Set it in the environment to keep it out of process listings.
     #[arg(long, env = PASSWORD_VARIABLE, hide_env_values = true)]
     pub password: String,
     /// The schema.
@@ -23,10 +22,10 @@ pub struct Login {
     pub database: String,
 }
 
-/// Which table of which server.
+/// The server and table to use.
 #[derive(Debug, Clone, PartialEq, Eq, clap::Args)]
 pub struct Target {
-    /// Address and port; a Service's, or an instance's own.
+    /// The address and port of a Service or instance.
     #[arg(long)]
     pub address: SocketAddr,
     /// The account.
@@ -37,27 +36,27 @@ pub struct Target {
     pub table: String,
 }
 
-/// How to write.
+/// Options of the write workload.
 #[derive(Debug, Clone, PartialEq, Eq, clap::Args)]
 pub struct RunArguments {
     /// Where.
     #[command(flatten)]
     pub target: Target,
-    /// The record.
+    /// The history file.
     #[arg(long)]
     pub record: PathBuf,
-    /// Writing clients, beside the probe.
+    /// The number of writing clients, in addition to the probe.
     #[arg(long, default_value_t = 4)]
     pub clients: u32,
     /// Pause of a client between two writes.
     #[arg(long, default_value_t = 8)]
     pub pause_milliseconds: u64,
-    /// Stops by itself after this long, whatever happens to whoever started it.
+    /// Stop after this many seconds.
     #[arg(long, default_value_t = 3600)]
     pub seconds_max: u64,
 }
 
-/// Where to read from.
+/// Options for reading the table back.
 #[derive(Debug, Clone, PartialEq, Eq, clap::Args)]
 pub struct ReadArguments {
     /// Where.
@@ -75,7 +74,7 @@ fn table_name(text: &str) -> Result<String, String> {
 }
 
 impl Target {
-    /// It is checked what becomes of data, not who the server is.
+    /// The connection settings. Uses TLS without verifying the server certificate.
     pub(super) fn endpoint(&self) -> Endpoint {
         let Login {
             user,
@@ -93,7 +92,7 @@ impl Target {
         Endpoint::new(address, &account, &Tls::Encrypted, Some(database))
     }
 
-    /// One table of a schema that is there, and nothing to append to.
+    /// One table in an existing database, without append logs.
     pub(super) fn tables(&self) -> Tables {
         Tables {
             set: format!("`{}`", self.table),

@@ -1,5 +1,4 @@
-//! What can go wrong with the writer itself. A write that fails is not an error
-//! of the writer; it is what the writer is for.
+//! Errors of the workload process. Failed writes are recorded in the history instead.
 
 use std::path::PathBuf;
 
@@ -7,25 +6,25 @@ use verify::{AskError, KeepError, RecordError};
 
 use crate::host::HostError;
 
-/// The writer or the reader could not do its work.
+/// The writer or reader failed.
 #[derive(Debug, thiserror::Error)]
 pub enum WorkloadError {
     /// The asynchronous runtime did not start.
-    #[error("could not start the runtime")]
+    #[error("failed to start the runtime")]
     Runtime {
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
     /// The record could not be written or read.
-    #[error("the record {path}")]
+    #[error("failed to access {path}")]
     File {
         /// Which.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
     /// The record does not parse.
-    #[error("the record of the writes")]
+    #[error("invalid write history")]
     Record(#[from] RecordError),
     /// The record could not be kept.
     #[error(transparent)]
@@ -33,7 +32,7 @@ pub enum WorkloadError {
     /// The server refused, or did not answer.
     #[error(transparent)]
     Ask(#[from] AskError),
-    /// A program of the machine.
+    /// A host operation failed.
     #[error(transparent)]
     Host(#[from] HostError),
     /// The tests' own program has not been built.
@@ -43,7 +42,7 @@ pub enum WorkloadError {
         path: PathBuf,
     },
     /// The writing process ended before it was told to.
-    #[error("the writer ended early ({status}); its messages are in {log}")]
+    #[error("the writer exited early ({status}); see {log}")]
     EndedEarly {
         /// How.
         status: std::process::ExitStatus,
@@ -53,7 +52,7 @@ pub enum WorkloadError {
     /// It did not stop when told to.
     #[error("the writer did not stop within {seconds} s and was killed; see {log}")]
     DidNotStop {
-        /// How long it was given.
+        /// The timeout.
         seconds: u64,
         /// Its standard error.
         log: PathBuf,

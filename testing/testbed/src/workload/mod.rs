@@ -1,6 +1,5 @@
-//! The verifying workload of `crates/verify` inside the client namespace, for the
-//! demo and the tests. It runs as a process of its own there, so that it sees Services
-//! as any program on another machine would. Never judges: the crate does.
+//! Runs the `verify` workload as a process in the client network namespace, where it reaches
+//! Services like a remote application.
 
 mod arguments;
 mod error;
@@ -16,10 +15,10 @@ pub use verify::{
 };
 pub use writer::{read, run};
 
-/// What the hidden command `cargo xtask workload` can do.
+/// Subcommands of the hidden `cargo xtask workload`.
 #[derive(Debug, Clone, clap::Subcommand)]
 pub enum Command {
-    /// Write until standard input ends or the time is over.
+    /// Write until standard input closes or the time limit expires.
     Run(RunArguments),
     /// Read everything back from one server.
     Read(ReadArguments),

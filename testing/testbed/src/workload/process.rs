@@ -1,5 +1,5 @@
-//! The writer and the reader as processes inside the client namespace, seen from
-//! the host. A writer whose starter died stops too: its standard input ends.
+//! Starts writer and reader processes in the client namespace. A writer exits with its parent,
+//! because its standard input closes.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -17,7 +17,7 @@ use crate::image::{Build, programs};
 
 const STOP_SECONDS_MAX: u64 = 20;
 
-/// The xtask program: this one, or the one beside the test that is running.
+/// The xtask binary: the current executable, or the debug build when called from a test.
 pub fn program() -> Result<PathBuf, WorkloadError> {
     let this = this_program().unwrap_or_default();
     if this.file_stem().is_some_and(|name| name == "xtask") {
@@ -57,7 +57,7 @@ pub fn read_through(namespace: &str, target: &Target) -> Result<Reading, Workloa
     Ok(serde_json::from_str(&text).map_err(RecordError::from)?)
 }
 
-/// A writer at work.
+/// A running writer process.
 #[derive(Debug)]
 pub struct Writer {
     child: Child,
@@ -67,7 +67,7 @@ pub struct Writer {
 }
 
 impl Writer {
-    /// Starts one in the client namespace.
+    /// Starts a writer in the given network namespace.
     pub fn start(namespace: &str, arguments: &RunArguments) -> Result<Self, WorkloadError> {
         let RunArguments {
             target,
@@ -105,7 +105,7 @@ impl Writer {
         })
     }
 
-    /// What has been written down so far.
+    /// The history recorded so far.
     pub fn history(&mut self) -> Result<&History, WorkloadError> {
         if let Some(status) = self.ended()? {
             return Err(WorkloadError::EndedEarly {
@@ -117,7 +117,7 @@ impl Writer {
         Ok(&self.history)
     }
 
-    /// Ends it; answers only with a complete record.
+    /// Stops the writer and returns its history. Fails if the history is incomplete.
     pub fn stop(mut self) -> Result<History, WorkloadError> {
         drop(self.child.stdin.take());
         let deadline = Instant::now() + Duration::from_secs(STOP_SECONDS_MAX);
@@ -135,7 +135,7 @@ impl Writer {
         Ok(std::mem::take(&mut self.history).complete()?)
     }
 
-    /// Where its record is.
+    /// The path of the history file.
     pub fn record(&self) -> &Path {
         &self.record
     }

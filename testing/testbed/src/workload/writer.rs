@@ -1,5 +1,4 @@
-//! The writer of the demo and the tests: the shared one, as long as standard input
-//! is open, at the pace that their figures are made with.
+//! Runs the `verify` writer and reader with the settings used for measurements.
 
 use std::time::Duration;
 
@@ -9,15 +8,15 @@ use verify::{Reading, Work, keep_record, make_set, read_back, write};
 use super::WorkloadError;
 use super::arguments::{ReadArguments, RunArguments};
 
-/// One attempt to measure per tick.
+/// The resolution of write downtime measurements.
 const PROBE_EVERY: Duration = Duration::from_millis(20);
-/// As many as can wait at once when nothing answers.
+/// Limits pending probes while the server is unresponsive.
 const PROBES_AT_ONCE: usize = 80;
-/// Until a Service that has just got its endpoint is reached.
+/// Allows a new Service endpoint to become reachable.
 const REACHED_SECONDS_MAX: u64 = 30;
 const CONNECT_SECONDS_MAX: u64 = 10;
 
-/// Writes until standard input ends or the time is over.
+/// Writes until standard input closes or the time limit expires.
 pub async fn run(arguments: &RunArguments) -> Result<(), WorkloadError> {
     let RunArguments {
         target,

@@ -1,5 +1,5 @@
-//! `cargo xtask sim --catalogue`: the faults of the catalogue by name, each in a
-//! number of worlds. Never passes one that did not bite.
+//! `cargo xtask sim --catalogue`: runs each fault scenario with several seeds. A scenario fails if
+//! its fault had no effect.
 
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -8,7 +8,7 @@ use std::sync::{Mutex, PoisonError};
 use sim::{ELSEWHERE, Played, Scenario, scenarios};
 use testbed::terminal::Table;
 
-/// Moments, latencies and clients differ from one to the other.
+/// Seeds per scenario. They vary timing, latency and clients.
 const SEEDS: u64 = 12;
 
 pub(super) fn run(numbers: &[u16], seed: Option<u64>) -> ExitCode {
@@ -40,10 +40,7 @@ fn trace(scenario: &'static Scenario, seed: u64) -> ExitCode {
     }
     match scenario.wrong(&outcome) {
         None => {
-            println!(
-                "{} {}, seed {seed}: as it should be",
-                scenario.number, scenario.name
-            );
+            println!("{} {}, seed {seed}: passed", scenario.number, scenario.name);
             ExitCode::SUCCESS
         }
         Some(why) => {
@@ -54,7 +51,7 @@ fn trace(scenario: &'static Scenario, seed: u64) -> ExitCode {
 }
 
 fn table(chosen: &[&'static Scenario], all: bool) -> ExitCode {
-    let mut table = Table::new(&["no.", "fault", "worlds", "result"]);
+    let mut table = Table::new(&["no.", "fault", "seeds", "result"]);
     let mut good = true;
     for (scenario, played) in played(chosen) {
         good &= played.wrong.is_empty();
@@ -69,7 +66,7 @@ fn table(chosen: &[&'static Scenario], all: bool) -> ExitCode {
     if all {
         for one in ELSEWHERE {
             println!(
-                "{} {} is no part of this model: {} in {}",
+                "{} {} is not simulated; covered by {} in {}",
                 one.number, one.name, one.text, one.file
             );
         }
@@ -80,7 +77,7 @@ fn table(chosen: &[&'static Scenario], all: bool) -> ExitCode {
     }
 }
 
-/// On all cores: the order of the table is that of the catalogue.
+/// Runs the scenarios on all cores and returns the results in catalogue order.
 fn played(chosen: &[&'static Scenario]) -> Vec<(&'static Scenario, Played)> {
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let next = AtomicUsize::new(0);
@@ -104,6 +101,9 @@ fn played(chosen: &[&'static Scenario]) -> Vec<(&'static Scenario, Played)> {
 fn result(played: &Played) -> String {
     match played.wrong.first() {
         None => "passed".to_owned(),
-        Some((seed, why)) => format!("FAILED in {}: --seed {seed}: {why}", played.wrong.len()),
+        Some((seed, why)) => format!(
+            "FAILED for {} seeds: --seed {seed}: {why}",
+            played.wrong.len()
+        ),
     }
 }

@@ -93,8 +93,7 @@ fn mirror<'a>(os_release: &str, sources: &'a str) -> Option<&'a str> {
     sources.lines().find_map(|line| line.strip_prefix(&prefix))
 }
 
-/// How this machine reaches its mirror (a proxy, a mirror that lags) holds for
-/// the bootstrap too.
+/// The host's apt proxy and validity options, which mmdebstrap also needs.
 fn apt_options() -> Result<Vec<String>, HostError> {
     let all = run(Command::new("apt-config").args(["dump", "Acquire"]))?;
     let wanted = [
