@@ -1,14 +1,13 @@
-# Rules and settings, each switched off by one change of the core's or the
-# model's text: `cargo xtask mutants` makes the change in a copy and runs seeds
-# until an invariant (testing/sim/src/invariants.rs) breaks. Spaces do not count
-# when `find` is looked for. `breaks` names the invariants that may catch it: a
-# rule of safety is not caught by a cluster that merely gets stuck (L1).
-# Where the rule is the server's setting or the agent's duty, the change is in
-# the model; everything else is in crates/core itself.
+# Each mutant disables one safety rule or setting. `cargo xtask mutants` applies its
+# edits to a copy of the source and runs seeds until an invariant is violated
+# (testing/sim/src/invariants.rs). `find` ignores whitespace. `breaks` lists the
+# invariants that count, so that a cluster that is merely stuck (L1) does not catch
+# a safety mutant. Mutants of MySQL settings or agent behavior edit the model;
+# all others edit crates/core.
 
 - name: cas-off
   rule: R1
-  what: the record is written over whatever stands there
+  what: the HA record is written without compare-and-swap
   seeds: 400
   breaks: [I1, I2, I6, I7]
   edits:
@@ -18,7 +17,7 @@
 
 - name: version-check-off
   rule: R2
-  what: an agent obeys an order that is older than one it has seen
+  what: an agent executes a command from an older HA record version
   seeds: 2000
   breaks: [I1, I2, I5, I7]
   edits:
@@ -28,7 +27,7 @@
 
 - name: k-recorded-before-enforced
   rule: R3
-  what: k is raised in the record before the server waits for it
+  what: a higher k is recorded before the primary enforces it
   seeds: 200
   breaks: [I7]
   edits:
@@ -38,7 +37,7 @@
 
 - name: r5-does-not-wait
   rule: R5 (3)
-  what: a member is replaced although fewer than k members hold the end of the binlog
+  what: a semi-sync replica is replaced before k replicas have the whole binlog
   replicas: 3
   acknowledge: Received
   story: 22
@@ -54,7 +53,7 @@
 
 - name: one-fence-less
   rule: fo-2
-  what: one member of K fewer has to be fenced
+  what: failover fences one semi-sync replica too few
   seeds: 2000
   breaks: [I1, I2, I5]
   edits:
@@ -64,7 +63,7 @@
 
 - name: incarnation-ignored
   rule: fo-2
-  what: an acker that lost its memory still proves what it acknowledged
+  what: a semi-sync replica that lost its page cache still counts toward a lossless failover
   acknowledge: Received
   story: 4
   seeds: 400
@@ -76,7 +75,7 @@
 
 - name: retrieved-only
   rule: section 1
-  what: what a server has applied is not counted as received
+  what: applied transactions are not counted as received
   seeds: 400
   breaks: [I1, I2, I5]
   edits:
@@ -86,7 +85,7 @@
 
 - name: executed-only
   rule: section 1
-  what: what a server has received and not applied is not counted
+  what: unapplied relay log transactions are not counted as received
   replicas: 3
   story: 17
   seeds: 300
@@ -98,7 +97,7 @@
 
 - name: new-ackers-lack-something
   rule: fo-5
-  what: a fenced member with less than U is in K′
+  what: a fenced replica that lacks transactions stays a semi-sync replica after failover
   seeds: 2000
   breaks: [I1, I5]
   edits:
@@ -108,7 +107,7 @@
 
 - name: watermark-ignored
   rule: fo-3
-  what: a candidate without the watermark is elected
+  what: a candidate that lacks the watermark is elected
   seeds: 2000
   breaks: [I1, I3, I6]
   edits:
@@ -121,7 +120,7 @@
 
 - name: relay-log-recovery
   rule: section 15
-  what: relay_log_recovery=ON, a start of mysqld throws the relay logs away
+  what: relay_log_recovery=ON discards the relay logs when mysqld starts
   replicas: 3
   story: 21
   seeds: 300
@@ -135,7 +134,7 @@
 
 - name: fsynced-without-fsync
   rule: section 3
-  what: sync_relay_log=0 where the record says Fsynced
+  what: sync_relay_log=0 although the recorded durability level is Fsynced
   acknowledge: Fsynced
   seeds: 2000
   breaks: [I1, I2, I5]
@@ -146,7 +145,7 @@
 
 - name: fsynced-recorded-first
   rule: R3
-  what: Fsynced is recorded before every acker is seen to fsync what it has
+  what: Fsynced is recorded before every semi-sync replica has fsynced its relay log
   seeds: 2000
   breaks: [I1, I5]
   edits:
@@ -156,7 +155,7 @@
 
 - name: opened-before-held
   rule: section 9
-  what: a primary is opened before k ackers hold everything that it has
+  what: writes are enabled before k semi-sync replicas have all of the primary's transactions
   seeds: 400
   breaks: [I8]
   edits:
@@ -166,7 +165,7 @@
 
 - name: fenced-at-the-present-version
   rule: R2
-  what: ackers are fenced at the version at which others attach them, the failover is recorded afterwards
+  what: replicas are fenced before the failover is recorded, so a delayed command can reconnect them
   exhaust: [2, 2, 0, 1, 0]
   edits:
     - file: crates/core/src/plan/failover.rs
@@ -185,7 +184,7 @@
 
 - name: touched-before-recorded
   rule: so-2
-  what: the primary is frozen and the receivers are stopped before the record says so
+  what: the primary is made read-only and receivers are stopped before the switchover is recorded
   exhaust: [0, 1, 0, 1, 1]
   edits:
     - file: crates/core/src/plan.rs
@@ -221,7 +220,7 @@
 
 - name: receivers-not-stopped
   rule: so-3
-  what: a hand-over does not wait until the receivers are stopped
+  what: a switchover does not wait for the receiver threads to stop
   exhaust: [1, 0, 0, 1, 1]
   edits:
     - file: crates/core/src/plan/switchover.rs
@@ -233,7 +232,7 @@
 
 - name: receivers-not-stopped-in-the-big-world
   rule: so-3
-  what: the same, with time, links and two operators
+  what: a switchover does not wait for the receiver threads to stop (seeded simulation)
   story: 6
   seeds: 600
   breaks: [I1, I2, I5]
@@ -247,7 +246,7 @@
 
 - name: read-before-fence
   rule: fo-2
-  what: a confirmed version is taken for a fence, whatever was read when
+  what: a replica counts as fenced once it confirms the version, even if its state was read earlier
   exhaust: [1, 0, 1, 1, 0]
   edits:
     - file: crates/core/src/semisync.rs
@@ -263,7 +262,7 @@
 
 - name: connecting-is-stopped
   rule: fo-1
-  what: a receiver that tries to connect is left alone by its agent and taken for stopped
+  what: a connecting receiver thread is left running and treated as stopped
   exhaust: [2, 1, 0, 1, 0]
   edits:
     - file: crates/core/src/semisync.rs
@@ -279,7 +278,7 @@
 
 - name: one-fence-less-in-the-small-world
   rule: fo-2
-  what: one member of K fewer has to be fenced
+  what: failover fences one semi-sync replica too few
   exhaust: [2, 0, 0, 1, 0]
   edits:
     - file: crates/core/src/semisync.rs
@@ -288,7 +287,7 @@
 
 - name: incarnation-ignored-in-the-small-world
   rule: fo-2
-  what: an acker that lost its memory still proves what it acknowledged
+  what: a semi-sync replica that lost its page cache still counts toward a lossless failover
   exhaust: [2, 0, 0, 1, 0]
   edits:
     - file: crates/core/src/semisync.rs
@@ -297,7 +296,7 @@
 
 - name: applier-not-waited-for
   rule: fo-4
-  what: a candidate is promoted before it has applied what it received
+  what: a candidate is promoted before it has applied its relay log
   seeds: 800
   breaks: [I1]
   edits:
@@ -319,7 +318,7 @@
 
 - name: semi-sync-off-before-kill
   rule: section 1
-  what: a deposed primary's semi-sync is switched off before it is killed, which answers its waiters
+  what: semi-sync is disabled before a former primary is killed, so waiting commits return success
   seeds: 400
   breaks: [I4]
   edits:
@@ -334,7 +333,7 @@
 
 - name: stop-event-ignored
   rule: re-3
-  what: a tail that a clean shutdown follows is taken for unacknowledged
+  what: errant transactions followed by a clean shutdown are treated as unacknowledged
   story: 8
   seeds: 800
   breaks: [I4]
@@ -348,7 +347,7 @@
 
 - name: stop-event-only-in-the-last-file
   rule: re-3
-  what: a clean shutdown counts only if it ends the last binlog
+  what: a clean shutdown is detected only in the last binlog file
   story: 8
   seeds: 1200
   breaks: [I4]
@@ -359,7 +358,7 @@
 
 - name: not-strict-ignored
   rule: fo-5, re-3
-  what: an epoch that was not strict proves as much as one that was
+  what: an epoch in which commits may have skipped semi-sync is treated as strict
   replicas: 3
   story: 19
   seeds: 200
@@ -386,7 +385,7 @@
 
 - name: volume-lock-ignored
   rule: section 2 (one volume, one agent)
-  what: an agent does not wait for the lock of its volume
+  what: an agent does not wait for the volume lock
   seeds: 400
   breaks: [I11]
   edits:
@@ -396,7 +395,7 @@
 
 - name: init-file-opens-all-accounts
   rule: section 14
-  what: a boot opens the replication accounts that were locked
+  what: starting mysqld unlocks all replication accounts
   replicas: 3
   story: 20
   seeds: 200
@@ -408,7 +407,7 @@
 
 - name: attached-with-acks-on
   rule: R3, section 4
-  what: a joiner acknowledges from the moment it is attached, before it is recorded
+  what: a joining replica acknowledges before it is added to the HA record
   exhaust: [1, 0, 0, 0, 0]
   edits:
     - file: testing/sim/src/small/orders.rs
@@ -425,7 +424,7 @@
 
 - name: relay-logs-purged-by-re-pointing
   rule: section 1 (fact 11)
-  what: a change of source with both threads stopped deletes the relay logs
+  what: changing the source with both replication threads stopped deletes the relay logs
   replicas: 3
   story: 21
   seeds: 300
@@ -441,7 +440,7 @@
 
 - name: admitted-before-compared
   rule: section 4, re-5
-  what: whoever has what the primary has not is attached and becomes an acker
+  what: an instance with errant transactions becomes a semi-sync replica
   seeds: 800
   breaks: [I12]
   edits:
@@ -471,7 +470,7 @@
 
 - name: uuid-kept-after-undoing
   rule: section 1 (fact 21)
-  what: a server whose tail was cut off keeps its uuid
+  what: a server keeps its UUID after binlog truncation
   seeds: 2000
   breaks: [I13]
   edits:
@@ -481,7 +480,7 @@
 
 - name: undo-marker-ignored
   rule: section 1, re-2
-  what: an undo that was begun is not gone on with
+  what: an interrupted rollback is not resumed
   replicas: 3
   story: 23
   seeds: 300
@@ -507,7 +506,7 @@
 
 - name: resumes-without-asking
   rule: section 12
-  what: a primary that no operator follows boots and opens whoever answers
+  what: without an operator, a primary resumes although too few peers confirm it
   story: 11
   seeds: 300
   breaks: [I1, I2, I8]
@@ -518,7 +517,7 @@
 
 - name: resumes-in-a-transition
   rule: section 12
-  what: a primary that has seen the order of a transition resumes by itself
+  what: a primary resumes autonomously during a topology transition
   replicas: 3
   story: 24
   seeds: 400
@@ -530,7 +529,7 @@
 
 - name: trim-not-looked-at
   rule: re-3 (fact 2)
-  what: what a server has after a trim is not looked at, and the undo counts as done
+  what: binlog truncation is considered successful without verifying the GTID set
   story: 10
   seeds: 300
   edits:
@@ -540,7 +539,7 @@
 
 - name: trim-keeps-the-name
   rule: re-2, section 1 (fact 21)
-  what: the marker of an undo goes, and auto.cnf was never removed
+  what: a rollback completes without removing auto.cnf
   seeds: 600
   breaks: [I13]
   edits:
@@ -550,7 +549,7 @@
 
 - name: consent-of-another-epoch
   rule: override
-  what: a consent that names another epoch is carried out
+  what: an approval for another epoch is executed
   seeds: 2000
   breaks: [I1, I6, I14]
   edits:
@@ -560,7 +559,7 @@
 
 - name: consent-lowers-to-anything
   rule: override
-  what: the watermark becomes less than what was accepted
+  what: the watermark is lowered below the approved GTID set
   seeds: 2000
   breaks: [I1, I6, I14]
   edits:
@@ -570,7 +569,7 @@
 
 - name: locked-out-unconfirmed
   rule: R5 (1), the fence at the source
-  what: a member leaves K although the primary has not said that its account is locked
+  what: a semi-sync replica is removed before the primary confirms that its account is locked
   replicas: 3
   story: 14
   seeds: 300
@@ -589,7 +588,7 @@
 
 - name: former-member-let-in
   rule: R5, section 4
-  what: whoever was a member may replicate again although it acknowledges still
+  what: a removed semi-sync replica may reconnect with acknowledgements still enabled
   replicas: 3
   story: 15
   seeds: 300
@@ -601,7 +600,7 @@
 
 - name: losses-ignored-where-relay-logs-are-fsynced
   rule: section 2 (decision 0007)
-  what: with `Fsynced` an acker whose relay logs a boot cut off still proves what it acknowledged
+  what: with `Fsynced`, a replica whose relay log was truncated at startup still counts toward a lossless failover
   replicas: 3
   story: 25
   acknowledge: Fsynced
@@ -614,7 +613,7 @@
 
 - name: life-outlives-what-it-lost
   rule: section 2 (decision 0007)
-  what: an agent whose relay logs a boot cut off keeps its incarnation
+  what: an agent keeps its incarnation after its relay log was truncated at startup
   replicas: 3
   story: 25
   acknowledge: Received

@@ -1,5 +1,4 @@
-//! What is done to mysqld's files while it does not run. Finds transactions by
-//! the headers of their events; never writes an event.
+//! Inspects and truncates the binary logs and relay logs of a stopped mysqld.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
@@ -10,7 +9,7 @@ const BEGINS: [u8; 2] = [33, 42];
 const HEADER: usize = 19;
 const MAGIC: usize = 4;
 
-/// The files that an index names, oldest first.
+/// Returns the files listed in a log index, oldest first.
 pub(crate) fn named(datadir: &Path, basename: &str) -> io::Result<Vec<PathBuf>> {
     let text = fs::read_to_string(datadir.join(format!("{basename}.index")))?;
     let names = text.lines().filter(|line| !line.is_empty());
@@ -22,10 +21,10 @@ pub(crate) fn named(datadir: &Path, basename: &str) -> io::Result<Vec<PathBuf>> 
 pub(crate) fn last(datadir: &Path, basename: &str) -> io::Result<PathBuf> {
     named(datadir, basename)?
         .pop()
-        .ok_or_else(|| io::Error::other(format!("no {basename}")))
+        .ok_or_else(|| io::Error::other(format!("the {basename} index is empty")))
 }
 
-/// The last file ends before its last `count` transactions.
+/// Removes the last `count` transactions from a log file.
 pub(crate) fn cut(path: &Path, count: usize) -> io::Result<()> {
     let content = fs::read(path)?;
     let begins = begins(&content);
@@ -33,11 +32,11 @@ pub(crate) fn cut(path: &Path, count: usize) -> io::Result<()> {
         .len()
         .checked_sub(count)
         .and_then(|index| begins.get(index))
-        .ok_or_else(|| io::Error::other(format!("{} has {begins:?}", path.display())))?;
+        .ok_or_else(|| io::Error::other(format!("too few transactions in {}", path.display())))?;
     truncate(path, *at as u64)
 }
 
-/// The last event is torn.
+/// Truncates the last event, as a torn write would.
 pub(crate) fn tear(path: &Path) -> io::Result<()> {
     let length = fs::metadata(path)?.len();
     truncate(path, length - 5)

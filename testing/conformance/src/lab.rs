@@ -1,6 +1,5 @@
-//! Three real servers that take the steps of a script. Made once and used by
-//! all cases: between two of them everything is reset by statements, and only
-//! what does not run is booted.
+//! Runs script steps on real MySQL servers. The servers are shared by all cases and reset between
+//! them.
 
 mod look;
 mod reset;
@@ -20,10 +19,10 @@ use crate::files;
 use crate::mysqld::{Mysqld, Result, initialise};
 use write::Write;
 
-/// A statement that hangs longer is told to be pending.
+/// A statement that blocks for longer is reported as pending.
 const PENDING: Duration = Duration::from_millis(1_500);
 
-/// A server and what belongs to it only here.
+/// A mysqld and the harness state for it.
 struct Bench {
     mysqld: Mysqld,
     /// SET GLOBAL super_read_only that has not returned.
@@ -40,7 +39,7 @@ struct Bench {
     stalling: Option<mysql_async::Conn>,
 }
 
-/// The servers.
+/// A set of real MySQL servers on loopback.
 pub struct Lab {
     servers: Vec<Bench>,
     names: Names,
@@ -51,7 +50,7 @@ pub struct Lab {
 }
 
 impl Lab {
-    /// Servers that run, or what is missing.
+    /// Initializes and starts `servers` servers.
     pub async fn new(servers: u32) -> Result<Lab> {
         let directory = tempfile::Builder::new().prefix("kzc").tempdir();
         let directory = directory.map_err(|error| error.to_string())?;
@@ -76,12 +75,12 @@ impl Lab {
         Ok(lab)
     }
 
-    /// Where a server listens on 127.0.0.1.
+    /// Returns the port on which a server listens on 127.0.0.1.
     pub fn port(&mut self, name: Name) -> Result<u16> {
         Ok(self.server(name)?.mysqld.port)
     }
 
-    /// Does it. Nothing is waited for but the answer itself.
+    /// Executes a step without waiting for replication to settle.
     pub async fn step(&mut self, step: &Step) -> Result<Answer> {
         match step {
             Step::Write(at) => self.write(*at),
@@ -192,7 +191,7 @@ impl Lab {
             .map_err(|error| format!("{name}: {error}"))
     }
 
-    /// Into a directory of its own, as the agent does it (decision 0002, D).
+    /// Clones into a separate directory, as the agent does (decision 0002, D).
     async fn clone_from(&mut self, to: Name, from: Name) -> Result<Answer> {
         let port = self.server(from)?.mysqld.port;
         let server = self.server(to)?;
@@ -234,7 +233,7 @@ impl Bench {
             .status()
             .map_err(|error| error.to_string())?;
         if !copied.success() {
-            return Err(format!("the data directory was not copied: {copied}"));
+            return Err(format!("failed to copy the data directory: {copied}"));
         }
         Ok(Bench {
             mysqld,
@@ -278,7 +277,8 @@ impl Bench {
             .await
     }
 
-    /// As the agent: unlogged, and whoever replicates with it is cut off (fact 22).
+    /// Locks or unlocks a replication account with binary logging off. Locking also kills its
+    /// connections, as the agent does (fact 22).
     async fn account(&mut self, of: Name, to: Switch) -> Result<Answer> {
         let lock = match to {
             Switch::On => "UNLOCK",

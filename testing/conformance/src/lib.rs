@@ -1,9 +1,8 @@
-//! The model against the real server: one script, told to both, and what is
-//! seen of both compared after every step. Nobody writes down what should
-//! happen; where the two differ, the model is wrong.
+//! Checks the simulator's MySQL model against real servers. Both run the same script, and their
+//! snapshots are compared after every step. A difference is a bug in the model.
 //!
-//! Never a retry and never a weaker comparison: a difference that does not
-//! matter is left out of the picture (sim::stand), with the reason there.
+//! Failed cases are not retried. Leave an irrelevant difference out of the snapshot
+//! (`sim::scripted`), with a reason, instead of weakening the comparison.
 
 mod files;
 mod lab;

@@ -1,5 +1,4 @@
-//! One real mysqld on loopback, with the settings that the agent forces. Ends
-//! only what it started, and ends it in any case.
+//! Runs a real mysqld on loopback with the settings that the agent enforces.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -16,14 +15,14 @@ use nix::unistd::Pid;
 use sim::stand::Name;
 use wire::{Acknowledge, layout};
 
-/// For every single statement and every boot.
+/// Applies to each statement, startup and shutdown.
 const PATIENCE: Duration = Duration::from_mins(1);
 const KNOCK: Duration = Duration::from_millis(20);
 
-/// What went wrong, in words for the one who reads the test's output.
+/// A result whose error is a message for the test output.
 pub(crate) type Result<T> = std::result::Result<T, String>;
 
-/// A mysqld that runs or does not.
+/// A MySQL server and its directory. The process is killed on drop.
 pub(crate) struct Mysqld {
     pub(crate) name: Name,
     pub(crate) directory: PathBuf,
@@ -35,7 +34,7 @@ pub(crate) struct Mysqld {
     kept: Option<Conn>,
 }
 
-/// A program out of the root file system that it was installed in.
+/// Builds the command that runs mysqld from `KATAZUKE_MYSQL_ROOT`.
 fn program() -> Result<(Command, String)> {
     let root = std::env::var("KATAZUKE_MYSQL_ROOT").map_err(|_| {
         "KATAZUKE_MYSQL_ROOT must name a root file system with mysqld in it; \
@@ -44,7 +43,7 @@ fn program() -> Result<(Command, String)> {
     })?;
     let server = format!("{root}/usr/sbin/mysqld");
     if !Path::new(&server).exists() {
-        return Err(format!("no {server}"));
+        return Err(format!("{server} not found"));
     }
     let mut command = Command::new(format!("{root}/lib64/ld-linux-x86-64.so.2"));
     command
@@ -66,7 +65,7 @@ fn program() -> Result<(Command, String)> {
     Ok((command, root))
 }
 
-/// A data directory to be copied from.
+/// Creates the template data directory.
 pub(crate) fn initialise(datadir: &Path, log: &Path) -> Result<()> {
     let (mut command, _) = program()?;
     let log = fs::File::create(log).map_err(|error| error.to_string())?;
@@ -82,12 +81,12 @@ pub(crate) fn initialise(datadir: &Path, log: &Path) -> Result<()> {
         .map_err(|error| error.to_string())?;
     match status.success() {
         true => Ok(()),
-        false => Err(format!("no data directory was made: {status}")),
+        false => Err(format!("mysqld initialization failed: {status}")),
     }
 }
 
-/// A port that nobody listens on, below those that the kernel gives to outgoing
-/// connections: one of those may be taken again while a server is restarted.
+/// Finds a free port below the ephemeral range, so that no outgoing connection takes it during a
+/// restart.
 fn free_port() -> Result<u16> {
     static TAKEN: AtomicU16 = AtomicU16::new(0);
     // Far from those of tests that were started together with this one.
@@ -160,7 +159,7 @@ impl Mysqld {
         lines.join(";\n") + ";\n"
     }
 
-    /// Starts it and waits until it answers.
+    /// Starts mysqld and waits until it accepts connections.
     pub(crate) async fn boot(&mut self, more: &[&str]) -> Result<()> {
         let failed = |error: std::io::Error| error.to_string();
         let init = self.directory.join("init.sql");
@@ -206,16 +205,16 @@ impl Mysqld {
                 Err(error) => error,
             };
             if self.has_ended() {
-                return Err(format!("{} ended while it booted", self.name));
+                return Err(format!("{} exited during startup", self.name));
             }
             if Instant::now() > deadline {
-                return Err(format!("{} does not answer: {error}", self.name));
+                return Err(format!("failed to connect to {}: {error}", self.name));
             }
             tokio::time::sleep(KNOCK).await;
         }
     }
 
-    /// How somebody logs in at the local socket.
+    /// Returns options for connecting through the Unix socket.
     pub(crate) fn options(&self, user: &str) -> OptsBuilder {
         OptsBuilder::default()
             .socket(Some(self.socket().to_string_lossy()))
@@ -245,43 +244,43 @@ impl Mysqld {
 
     pub(crate) fn signal(&mut self, signal: Signal) -> Result<()> {
         let Some(child) = &self.child else {
-            return Err(format!("{} does not run", self.name));
+            return Err(format!("{} is not running", self.name));
         };
         let pid = i32::try_from(child.id()).map_err(|error| error.to_string())?;
         kill(Pid::from_raw(pid), signal).map_err(|error| error.to_string())
     }
 
-    /// Until it is reaped.
+    /// Waits until the process has been reaped.
     pub(crate) async fn ended(&mut self) -> Result<()> {
         let deadline = Instant::now() + PATIENCE;
         while !self.has_ended() {
             if Instant::now() > deadline {
-                return Err(format!("{} does not end", self.name));
+                return Err(format!("timed out waiting for {} to exit", self.name));
             }
             tokio::time::sleep(KNOCK).await;
         }
         Ok(())
     }
 
-    /// On the kept connection. The inner error is the server's.
+    /// Runs a statement on the persistent connection. The inner error comes from the server.
     pub(crate) async fn tell(
         &mut self,
         statement: &str,
     ) -> Result<std::result::Result<Vec<Row>, mysql_async::ServerError>> {
         let name = self.name;
         let Some(kept) = &mut self.kept else {
-            return Err(format!("{name} does not run"));
+            return Err(format!("{name} is not running"));
         };
         let answer = tokio::time::timeout(PATIENCE, kept.query(statement)).await;
         match answer {
             Ok(Ok(rows)) => Ok(Ok(rows)),
             Ok(Err(mysql_async::Error::Server(error))) => Ok(Err(error)),
             Ok(Err(error)) => Err(format!("{name}: {statement}: {error}")),
-            Err(_) => Err(format!("{name} does not answer: {statement}")),
+            Err(_) => Err(format!("{name}: {statement} timed out")),
         }
     }
 
-    /// A statement that must be obeyed.
+    /// Runs a statement that must succeed.
     pub(crate) async fn rows(&mut self, statement: &str) -> Result<Vec<Row>> {
         let name = self.name;
         let answer = self.tell(statement).await?;
@@ -297,7 +296,7 @@ impl Mysqld {
             .ok_or_else(|| format!("{}: {statement}: no value", self.name))
     }
 
-    /// Ends the connections of a user, and sees that they are gone.
+    /// Kills a user's connections and waits until they are closed.
     pub(crate) async fn cut_off(&mut self, user: &str) -> Result<()> {
         let connections = format!(
             "SELECT processlist_id FROM performance_schema.threads WHERE processlist_user='{user}'"
@@ -310,7 +309,7 @@ impl Mysqld {
                 return Ok(());
             }
             if Instant::now() > deadline {
-                return Err(format!("{}: {user} stays connected", self.name));
+                return Err(format!("{}: failed to disconnect {user}", self.name));
             }
             for id in ids {
                 // It may be gone already.

@@ -1,9 +1,8 @@
-//! Scripts as text: a case is a title, a reference to what was measured, and
-//! lines of "who does what". Never an expectation that is not a measured fact.
+//! Parses conformance scripts. Expectations in a script must be measured MySQL behavior.
 
 use sim::stand::{Damage, Name, Signal, Statement, Step, Switch};
 
-/// One case.
+/// A test case: a title, a reference to docs/mysql-facts.md, and script lines.
 #[derive(Debug, Clone)]
 pub struct Case {
     /// What it shows, in a sentence.
@@ -14,7 +13,7 @@ pub struct Case {
     pub lines: Vec<(String, Line)>,
 }
 
-/// One line.
+/// A parsed script line.
 #[derive(Debug, Clone)]
 pub enum Line {
     /// Told to both.
@@ -25,7 +24,7 @@ pub enum Line {
     Real(Real),
 }
 
-/// What is only asked of a real server.
+/// A check of something that the model lacks, run only on the real server.
 #[derive(Debug, Clone)]
 pub enum Real {
     /// `real a @@variable = value`
@@ -85,18 +84,18 @@ fn line_of(line: &str) -> Result<Vec<Line>, String> {
         ["real", rest @ ..] => Ok(vec![Line::Real(real(rest)?)]),
         ["open", source, "k", k, "with", replicas @ ..] => open(source, k, replicas),
         ["client", number, "killed"] => {
-            let number = number.parse().map_err(|_| "no number".to_owned())?;
+            let number = number.parse().map_err(|_| "invalid number".to_owned())?;
             Ok(vec![Line::Step(Step::KillClient(number))])
         }
         [who, rest @ ..] => Ok(vec![Line::Step(step(name(who)?, rest)?)]),
-        [] => Err("nothing".to_owned()),
+        [] => Err("empty line".to_owned()),
     }
 }
 
-/// A primary that is open, and its ackers.
+/// Expands `open` into the steps that set up a writable primary and its semi-sync replicas.
 fn open(source: &str, k: &str, replicas: &[&str]) -> Result<Vec<Line>, String> {
     let source = name(source)?;
-    let k = k.parse().map_err(|_| "no number".to_owned())?;
+    let k = k.parse().map_err(|_| "invalid number".to_owned())?;
     let mut lines = Vec::new();
     let mut tell = |who, statement| lines.push(Line::Step(Step::Statement(who, statement)));
     for replica in replicas {
@@ -129,7 +128,7 @@ fn switch(word: &str) -> Result<Switch, String> {
 }
 
 fn step(who: Name, words: &[&str]) -> Result<Step, String> {
-    let number = |word: &str| word.parse().map_err(|_| format!("no number: {word}"));
+    let number = |word: &str| word.parse().map_err(|_| format!("invalid number: {word}"));
     let told = |statement| Ok(Step::Statement(who, statement));
     match words {
         ["writes"] => Ok(Step::Write(who)),
@@ -155,12 +154,12 @@ fn step(who: Name, words: &[&str]) -> Result<Step, String> {
         ["flushes", "engine"] => told(Statement::FlushEngine),
         ["loses", "received", count] => Ok(Step::Disk(
             who,
-            Damage::LoseReceived(count.parse().map_err(|_| "no number".to_owned())?),
+            Damage::LoseReceived(count.parse().map_err(|_| "invalid number".to_owned())?),
         )),
         ["tears", "received"] => Ok(Step::Disk(who, Damage::TearReceived)),
         ["is", "cut", count] => Ok(Step::Disk(
             who,
-            Damage::Cut(count.parse().map_err(|_| "no number".to_owned())?),
+            Damage::Cut(count.parse().map_err(|_| "invalid number".to_owned())?),
         )),
         ["forgets"] => Ok(Step::Disk(who, Damage::Forget)),
         ["clones", from] => Ok(Step::Clone {
@@ -195,7 +194,7 @@ fn real(words: &[&str]) -> Result<Real, String> {
             (*variable).to_owned(),
             (*value).to_owned(),
         )),
-        _ => Err("unknown question".to_owned()),
+        _ => Err("unknown server check".to_owned()),
     }
 }
 

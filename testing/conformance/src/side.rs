@@ -1,4 +1,4 @@
-//! Runs a case on both sides and compares after every step.
+//! Runs a case on the model and on real servers, comparing them after every step.
 
 use std::time::{Duration, Instant};
 
@@ -7,15 +7,14 @@ use sim::stand::{Answer, Picture, Stand};
 use crate::lab::Lab;
 use crate::script::{Case, Line, Real};
 
-/// The real servers come to the same rest as the model within this.
+/// The time allowed for the real servers to reach the model's state.
 const PATIENCE: Duration = Duration::from_secs(15);
 const LOOK_EVERY: Duration = Duration::from_millis(25);
-/// And stay there: what must not happen has this long to happen.
+/// How long the states must keep matching, to catch late changes.
 const STAYS: Duration = Duration::from_millis(400);
-/// Servers of every case.
 pub(crate) const SERVERS: u32 = 3;
 
-/// Where the two differ, or what could not be asked.
+/// A mismatch between the model and the servers, or a harness error.
 #[derive(Debug)]
 pub struct Failed {
     /// The line of the script.
@@ -26,7 +25,7 @@ pub struct Failed {
 
 /// Runs a case from fresh servers.
 pub async fn run(lab: &mut Lab, case: &Case) -> Result<(), Failed> {
-    let fresh = "at the beginning";
+    let fresh = "setup";
     lab.reset().await.map_err(|why| failed(fresh, why))?;
     let mut stand = Stand::new(SERVERS);
     same(lab, &mut stand, fresh, Duration::ZERO).await?;
@@ -42,7 +41,7 @@ pub async fn run(lab: &mut Lab, case: &Case) -> Result<(), Failed> {
         if let Line::Expect(words) = line {
             let picture = stand.picture().to_string();
             if !picture.contains(words) {
-                return Err(failed(text, format!("both are\n{picture}")));
+                return Err(failed(text, format!("not found in snapshot:\n{picture}")));
             }
         }
     }
@@ -67,7 +66,7 @@ async fn one(lab: &mut Lab, stand: &mut Stand, text: &str, line: &Line) -> Resul
                 true => Ok(()),
                 false => Err(failed(
                     text,
-                    format!("{step:?}: the model says {model:?}, the server {server:?}"),
+                    format!("{step:?}: the model returned {model:?}, the server {server:?}"),
                 )),
             }
         }
@@ -126,6 +125,6 @@ async fn ask(lab: &mut Lab, real: &Real) -> Result<(), String> {
     };
     match wanted == found {
         true => Ok(()),
-        false => Err(format!("{what} is {found}, not {wanted}")),
+        false => Err(format!("{what} is {found}, expected {wanted}")),
     }
 }

@@ -1,5 +1,5 @@
-//! Our GTID sets against the functions of a real server: normal form, subset,
-//! difference, union, intersection, and which texts are sets at all.
+//! Compares the `gtid` crate with a real server: parsing, normal form, subset, difference, union
+//! and intersection.
 
 #![allow(
     clippy::panic,
@@ -30,7 +30,6 @@ const TAGS: [&str; 5] = [
     "a2345678901234567890123456789012",
 ];
 
-/// What a space may be between two parts.
 fn gap() -> impl Strategy<Value = &'static str> {
     prop_oneof![8 => Just(""), 1 => Just(" "), 1 => Just("\n\t ")]
 }
@@ -108,7 +107,7 @@ impl Real {
         Real { runtime, lab }
     }
 
-    /// `None`: the server says that one of these is no set.
+    /// Returns `None` if the server reports a malformed GTID set.
     fn ask(&self, expression: &str) -> Option<String> {
         let statement = format!("SELECT {expression}");
         let mut lab = self.lab.borrow_mut();
@@ -121,7 +120,6 @@ impl Real {
         }
     }
 
-    /// The server's own form of it.
     fn normal(&self, text: &str) -> Option<String> {
         self.ask(&format!("GTID_SUBTRACT('{text}', '')"))
     }
@@ -188,8 +186,8 @@ fn sets_are_what_the_servers_functions_say() {
     assert!(subsets.get() > 100 && subsets.get() < CASES - 100);
 }
 
-/// What is refused here and read there must be named: whoever takes a text for
-/// nothing takes an unreadable set for an empty one.
+/// Input that only MySQL accepts must be a known difference. Parsing as leniently would turn a
+/// corrupt set into an empty one.
 #[test]
 fn every_text_that_is_a_set_here_is_the_same_set_there() {
     let real = Real::new();
@@ -216,23 +214,22 @@ fn every_text_that_is_a_set_here_is_the_same_set_there() {
     });
     checked.unwrap_or_else(|why| panic!("{why}"));
     let lenient = lenient.into_inner();
-    eprintln!("{} the same, {} refused by both", same.get(), refused.get());
+    eprintln!("{} equal, {} rejected by both", same.get(), refused.get());
     for (kind, (count, example)) in &lenient {
-        eprintln!("read there only, {count} times: {example}; here: expected {kind}");
+        eprintln!("accepted only by MySQL ({count} times): {example}; gtid expected {kind}");
     }
     let kinds: Vec<&str> = lenient.keys().map(String::as_str).collect();
     for kind in kinds {
         assert!(
             LENIENT.contains(&kind),
-            "the server reads what is refused for want of {kind}"
+            "MySQL accepts input for which gtid expected {kind}"
         );
     }
     assert!(same.get() > 20 && refused.get() > 100);
 }
 
-/// Why this crate refuses texts that the server reads: an interval that ends
-/// before it begins, a uuid or a tag without a number (each is nothing there),
-/// and a uuid without hyphens, which no server prints.
+/// Parse errors for input that MySQL accepts: a reversed interval, a UUID or tag without a number
+/// (all read as empty), and a UUID without hyphens, which no server prints.
 const LENIENT: [&str; 5] = [
     "a uuid such as 3e11fa47-71ca-11e1-9e33-c80aa9429562",
     "an interval that does not end before it starts",
@@ -241,7 +238,6 @@ const LENIENT: [&str; 5] = [
     "a transaction number of the tag before",
 ];
 
-/// Found by one run in many: a tag straight behind a tag.
 #[test]
 fn a_tag_behind_a_tag_is_nothing_there_and_refused_here() {
     let text = format!("{}:blue:red", UUIDS[0]);

@@ -1,5 +1,4 @@
-//! Every case on one set of real servers. `KATAZUKE_CASE` picks a file,
-//! or those whose title holds its words.
+//! Runs all conformance cases. `KATAZUKE_CASE` selects by file name or title substring.
 
 #![allow(
     clippy::panic,
@@ -28,10 +27,10 @@ fn cases() -> Vec<(&'static str, Case)> {
     all
 }
 
-/// As many sets of servers as there are lanes: most of a case is waiting.
+/// Each worker has its own servers. Cases spend most of their time waiting.
 const LANES: usize = 2;
 
-/// Runs every n-th case on servers of its own; returns how many held, and which did not.
+/// Runs this worker's share of the cases. Returns the number passed and the failed titles.
 async fn lane(number: usize) -> (usize, Vec<String>) {
     let mut lab = Lab::new(3).await.unwrap_or_else(|why| panic!("{why}"));
     let (mut held, mut broken) = (0, Vec::new());
@@ -45,12 +44,12 @@ async fn lane(number: usize) -> (usize, Vec<String>) {
         match ended {
             Ok(()) => {
                 held += 1;
-                eprintln!("held   {seconds:5.1} s  {file}: {title} ({reference})");
+                eprintln!("passed {seconds:5.1} s  {file}: {title} ({reference})");
             }
             Err(failed) => {
                 let why = format!("  at: {}\n{}", failed.at, failed.why);
                 eprintln!(
-                    "DIFFER {seconds:5.1} s  {file}: {title}\n{why}\n{}",
+                    "FAILED {seconds:5.1} s  {file}: {title}\n{why}\n{}",
                     lab.logs()
                 );
                 broken.push(title);
@@ -73,7 +72,7 @@ async fn the_model_behaves_as_the_server_does() {
         broken.extend(differ);
     }
     eprintln!(
-        "{held} held, {} differ, {:.0} s",
+        "{held} passed, {} failed, {:.0} s",
         broken.len(),
         begun.elapsed().as_secs_f64()
     );

@@ -1,22 +1,21 @@
-//! The agent's side of an order: the version is checked and persisted first
-//! (R2), the precondition at the moment of acting, then the act is done. Says
-//! what the real agent says; never decides.
+//! Models command handling in the agent: check and persist the HA record version (R2), check the
+//! precondition, then execute.
 
 use std::collections::BTreeSet;
 
 use gtid::{GtidSet, Uuid};
 use katazuke_core::Directive;
 use katazuke_core::alone::Told;
-use katazuke_core::observed::Mysqld as Said;
+use katazuke_core::observed::Mysqld as ObservedMysqld;
 use katazuke_core::record::{Acknowledge, Ordinal};
 
-use crate::disk::Content;
+use crate::disk::{Content, note_stop};
 use crate::event::{Event, Soon, Work};
 use crate::mysqld::{self, Freezing, Job, Mysqld, Process, Then};
 use crate::outside::Answer;
 use crate::world::{Place, World};
 
-/// Who asked, for the answer.
+/// Identifies the command and the operator that a reply is for.
 #[derive(Debug, Clone)]
 pub(crate) struct Asked {
     pub(crate) operator: usize,
@@ -26,7 +25,7 @@ pub(crate) struct Asked {
     pub(crate) version: u64,
 }
 
-/// An order on its way.
+/// A command in flight.
 #[derive(Debug, Clone)]
 pub(crate) struct Order {
     pub(crate) asked: Asked,
@@ -44,7 +43,7 @@ pub(crate) struct Order {
     pub(crate) since: u64,
 }
 
-/// What became of it.
+/// The result of executing a command.
 pub(crate) enum Outcome {
     Done,
     Refused(String),
@@ -78,7 +77,7 @@ impl World {
         if let Err(why) = self.admit(&order) {
             self.say(|| {
                 format!(
-                    "shop-{} refuses {words} v={version}: {why}",
+                    "shop-{} rejected {words} v={version}: {why}",
                     order.asked.ordinal
                 )
             });
@@ -88,15 +87,15 @@ impl World {
         let outcome = self.obey(&order);
         match outcome {
             Outcome::Done => {
-                self.say(|| format!("shop-{} did {words} v={version}", order.asked.ordinal));
+                self.say(|| format!("shop-{} ran {words} v={version}", order.asked.ordinal));
                 self.obeyed(id, version);
                 self.answer(&order.asked, id);
             }
             Outcome::Refused(why) => {
-                self.tally.count("orders refused");
+                self.tally.count("commands rejected");
                 self.say(|| {
                     format!(
-                        "shop-{} refuses {words} v={version}: {why}",
+                        "shop-{} rejected {words} v={version}: {why}",
                         order.asked.ordinal
                     )
                 });
@@ -111,7 +110,7 @@ impl World {
         }
     }
 
-    /// R2, on disk when it returns.
+    /// Rejects stale or misaddressed commands and persists the version (R2).
     fn admit(&mut self, order: &Order) -> Result<(), String> {
         let id = order.process;
         if !self.owns_volume(id) {
@@ -120,7 +119,7 @@ impl World {
         let version = order.asked.version;
         let seen = self.volume_of(id).map_or(0, |volume| volume.noted.version);
         if version < seen {
-            self.tally.count("late orders refused");
+            self.tally.count("stale commands rejected");
             return Err(format!("version {seen} was seen"));
         }
         let ours = self.addressee(id);
@@ -170,7 +169,7 @@ impl World {
         );
     }
 
-    /// From now on what is read was read after this order; the answer carries it.
+    /// Marks later state reports as taken after the command of this version.
     pub(crate) fn obeyed(&mut self, id: usize, version: u64) {
         if let Some(process) = self.process_mut(id) {
             process.obeyed = process.obeyed.max(version);
@@ -178,7 +177,7 @@ impl World {
         self.look(id);
     }
 
-    /// A whole look at the server, in one moment.
+    /// Reads and publishes the server state atomically.
     pub(crate) fn look(&mut self, id: usize) {
         if self.frozen(id) {
             return;
@@ -196,7 +195,7 @@ impl World {
         };
         process.round += 1;
         process.published = process.round;
-        process.said = Said::Running(told);
+        process.said = ObservedMysqld::Running(told);
         process.answered = now;
     }
 
@@ -208,7 +207,7 @@ impl World {
             Place::Instance(asked.ordinal),
             Place::Operator(asked.operator),
         ) {
-            self.tally.count("answers lost");
+            self.tally.count("responses lost");
             return;
         }
         let pod = self
@@ -270,10 +269,10 @@ impl World {
             | Directive::PutBack { .. }
             | Directive::Enforce => {
                 if self.process(id).and_then(Process::server).is_none() {
-                    return Outcome::Refused("mysqld does not run".to_owned());
+                    return Outcome::Refused("mysqld is not running".to_owned());
                 }
                 if self.is_undone(id) {
-                    return Outcome::Refused("mysqld has not answered since its start".to_owned());
+                    return Outcome::Refused("mysqld is still starting".to_owned());
                 }
                 if self.frozen(id) {
                     return Outcome::Failed;
@@ -296,10 +295,10 @@ impl World {
         match (&process.mysqld, &process.job) {
             (Mysqld::Gated, None) => Ok(()),
             (Mysqld::Gated, Some(job)) => {
-                Err(Outcome::Refused(format!("{} is under way", job.name)))
+                Err(Outcome::Refused(format!("{} is in progress", job.name)))
             }
             (Mysqld::Starting { .. } | Mysqld::Running(_), _) => {
-                Err(Outcome::Refused("mysqld runs".to_owned()))
+                Err(Outcome::Refused("mysqld is running".to_owned()))
             }
         }
     }
@@ -374,7 +373,7 @@ impl World {
             return Outcome::Refused("no data".to_owned());
         }
         if self.is_undone(id) {
-            return Outcome::Refused("an undo is not finished".to_owned());
+            return Outcome::Refused("a rollback is in progress".to_owned());
         }
         self.start_mysqld(id);
         Outcome::Done
@@ -397,7 +396,7 @@ impl World {
 
     fn resume(&mut self, order: &Order) -> Outcome {
         if self.fenced_itself(order.process, order.asked.version) {
-            return Outcome::Refused("fenced itself".to_owned());
+            return Outcome::Refused("the instance is self-fenced".to_owned());
         }
         self.boot(order.process)
     }
@@ -424,7 +423,7 @@ impl World {
         Outcome::Later
     }
 
-    /// Archive, then nothing is left; the incarnation is renewed first.
+    /// Deletes all data, after renewing the incarnation.
     fn discard(&mut self, id: usize, kept: &GtidSet) -> Outcome {
         if let Err(outcome) = self.idle(id) {
             return outcome;
@@ -444,7 +443,7 @@ impl World {
         Outcome::Done
     }
 
-    /// super_read_only within a bound; what comes then is up to the caller.
+    /// Sets super_read_only with a timeout of `bound` ms, then continues with `then`.
     pub(crate) fn shut(&mut self, id: usize, then: Then, bound: u64) -> Outcome {
         let now = self.now;
         let frozen = self.frozen(id);
@@ -457,38 +456,5 @@ impl World {
         server.freezing = Some(Freezing { until, then });
         self.after(1, Event::Freezing { process: id, run });
         Outcome::Later
-    }
-}
-
-/// Whoever was stopped by an order is started by an order.
-fn note_stop(stopped: &mut bool, directive: &Directive) {
-    match directive {
-        Directive::Stop => *stopped = true,
-        Directive::Initialise
-        | Directive::Clone { .. }
-        | Directive::Boot
-        | Directive::Resume
-        | Directive::RenewUuid => {
-            *stopped = false;
-        }
-        Directive::Follow { .. }
-        | Directive::Admit { .. }
-        | Directive::Fence
-        | Directive::FenceSelf
-        | Directive::CatchUp
-        | Directive::Promote { .. }
-        | Directive::SemiSync { .. }
-        | Directive::Open { .. }
-        | Directive::ServeReads
-        | Directive::OpenReads
-        | Directive::CloseReads
-        | Directive::Freeze { .. }
-        | Directive::Discard { .. }
-        | Directive::Trim { .. }
-        | Directive::DiscardRelayLogs { .. }
-        | Directive::DropArchive { .. }
-        | Directive::EnsureApp
-        | Directive::PutBack { .. }
-        | Directive::Enforce => {}
     }
 }

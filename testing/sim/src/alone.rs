@@ -1,6 +1,5 @@
-//! Section 12 in the model: agents that no operator follows, and what they ask
-//! each other. The decision is the core's; here are the ten seconds, the
-//! questions on their way, and answers that are old when they arrive.
+//! Models agents with no operator connected (docs/clustering.md, section 12). Core makes the
+//! decisions; this module adds timers and delayed peer status messages.
 
 use std::collections::BTreeMap;
 
@@ -8,19 +7,18 @@ use katazuke_core::alone::{
     ALONE_AFTER_MILLISECONDS, Files, Follows, Mine, Myself, Mysqld as Running, Peer, Step, decide,
     whom_to_ask,
 };
-use katazuke_core::observed::{Mysqld as Said, Volume as SaidVolume};
+use katazuke_core::observed::{Mysqld as ObservedMysqld, Volume as ObservedVolume};
 use katazuke_core::record::Ordinal;
 
 use crate::event::Event;
 use crate::mysqld::{self, Mysqld};
 use crate::world::{Place, World};
 
-/// Between two looks.
 const LOOK: u64 = 500;
-/// An answer is waited for, and counts, this long.
+/// How long a peer response is awaited and remains valid.
 const ANSWER: u64 = 1_000;
 
-/// What happens between agents.
+/// A timer or message of the autonomous resume protocol.
 #[derive(Debug, Clone)]
 pub(crate) enum Asks {
     /// No operator?
@@ -40,7 +38,7 @@ pub(crate) enum Asks {
     Over { to: usize, number: u64 },
 }
 
-/// A round of questions.
+/// A round of peer status requests in progress.
 #[derive(Debug, Clone)]
 pub(crate) struct Asking {
     number: u64,
@@ -63,7 +61,7 @@ impl World {
         }
     }
 
-    /// Whether whoever leads follows this agent's stream now.
+    /// Whether the leader is subscribed to this agent's state stream.
     fn is_followed(&self, id: usize) -> bool {
         if let Some(outside) = &self.outside {
             return outside.follows(id, self.now);
@@ -80,7 +78,7 @@ impl World {
         dialled && self.runs(leader) && self.linked(here, there) && self.linked(there, here)
     }
 
-    /// A look at itself, for as long as the agent lives.
+    /// Runs periodically while the agent is alive.
     fn alone(&mut self, id: usize) {
         if self.process(id).is_none() {
             return;
@@ -164,7 +162,7 @@ impl World {
         }
     }
 
-    /// Everybody has answered, or has had the time to.
+    /// Decides once all peers have responded or timed out.
     fn answers_over(&mut self, id: usize, number: u64) {
         let Some(process) = self.process_mut(id) else {
             return;
@@ -187,37 +185,36 @@ impl World {
             Step::Nothing => {}
             Step::Stay(why) => {
                 if primary == Some(me.ordinal) {
-                    self.tally.count("stayed closed alone");
+                    self.tally.count("autonomous resumes declined");
                 }
-                self.say(|| format!("shop-{} alone: {why}", me.ordinal));
+                self.say(|| format!("shop-{} waits without an operator: {why}", me.ordinal));
             }
             Step::Boot => {
-                self.say(|| format!("shop-{} boots by itself", me.ordinal));
+                self.say(|| format!("shop-{} starts mysqld autonomously", me.ordinal));
                 self.boot(id);
             }
             Step::SemiSync { k } => {
                 self.semi_sync(id, *k);
             }
             Step::Open { k } => {
-                self.say(|| format!("shop-{} opens by itself", me.ordinal));
+                self.say(|| format!("shop-{} enables writes autonomously", me.ordinal));
                 if matches!(
                     self.open_as(id, told.version, told.epoch, *k),
                     crate::agent::Outcome::Done
                 ) {
-                    self.tally.count("resumed alone");
+                    self.tally.count("autonomous resumes");
                 }
             }
         }
     }
 
-    /// What this agent knows of itself.
     fn myself(&self, id: usize) -> Option<Myself> {
         let process = self.process(id)?;
         let volume = self.volume_of(id).filter(|_| self.owns_volume(id))?;
         let held = match (process.terminating, &process.job) {
             (true, _) => Some("its Pod is being deleted".to_owned()),
-            (false, Some(job)) => Some(format!("{} is under way", job.name)),
-            (false, None) if volume.noted.stopped => Some("an order stopped it".to_owned()),
+            (false, Some(job)) => Some(format!("{} is in progress", job.name)),
+            (false, None) if volume.noted.stopped => Some("a command stopped mysqld".to_owned()),
             (false, None) => None,
         };
         let mysqld = match (&process.mysqld, volume.data()) {
@@ -226,7 +223,7 @@ impl World {
             // What was booted says nothing before it was looked at (fact 2).
             (Mysqld::Running(_), Some(_)) if volume.undo.is_some() => Mine::Starting,
             (Mysqld::Gated, Some(_)) if volume.undo.is_some() => {
-                Mine::Unfit("an undo is not finished".to_owned())
+                Mine::Unfit("a rollback is in progress".to_owned())
             }
             (Mysqld::Gated, Some(data)) => Mine::Gated(Files {
                 uuid: Some(data.uuid),
@@ -255,7 +252,7 @@ impl World {
         })
     }
 
-    /// What this agent answers: what it published last, its version read after that.
+    /// Returns the last published state with the current HA record version.
     fn as_peer(&self, id: usize) -> Option<Peer> {
         let process = self.process(id).filter(|_| self.owns_volume(id))?;
         let mut peer = Peer {
@@ -266,7 +263,7 @@ impl World {
             follows: None,
         };
         match (&process.mysqld, &process.said, &process.volume) {
-            (Mysqld::Running(_), Said::Running(server), _) => {
+            (Mysqld::Running(_), ObservedMysqld::Running(server), _) => {
                 peer.uuid = Some(server.uuid);
                 peer.received = Some(server.received());
                 peer.follows = server.replication.as_ref().and_then(|replication| {
@@ -278,7 +275,7 @@ impl World {
                     })
                 });
             }
-            (Mysqld::Gated, _, SaidVolume::Data(data)) => {
+            (Mysqld::Gated, _, ObservedVolume::Data(data)) => {
                 peer.uuid = data.uuid;
                 peer.received = Some(data.binlog.union(&data.relay));
             }

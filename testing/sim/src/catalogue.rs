@@ -1,6 +1,5 @@
-//! The faults of the catalogue by number and name, each as a row of faults and
-//! what must come of it. The seed moves the moment, the latencies and the
-//! clients, never the row. Never draws a fault of its own.
+//! The drill catalogue as simulator scenarios. The seed varies timing, latencies and clients, but
+//! not the fault sequence.
 
 mod elsewhere;
 mod rows;
@@ -15,7 +14,7 @@ use crate::world::World;
 pub use elsewhere::{ELSEWHERE, Elsewhere};
 use rows::{LONG, VERY_LONG};
 
-/// One fault of the catalogue, and what must come of it in every run.
+/// A fault sequence and its expected outcome.
 #[derive(Debug, Clone, Copy)]
 pub struct Scenario {
     /// Its number there.
@@ -33,7 +32,7 @@ pub struct Scenario {
     row: fn(&mut World) -> Vec<(u64, Fault)>,
 }
 
-/// What a number of seeds gave.
+/// The result of running a scenario with several seeds.
 #[derive(Debug, Clone)]
 pub struct Played {
     /// How many.
@@ -43,7 +42,7 @@ pub struct Played {
 }
 
 impl Scenario {
-    /// One world.
+    /// Runs the scenario with one seed.
     pub fn run(&'static self, seed: u64, traced: bool) -> Outcome {
         Case {
             scenario: Some(self),
@@ -53,7 +52,7 @@ impl Scenario {
         .run()
     }
 
-    /// So many.
+    /// Runs the scenario with seeds `0..seeds` and collects the failures.
     pub fn play(&'static self, seeds: u64) -> Played {
         let mut wrong = Vec::new();
         let mut bit = self.some.is_empty();
@@ -63,16 +62,16 @@ impl Scenario {
             wrong.extend(self.wrong(&outcome).map(|why| (seed, why)));
         }
         if !bit {
-            wrong.push((0, format!("in no world: {}", self.some.join(", "))));
+            wrong.push((0, format!("never occurred: {}", self.some.join(", "))));
         }
         Played { seeds, wrong }
     }
 
-    /// What is not as the catalogue says.
+    /// Returns a message if the outcome differs from the expected one.
     pub fn wrong(&self, outcome: &Outcome) -> Option<String> {
         match &outcome.end {
             End::Violated(why) => return Some(why.clone()),
-            End::Held(why) => return Some(format!("held: {why}")),
+            End::Held(why) => return Some(format!("did not recover: {why}")),
             End::Healthy => {}
         }
         let counted = |word: &&&str| outcome.tally.of(word) > 0;
@@ -80,10 +79,10 @@ impl Scenario {
             return Some(format!("{word}: {}", outcome.tally.of(word)));
         }
         let none = !self.each.is_empty() && !self.each.iter().any(|word| counted(&word));
-        none.then(|| format!("none of: {}", self.each.join(", ")))
+        none.then(|| format!("expected one of: {}", self.each.join(", ")))
     }
 
-    /// The row, from a moment on that the seed chooses.
+    /// Schedules the fault sequence from a random start time.
     pub(crate) fn faults(&self, world: &mut World) -> Vec<(u64, Fault)> {
         let mut at = world.between(200, 4_000);
         (self.row)(world)
@@ -125,14 +124,14 @@ const fn fsynced(of: Scenario) -> Scenario {
     }
 }
 
-/// The primary goes on where it is, or another takes over: whoever is provable first.
+/// The primary resumes or is replaced, whichever is proven safe first.
 const GOES_ON: &[&str] = &["failovers", "switchovers", "resumed in place"];
 const CHANGES: &[&str] = &["failovers", "switchovers"];
-const UNCERTAIN: &[&str] = &["acknowledged data uncertain (named)"];
+const UNCERTAIN: &[&str] = &["acknowledged data uncertain"];
 const NO_LOSS_NAMED: &[&str] = &[
-    "acknowledged data uncertain (named)",
-    "acknowledged data missing (named)",
-    "losses accepted",
+    "acknowledged data uncertain",
+    "acknowledged data missing",
+    "data loss approvals",
 ];
 
 const ALL: &[Scenario] = &[
@@ -203,7 +202,7 @@ const ALL: &[Scenario] = &[
         14,
         "ShutdownWhileWaiting",
         rows::shutdown_with_waiters,
-        &["OKs without acknowledgement"],
+        &["commits without acknowledgement"],
         CHANGES,
     ),
     scenario(
@@ -245,7 +244,7 @@ const ALL: &[Scenario] = &[
         27,
         "ReplicaDiskFull",
         rows::replica_disk_full,
-        &["ackers fenced at the source (R5)"],
+        &["semi-sync replicas fenced at the source"],
         CHANGES,
     ),
     scenario(
@@ -263,14 +262,14 @@ const ALL: &[Scenario] = &[
         31,
         "RelayLogDamaged",
         rows::relay_log_damaged,
-        &["relay logs cut off by a boot"],
+        &["relay logs truncated at startup"],
         CHANGES,
     ),
     scenario(
         32,
         "LongPartition",
         rows::long_partition,
-        &["ackers fenced at the source (R5)"],
+        &["semi-sync replicas fenced at the source"],
         CHANGES,
     ),
     scenario(
@@ -281,11 +280,11 @@ const ALL: &[Scenario] = &[
         &[ERRANT_ELECTED, "diverged"],
     ),
     sometimes(
-        &["clones broken"],
+        &["clones failed"],
         scenario(34, "CloneDonorDies", rows::donor_dies, &[], &[]),
     ),
     sometimes(
-        &["clones cut short"],
+        &["clones interrupted"],
         scenario(
             35,
             "CloneRecipientKilled",
@@ -340,7 +339,10 @@ const ALL: &[Scenario] = &[
         45,
         "LateAction",
         rows::late_action,
-        &["late orders refused", "late actions of a paused operator"],
+        &[
+            "stale commands rejected",
+            "actions delayed by operator pause",
+        ],
         NO_LOSS_NAMED,
     ),
     scenario(
@@ -354,12 +356,12 @@ const ALL: &[Scenario] = &[
         47,
         "TwoOperators",
         rows::two_operators,
-        &["late actions of a paused operator", "record conflicts"],
+        &["actions delayed by operator pause", "HA record conflicts"],
         NO_LOSS_NAMED,
     ),
     scenario(48, "ApiServerDown", rows::api_down, GOES_ON, NO_LOSS_NAMED),
     sometimes(
-        &["OKs without acknowledgement"],
+        &["commits without acknowledgement"],
         scenario(
             61,
             "SemiSyncTurnedOff",

@@ -1,6 +1,5 @@
-//! Writers and readers. A writer remembers what was answered OK; a reader
-//! remembers what it saw on an open primary. Both go where the label points,
-//! or stay on an old connection.
+//! Models clients. Writers record successful commits, and readers record the rows seen on a
+//! writable primary.
 
 use katazuke_core::observed::Role;
 use katazuke_core::record::Ordinal;
@@ -10,7 +9,7 @@ use crate::mysqld::Writer;
 use crate::world::World;
 
 impl World {
-    /// A process that takes writes: by the label, or by a connection kept from before.
+    /// Picks a server by its role label, or through an existing connection.
     fn somebody_open(&mut self) -> Option<usize> {
         let by_label: Vec<usize> = self
             .api
@@ -65,7 +64,7 @@ impl World {
             return;
         }
         if server.waiting.len() >= 8 {
-            self.tally.count("commits that waited long");
+            self.tally.count("writes blocked by waiting commits");
             return;
         }
         let tx = server.write(data, Writer::Client);

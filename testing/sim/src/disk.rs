@@ -1,14 +1,14 @@
-//! What is on a volume: what survives the end of a process, and what of it
-//! survives the loss of power. Never decides anything.
+//! Models a volume, including which data survives a process crash or a power loss.
 
 use std::collections::BTreeSet;
 
 use gtid::{GtidSet, Interval, Uuid};
+use katazuke_core::Directive;
 use katazuke_core::alone::Told;
-use katazuke_core::observed::{Memory, OnDisk, Position, Tail, Undo, Volume as Said};
+use katazuke_core::observed::{Memory, OnDisk, Position, Tail, Undo, Volume as ObservedVolume};
 use katazuke_core::record::{Acknowledge, Ordinal};
 
-/// A transaction: who wrote it first, and its number there.
+/// A GTID: the originating server and the sequence number.
 pub(crate) type Tx = (Uuid, u64);
 
 /// Adds one transaction to a set.
@@ -32,7 +32,7 @@ pub(crate) fn set(all: impl IntoIterator<Item = Tx>) -> GtidSet {
     set
 }
 
-/// One after the other, an interval each.
+/// Groups consecutive transactions into intervals, in log order.
 fn intervals(all: impl Iterator<Item = Tx>) -> Vec<GtidSet> {
     let mut intervals: Vec<GtidSet> = Vec::new();
     let mut last = None;
@@ -124,7 +124,7 @@ impl Data {
         }
     }
 
-    /// Cuts off the last file what is not kept, from its first one on; returns it.
+    /// Truncates the last binlog at the first transaction not in `kept`. Returns the removed GTIDs.
     pub(crate) fn cut(&mut self, kept: &GtidSet) -> GtidSet {
         let first = self.files.last().map_or(0, |file| file.first);
         let stays = |tx: &Tx| has(kept, *tx);
@@ -142,7 +142,7 @@ impl Data {
         gone
     }
 
-    /// What a boot does: recovery commits what is prepared and in the binlog.
+    /// Runs crash recovery, which commits prepared transactions found in the binlog.
     pub(crate) fn recover(&mut self) {
         self.prepared = GtidSet::new();
         self.base = self.base.union(&self.engine_only);
@@ -170,7 +170,7 @@ impl Data {
         self.base.union(&set(self.log.iter().take(kept).copied()))
     }
 
-    /// The last `count` received transactions that are not applied are gone.
+    /// Drops the last `count` unapplied transactions.
     pub(crate) fn lose_received(&mut self, count: usize) {
         let kept = self.relay.len().saturating_sub(count);
         self.relay.truncate(kept);
@@ -180,12 +180,12 @@ impl Data {
         set(self.relay.iter().map(|relayed| relayed.tx))
     }
 
-    /// R: everything.
+    /// Returns all GTIDs in the binlog and the relay log.
     pub(crate) fn received(&self) -> GtidSet {
         self.logged.union(&self.relayed())
     }
 
-    /// Place in the binlog behind its first `index` transactions.
+    /// Returns the binlog position after the first `index` transactions.
     pub(crate) fn place(&self, index: usize) -> Position {
         let file = self.files.iter().rposition(|file| file.first <= index);
         let file = file.unwrap_or(0);
@@ -237,14 +237,14 @@ impl Data {
     }
 }
 
-/// What a volume holds.
+/// The content of a volume.
 #[derive(Debug, Clone)]
 pub(crate) enum Content {
     Empty,
     Data(Box<Data>),
 }
 
-/// The agent's own files: fsynced before anything is answered.
+/// The agent's persistent state, fsynced before it replies.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Noted {
     pub(crate) version: u64,
@@ -263,7 +263,7 @@ pub(crate) struct Noted {
 }
 
 impl Noted {
-    /// What the agent tells of the record.
+    /// Returns the agent's copy of the HA record.
     pub(crate) fn memory(&self) -> Memory {
         self.told
             .clone()
@@ -274,7 +274,7 @@ impl Noted {
     }
 }
 
-/// One volume.
+/// A persistent volume.
 #[derive(Debug, Clone)]
 pub(crate) struct Volume {
     /// The process that holds the lock.
@@ -309,18 +309,18 @@ impl Volume {
         }
     }
 
-    /// As an agent reads it before boot.
-    pub(crate) fn said(&self) -> Said {
+    /// Returns the state that an agent reads before starting mysqld.
+    pub(crate) fn said(&self) -> ObservedVolume {
         match &self.content {
-            Content::Empty => Said::Empty,
-            Content::Data(data) => Said::Data(OnDisk {
+            Content::Empty => ObservedVolume::Empty,
+            Content::Data(data) => ObservedVolume::Data(OnDisk {
                 undo: self.undo.clone(),
                 ..data.on_disk()
             }),
         }
     }
 
-    /// Power is lost: a random part of what was not fsynced is gone.
+    /// Drops a random part of the unsynced relay log. Returns whether anything was lost.
     pub(crate) fn lose_power(&mut self, rng: &mut fastrand::Rng) -> bool {
         let Some(data) = self.data_mut() else {
             return false;
@@ -334,5 +334,38 @@ impl Volume {
         let lost = kept < data.relay.len();
         data.relay.truncate(kept);
         lost
+    }
+}
+
+/// Tracks whether a command stopped mysqld, in which case only a command may start it.
+pub(crate) fn note_stop(stopped: &mut bool, directive: &Directive) {
+    match directive {
+        Directive::Stop => *stopped = true,
+        Directive::Initialise
+        | Directive::Clone { .. }
+        | Directive::Boot
+        | Directive::Resume
+        | Directive::RenewUuid => {
+            *stopped = false;
+        }
+        Directive::Follow { .. }
+        | Directive::Admit { .. }
+        | Directive::Fence
+        | Directive::FenceSelf
+        | Directive::CatchUp
+        | Directive::Promote { .. }
+        | Directive::SemiSync { .. }
+        | Directive::Open { .. }
+        | Directive::ServeReads
+        | Directive::OpenReads
+        | Directive::CloseReads
+        | Directive::Freeze { .. }
+        | Directive::Discard { .. }
+        | Directive::Trim { .. }
+        | Directive::DiscardRelayLogs { .. }
+        | Directive::DropArchive { .. }
+        | Directive::EnsureApp
+        | Directive::PutBack { .. }
+        | Directive::Enforce => {}
     }
 }

@@ -1,17 +1,14 @@
-//! What an agent does to its mysqld by itself, after a round of questions, as
-//! the real one does in nudge.rs. Never without having asked first.
+//! Models the semi-sync corrections that the agent makes after polling mysqld.
 
 use crate::mysqld::{Process, Writer};
 use crate::world::World;
 
-/// So long must there have been waiters, ackers and no new transaction.
+/// How long commits must wait, with enough replicas connected and no new transaction.
 const STUCK: u64 = 700;
-/// A hand-over is over by then.
 const HAND_OVER: u64 = 1_500;
-/// No commit has ended for so long.
 const STALLED: u64 = 5_000;
 
-/// What was seen of both, since when.
+/// Tracks how long each condition that needs a correction has lasted.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Doings {
     /// Commits wait although there are ackers: at which end of the binlog.
@@ -33,7 +30,7 @@ impl Doings {
 }
 
 impl World {
-    /// A source that follows another would wait for acknowledgements that nobody gives.
+    /// A replica with source-side semi-sync enabled would wait for acknowledgements forever.
     pub(crate) fn switch_former_source_off(&mut self, id: usize) {
         let now = self.now;
         let Some((server, data)) = self.server_and_data(id) else {
@@ -50,8 +47,8 @@ impl World {
         self.release(id);
     }
 
-    /// Ackers that received what waits while they did not acknowledge are not
-    /// sent it again: the acknowledgement of a later transaction covers it.
+    /// Writes a transaction whose acknowledgement also covers the waiting commits. MySQL does not
+    /// resend transactions that a replica received with semi-sync disabled.
     pub(crate) fn nudge(&mut self, id: usize) {
         let now = self.now;
         let ackers = self.ackers_at(id);
@@ -73,7 +70,7 @@ impl World {
         }
         server.doings.stuck = None;
         server.write(data, Writer::Nudge);
-        self.tally.count("nudges");
+        self.tally.count("writes to unblock waiting commits");
         self.release(id);
     }
 

@@ -1,4 +1,4 @@
-//! What can happen, one variant each, and the one match that lets it happen.
+//! Simulation events and their dispatch.
 
 use gtid::GtidSet;
 use katazuke_core::Action;
@@ -12,7 +12,7 @@ use crate::operator::Basis;
 use crate::trim::Step;
 use crate::world::World;
 
-/// What can happen.
+/// An entry in the event queue.
 #[derive(Debug, Clone)]
 pub(crate) enum Event {
     Pass(usize),
@@ -98,7 +98,7 @@ pub(crate) enum Event {
     Alone(Asks),
 }
 
-/// What takes a moment.
+/// An agent step that completes after a short delay.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Soon {
     /// The receiver of this mysqld has stopped.
@@ -107,7 +107,7 @@ pub(crate) enum Soon {
     NotesExit { epoch: u64 },
 }
 
-/// Long work of an agent.
+/// The state of a long-running agent job.
 #[derive(Debug, Clone)]
 pub(crate) enum Work {
     Initialise,

@@ -1,10 +1,9 @@
-//! Many seeds, on as many threads as asked for. The result does not depend on
-//! how many: every seed is a world of its own.
+//! Runs a range of seeds in parallel. The result is independent of the thread count.
 
 use crate::run::{End, Outcome, run};
 use crate::tally::Tally;
 
-/// What a number of seeds gave.
+/// The combined results of several runs.
 #[derive(Debug, Clone, Default)]
 pub struct Report {
     /// How many were run.

@@ -1,5 +1,4 @@
-//! What goes wrong, when, and to whom: drawn from the seed. Every fault ends by
-//! itself at the latest when the second phase begins. Never touches the record.
+//! Fault injection. All faults end by the recovery phase, and none modifies the HA record.
 
 use std::cmp::Ordering;
 
@@ -8,10 +7,9 @@ use katazuke_core::record::{Acknowledge, Ordinal};
 
 use crate::disk::{Content, Noted};
 use crate::event::Event;
-use crate::run::Case;
 use crate::world::{Place, REPLICAS_MAX, World};
 
-/// One fault. `None` for a victim is whoever is the primary then.
+/// A fault or user action. A `None` target means the primary at injection time.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Fault {
     KillMysqld(Option<Ordinal>),
@@ -55,7 +53,7 @@ pub(crate) enum Fault {
     Unfence,
 }
 
-/// Which directions of a link.
+/// The affected directions of a network link.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Way {
     From,
@@ -64,152 +62,6 @@ pub(crate) enum Way {
 }
 
 impl World {
-    /// Draws the faults of the first phase, and lets those happen that are kept.
-    pub(crate) fn plan_faults(&mut self, length: u64, case: &Case) {
-        self.faults_until = self.now + length;
-        let kept = case.kept.as_ref();
-        let drawn = match case.scenario {
-            Some(scenario) => scenario.faults(self),
-            None => self.draw_world(length, case),
-        };
-        self.planned = drawn.len();
-        for (number, (at, fault)) in drawn.into_iter().enumerate() {
-            if kept.is_none_or(|kept| kept.contains(&number)) {
-                self.after(at, Event::Fault(fault));
-            }
-        }
-    }
-
-    fn draw_world(&mut self, length: u64, case: &Case) -> Vec<(u64, Fault)> {
-        let drawn = self.draw_all(length, case.story);
-        self.ask_a_human(length, case.seed);
-        if case.story.is_none() && case.seed % 8 == 6 {
-            self.fence_by_hand(length, case.seed);
-        }
-        if case.story.is_none() && matches!(case.seed % 16, 7 | 8) {
-            self.fail_starts(length, case.seed);
-        }
-        drawn
-    }
-
-    /// Of some worlds a human looks at the faults while they happen. By dice of
-    /// its own, so that the faults of a seed are the same with it.
-    fn ask_a_human(&mut self, length: u64, seed: u64) {
-        let mut dice = fastrand::Rng::with_seed(seed ^ 0x0c0_45e7);
-        for _ in 0..dice.u32(0..4) {
-            self.after(dice.u64(0..length), Event::Fault(Fault::Consent));
-        }
-    }
-
-    /// In every eighth world a human takes instances out of service for a while. None
-    /// of seeds.txt is among them, so that those stay what they are.
-    fn fence_by_hand(&mut self, length: u64, seed: u64) {
-        let mut dice = fastrand::Rng::with_seed(seed ^ 0xfe_0ce5);
-        for _ in 0..dice.u32(1..5) {
-            let any = Ordinal(dice.u32(0..self.setting.replicas));
-            let victim = dice.bool().then_some(any);
-            let (at, time) = (dice.u64(0..length), dice.u64(500..30_000));
-            self.after(at, Event::Fault(Fault::Fence(victim)));
-            self.after(at + time, Event::Fault(Fault::Unfence));
-        }
-    }
-
-    /// In another eighth of the worlds mysqld does not start here and there: by dice of its
-    /// own, too.
-    fn fail_starts(&mut self, length: u64, seed: u64) {
-        let mut dice = fastrand::Rng::with_seed(seed ^ 0x5_7a27);
-        for _ in 0..dice.u32(1..4) {
-            let any = Ordinal(dice.u32(0..self.setting.replicas));
-            let victim = dice.bool().then_some(any);
-            let (at, time) = (dice.u64(0..length), dice.u64(3_000..60_000));
-            self.after(at, Event::Fault(Fault::StartsFail(victim, time)));
-        }
-    }
-
-    fn draw_all(&mut self, length: u64, story: Option<u32>) -> Vec<(u64, Fault)> {
-        let mut drawn = Vec::new();
-        let count = self.between(1, 9);
-        let mut at = self.between(0, length / 2);
-        if self.rng.u32(0..4) == 0 || story.is_some() {
-            let at = self.between(0, length / 2);
-            let drawn_story = self.rng.u32(0..crate::stories::DRAWN);
-            let row = self.story(story.unwrap_or(drawn_story), at);
-            // Nothing goes wrong in the second phase.
-            drawn.extend(
-                row.into_iter()
-                    .map(|(at, fault)| (at.min(length - 1), fault)),
-            );
-        }
-        if self.rng.u32(0..3) == 0 {
-            for _ in 0..self.rng.u32(1..4) {
-                let at = self.between(0, length - 1);
-                drawn.push((at, Fault::Scale(self.rng.u32(1..=REPLICAS_MAX))));
-            }
-        }
-        for _ in 0..count {
-            let fault = self.draw();
-            drawn.push((at, fault));
-            at = match self.rng.u32(0..3) {
-                0 => at + self.between(0, 300),
-                1 => at + self.between(0, 4_000),
-                _ => self.between(0, length),
-            }
-            .min(length - 1);
-        }
-        drawn
-    }
-
-    fn victim(&mut self) -> Option<Ordinal> {
-        let any = Ordinal(self.rng.u32(0..self.setting.replicas));
-        (self.rng.u32(0..2) == 0).then_some(any)
-    }
-
-    fn time(&mut self) -> u64 {
-        match self.rng.u32(0..3) {
-            0 => self.between(100, 3_000),
-            1 => self.between(3_000, 15_000),
-            _ => self.between(15_000, 40_000),
-        }
-    }
-
-    fn way(&mut self) -> Way {
-        match self.rng.u32(0..4) {
-            0 => Way::From,
-            1 => Way::To,
-            _ => Way::Both,
-        }
-    }
-
-    fn draw(&mut self) -> Fault {
-        let any = Ordinal(self.rng.u32(0..self.setting.replicas));
-        let (victim, time, way) = (self.victim(), self.time(), self.way());
-        let operator = self.rng.usize(0..2);
-        match self.rng.u32(0..100) {
-            0..14 => Fault::KillMysqld(victim),
-            14..18 => Fault::KillAgent(victim),
-            18..25 => Fault::ForceDelete(victim),
-            25..31 => Fault::Delete(victim),
-            31..41 => Fault::NodeDies(victim, time),
-            41..44 => Fault::AllNodesDie(time),
-            44..47 => Fault::LoseDisk(victim, time),
-            47..49 => Fault::Partition(self.rng.u32(1..1 << self.setting.replicas), time),
-            49..56 => Fault::Cut(victim, any, way, time),
-            56..64 => Fault::Isolate(victim, way, time),
-            64..69 => Fault::CutFromOperators(victim, way, time),
-            69..75 => Fault::Freeze(victim, time),
-            75..79 => Fault::StallApplier(any, time),
-            79..82 => Fault::Sigterm(victim),
-            82..86 => Fault::OperatorDies(operator, time.min(9_000)),
-            86 => Fault::OperatorsDie(time + 12_000),
-            87..91 => Fault::OperatorPauses(operator, time),
-            91 => Fault::ApiDown(time.min(12_000)),
-            92 => Fault::FillDisk(victim, time),
-            93..95 => Fault::ChangeLevel,
-            _ if self.setting.replicas == 1 => Fault::KillMysqld(victim),
-            _ => Fault::Switchover(victim.filter(|_| time % 2 == 0)),
-        }
-    }
-
     fn whom(&mut self, victim: Option<Ordinal>) -> Ordinal {
         victim
             .or_else(|| self.api.record.primary_ordinal())
@@ -294,7 +146,7 @@ impl World {
         }
     }
 
-    /// At the operators and the API server.
+    /// Handles faults and user actions that affect the operators or the API server.
     fn fault_above(&mut self, fault: Fault) {
         let now = self.now;
         match fault {
@@ -303,7 +155,7 @@ impl World {
                 self.operators[operator].crash(now + time);
             }
             Fault::OperatorsDie(time) => {
-                self.tally.count("all operators gone");
+                self.tally.count("all operators killed");
                 for operator in &mut self.operators {
                     operator.crash(now + time);
                 }
@@ -322,7 +174,7 @@ impl World {
                 self.tally
                     .count(match replicas.cmp(&self.setting.replicas) {
                         Ordering::Less => "scale downs",
-                        Ordering::Equal => "scales to the same",
+                        Ordering::Equal => "no-op scale requests",
                         Ordering::Greater => "scale ups",
                     });
                 self.setting.replicas = replicas;
@@ -330,7 +182,7 @@ impl World {
             Fault::Consent => self.human_looks(),
             Fault::Fence(victim) => {
                 let victim = self.whom(victim);
-                self.tally.count("fences by hand");
+                self.tally.count("manual fences");
                 self.api.by_hand.fenced.insert(victim);
             }
             Fault::Unfence => self.api.by_hand = ByHand::default(),
@@ -411,7 +263,7 @@ impl World {
         }
     }
 
-    /// PID 1 dies: so does everything in the container; its memory volume stays.
+    /// Kills PID 1 and thus the container. The Pod's memory-backed volume survives.
     fn kill_agent(&mut self, victim: Option<Ordinal>) {
         let victim = self.whom(victim);
         let Some(id) = self.named(victim) else { return };
@@ -420,7 +272,7 @@ impl World {
             .process(id)
             .is_some_and(|process| process.job.is_some());
         if works && !self.has_data(id) {
-            self.tally.count("clones cut short");
+            self.tally.count("clones interrupted");
         }
         self.end_process(id);
         let Some(pod) = self.api.pods.get(&victim) else {
@@ -462,9 +314,9 @@ impl World {
         }
     }
 
-    /// The second phase: whatever still is wrong ends.
+    /// Ends all remaining faults at the start of the recovery phase.
     pub(crate) fn heal(&mut self) {
-        self.say(|| "HEALED".to_owned());
+        self.say(|| "FAULTS CLEARED".to_owned());
         self.cuts.clear();
         self.api.down_until = 0;
         self.api.by_hand = ByHand::default();

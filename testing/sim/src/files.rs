@@ -1,5 +1,4 @@
-//! What happens to the files of a server, and to its data by hand. Never more
-//! than a disk or an administrator could do.
+//! Injects full disks, relay log corruption and errant transactions.
 
 use katazuke_core::record::Ordinal;
 
@@ -13,7 +12,7 @@ impl World {
         self.full_until.insert(victim, until);
     }
 
-    /// Half of what is not applied is gone, and the agent sees it (decision 0007).
+    /// Drops half of the unapplied relay log. The agent detects the loss (decision 0007).
     pub(crate) fn damage_relay_logs(&mut self, victim: Ordinal) {
         let Some(id) = self.named(victim) else { return };
         let Some((_, data)) = self.server_and_data(id) else {
@@ -23,7 +22,7 @@ impl World {
         let lost = data.relay.split_off(kept);
         self.end_mysqld(id);
         if !lost.is_empty() {
-            self.tally.count("relay logs cut off by a boot");
+            self.tally.count("relay logs truncated at startup");
             self.renew_incarnation(id);
         }
     }

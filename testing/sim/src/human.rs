@@ -1,6 +1,5 @@
-//! A human: reads what is offered when nothing else goes on, and consents to it,
-//! sometimes to something of yesterday first. The checker's own reading of a
-//! consent is here, too: what a write of the record may give up because of one.
+//! Models an administrator who approves recovery actions, sometimes with a stale annotation. Also
+//! computes, independently of core, the data loss that an approval permits.
 
 use gtid::GtidSet;
 use katazuke_core::consent::{Consent, Kind, Subject, offers, parse};
@@ -12,7 +11,7 @@ use crate::faults::Fault;
 use crate::world::World;
 
 impl World {
-    /// Consents to the first thing that is offered; `false` where nothing is.
+    /// Returns `false` if no recovery action is offered.
     pub(crate) fn human_consents(&mut self) -> bool {
         let observed = self.observe(self.api.lease.0, self.api.record.clone());
         let situation = judge(&observed).situation;
@@ -20,13 +19,13 @@ impl World {
             return false;
         };
         self.tally.count(match offer.kind {
-            Kind::AcceptLoss => "losses accepted",
+            Kind::AcceptLoss => "data loss approvals",
             Kind::Choose => "primaries chosen",
-            Kind::Discard => "tails let go",
-            Kind::Rebuild => "volumes given up",
-            Kind::Adopt => "records rebuilt",
+            Kind::Discard => "discard approvals",
+            Kind::Rebuild => "rebuild approvals",
+            Kind::Adopt => "adoption approvals",
         });
-        self.say(|| format!("HUMAN {} {}", offer.kind.word(), offer.text));
+        self.say(|| format!("APPROVAL {} {}", offer.kind.word(), offer.text));
         if let Ok(Subject::Tail { gtids, .. }) = &offer.subject {
             let gtids = gtids.clone();
             self.let_go = self.let_go.union(&gtids);
@@ -36,7 +35,7 @@ impl World {
         true
     }
 
-    /// One of yesterday, which fits nothing: of another epoch.
+    /// Submits approvals for the previous epoch, which the operator must ignore.
     pub(crate) fn human_errs(&mut self) {
         let observed = self.observe(self.api.lease.0, self.api.record.clone());
         let situation = judge(&observed).situation;
@@ -45,8 +44,8 @@ impl World {
             .filter_map(of_yesterday)
             .collect();
         for consent in stale {
-            self.tally.count("consents that fit nothing");
-            self.say(|| format!("HUMAN errs: {} {}", consent.kind.word(), consent.text));
+            self.tally.count("stale approvals");
+            self.say(|| format!("STALE APPROVAL {} {}", consent.kind.word(), consent.text));
             self.api
                 .consents
                 .retain(|former| former.kind != consent.kind);
@@ -54,7 +53,7 @@ impl World {
         }
     }
 
-    /// In the first phase: only where no server can still acknowledge.
+    /// Considers approving during the fault phase, in situations that may need an administrator.
     pub(crate) fn human_looks(&mut self) {
         let situation = self.last.as_ref().map(|last| last.situation);
         let hopeless = match situation {
@@ -78,8 +77,8 @@ impl World {
         }
     }
 
-    /// What goes with this write because a human consented to it; `None`: it
-    /// rests on no consent that is there, by its epoch, instance and set.
+    /// Returns the transactions that this HA record update may lose, or `None` if no approval
+    /// matches its epoch, instance and GTID set.
     pub(crate) fn consented(&self, now: &Record, next: &Record) -> Option<GtidSet> {
         let primary = next.primary.as_ref()?;
         let named = |consent: &&Consent| match &consent.subject {
@@ -105,22 +104,22 @@ impl World {
             .map(|_| self.told().subtract(&next.watermark))
     }
 
-    /// By what the record remembers of a consent.
+    /// Whether a handled approval in the HA record selected a primary.
     pub(crate) fn names_a_primary(handled: &str) -> bool {
         [Kind::AcceptLoss, Kind::Choose]
             .into_iter()
             .any(|kind| handled.starts_with(kind.word()))
     }
 
-    /// Whatever somebody was told or saw.
+    /// Returns all transactions that clients committed or read.
     fn told(&self) -> GtidSet {
         self.acknowledged.union(&self.weakly).union(&self.read)
     }
 
-    /// Exactly these are given up, and nothing else.
+    /// Excludes an approved loss from the durability checks.
     pub(crate) fn exempt(&mut self, gone: &GtidSet) {
         if !gone.is_empty() {
-            self.tally.count("losses that were accepted");
+            self.tally.count("approvals that lost data");
         }
         self.acknowledged = self.acknowledged.subtract(gone);
         self.weakly = self.weakly.subtract(gone);

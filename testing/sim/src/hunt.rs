@@ -1,15 +1,14 @@
-//! Seeds until the first violation: how a mutant is caught. The lowest seed of
-//! a row is taken, so that the answer does not depend on the number of threads.
+//! Runs seeds until an invariant is violated, for mutation testing. The lowest failing seed of a
+//! batch is reported, so the result is independent of the thread count.
 
 use katazuke_core::record::Acknowledge;
 
 use crate::run::Case;
 use crate::shrink::{Shrunk, shrink};
 
-/// Seeds that are run before anybody looks.
 const ROW: u64 = 16;
 
-/// What is looked for, and where.
+/// The seeds to run and the invariants to look for.
 #[derive(Debug, Clone, Default)]
 pub struct Quarry {
     /// So many seeds at most.
@@ -26,7 +25,7 @@ pub struct Quarry {
     pub invariants: Vec<String>,
 }
 
-/// What was found.
+/// The result of a search.
 #[derive(Debug, Clone)]
 pub struct Hunt {
     /// Seeds that were run.
@@ -37,7 +36,7 @@ pub struct Hunt {
     pub caught: Option<Shrunk>,
 }
 
-/// Runs seeds until one violates an invariant that counts.
+/// Runs seeds until one violates a target invariant, then shrinks that run.
 pub fn hunt(quarry: &Quarry, threads: u64) -> Hunt {
     let mut hunt = Hunt {
         seeds: 0,
@@ -76,7 +75,7 @@ fn counts(quarry: &Quarry, broken: &str) -> bool {
     quarry.invariants.is_empty() || quarry.invariants.iter().any(|wanted| wanted == number)
 }
 
-/// What broke in a row of seeds, by seed.
+/// Returns the violations in a batch, sorted by seed.
 fn row(quarry: &Quarry, from: u64, count: u64, threads: u64) -> Vec<(u64, String)> {
     let some = |part: u64| {
         let seeds = (from..from + count).filter(move |seed| seed % threads == part);

@@ -1,22 +1,22 @@
-//! The invariants of section 16, numbered. Checked where they could break, and
-//! the cheap ones after every event. A violation ends the run.
+//! Safety invariants (docs/clustering.md, section 16). Each is checked where it could be violated,
+//! and cheap ones after every event. A violation ends the run.
 //!
-//! I1 no acknowledged write is missing on a server that is opened or serves at the end;
-//! I2 at most one server acknowledges what is not kept already: the recorded primary;
-//! I3 no row read on an open primary vanishes;
-//! I4 nothing that was answered OK is discarded by an order;
-//! I5 every acknowledged write is in the watermark or on ≥ k members of K; where
-//!    the primary changes, on all of the new K, which is those with R = U (fo-5);
-//! I6 versions rise by one, epochs and watermark never fall;
-//! I7 the record is never stronger than the servers (R3);
-//! I8 a primary is opened only when ≥ k members hold everything that it has (section 9);
-//! I9 where reads are strict it takes no reads before that either;
-//! I10 nobody outside K acknowledges to the recorded primary, whoever was in K before (R5);
-//! I11 a volume is used by one mysqld (one volume, one agent);
-//! I12 at the end all servers have the same;
-//! I13 a GTID is given to one transaction only (fact 21);
-//! I14 a primary by consent is the one, with the set and after the epoch, that
-//! an annotation names.
+//! - I1: A server has every acknowledged write when it becomes writable and at the end of the run.
+//! - I2: Only the recorded primary acknowledges writes outside the watermark.
+//! - I3: No row read on a writable primary disappears.
+//! - I4: No command discards a transaction whose commit returned success.
+//! - I5: Every acknowledged write is in the watermark or on at least k semi-sync replicas. When the
+//!   primary changes, it is on all of the new semi-sync replicas (fo-5).
+//! - I6: The HA record version increases by one. The epoch and watermark never decrease.
+//! - I7: The HA record promises no more durability than the servers enforce (R3).
+//! - I8: A primary becomes writable only when at least k semi-sync replicas have all of its
+//!   transactions (section 9).
+//! - I9: With strict reads, it serves no reads before then either.
+//! - I10: Only currently recorded semi-sync replicas acknowledge to the recorded primary (R5).
+//! - I11: At most one mysqld uses a volume.
+//! - I12: All servers have the same transactions at the end of the run.
+//! - I13: A GTID is assigned to only one transaction (fact 21).
+//! - I14: An approved promotion matches the instance, GTID set and epoch in the annotation.
 
 use std::collections::BTreeMap;
 
@@ -27,18 +27,21 @@ use crate::disk::{Tx, has};
 use crate::mysqld::{Process, Server};
 use crate::world::World;
 
-/// Somebody who was written to while it was a replica became primary.
-pub(crate) const ERRANT_ELECTED: &str = "written-to replicas elected";
+/// Counts promotions of a replica that has errant transactions.
+pub(crate) const ERRANT_ELECTED: &str = "errant replicas promoted";
 
 impl World {
-    /// A client (or the agent) is told OK.
+    /// Called when a commit returns success to a client or the agent.
     pub(crate) fn answered_ok(&mut self, _id: usize, uuid: Uuid, tx: Tx, proved: bool) {
         let primary = self.api.record.primary.as_ref().map(|primary| primary.uuid);
         // Acknowledged before the fences and told late: it was counted and is kept (fo-3).
         let kept = has(&self.api.record.watermark, tx);
         if proved && primary != Some(uuid) && !kept {
-            let why = format!("{uuid} acknowledged {}, recorded is {primary:?}", tx.1);
-            self.violate("I2 OneAcknowledges", why);
+            let why = format!(
+                "{uuid} acknowledged transaction {} but is not the recorded primary",
+                tx.1
+            );
+            self.violate("I2 SinglePrimary", why);
         }
         self.note_ok(tx, proved);
         if proved {
@@ -48,15 +51,18 @@ impl World {
         }
     }
 
-    /// A server gives a transaction its GTID.
+    /// Called when a server assigns a GTID.
     pub(crate) fn check_new(&mut self, tx: Tx) {
         if has(&self.written, tx) {
-            self.violate("I13 GtidUsedOnce", format!("{}:{} again", tx.0, tx.1));
+            self.violate(
+                "I13 GtidUsedOnce",
+                format!("GTID {}:{} was reused", tx.0, tx.1),
+            );
         }
         crate::disk::add(&mut self.written, tx);
     }
 
-    /// A mysqld starts on a volume.
+    /// Called when mysqld starts.
     pub(crate) fn check_alone(&mut self, id: usize) {
         let place = |id: usize| self.processes.get(id).map(|p| (p.ordinal, p.generation));
         let runs = |other: &usize| {
@@ -65,12 +71,12 @@ impl World {
                 && self.process(*other).and_then(Process::server).is_some()
         };
         if let Some(other) = (0..self.processes.len()).find(runs) {
-            let why = format!("mysqld of container {other} runs on the volume of {id}");
+            let why = format!("containers {other} and {id} run mysqld on the same volume");
             self.violate("I11 OneServerPerVolume", why);
         }
     }
 
-    /// A server becomes writable.
+    /// Called when a server becomes writable.
     pub(crate) fn check_open(&mut self, id: usize, version: u64) {
         let Some((server, data)) = self.server_and_data(id) else {
             return;
@@ -78,26 +84,31 @@ impl World {
         let (executed, uuid) = (server.executed(data), data.uuid);
         let lost = self.acknowledged.subtract(&executed);
         let vanished = self.read.subtract(&executed);
-        self.say(|| format!("{uuid} is opened with {}", World::set_words(&executed)));
+        self.say(|| format!("{uuid} enabled writes at {}", World::set_words(&executed)));
         self.opened.insert(uuid, version);
         self.check_held_at_opening(&executed);
         if !lost.is_empty() {
             self.violate(
-                "I1 NoAcknowledgedLost",
-                format!("{} opened without {lost}", World::set_words(&executed)),
+                "I1 NoLostWrites",
+                format!(
+                    "writes enabled at {} without acknowledged {lost}",
+                    World::set_words(&executed)
+                ),
             );
         }
         if !vanished.is_empty() {
             self.violate(
                 "I3 NoRowVanishes",
-                format!("{} opened without {vanished}", World::set_words(&executed)),
+                format!(
+                    "writes enabled at {} without previously read {vanished}",
+                    World::set_words(&executed)
+                ),
             );
         }
     }
 
-    /// An acknowledgement is about to be counted, if a commit waits for it. None does where
-    /// a server is recorded as primary and has not heard of it: who followed it before is
-    /// cut off when it is promoted.
+    /// Called before an acknowledgement is counted. It matters only if a commit waits for it: a
+    /// newly recorded primary has no such commits, and promotion disconnects its earlier replicas.
     pub(crate) fn check_member(&mut self, at: usize, from: Ordinal, upto: usize) {
         let waits = |server: &Server| server.waiting.iter().any(|commit| commit.index <= upto);
         if !self
@@ -113,8 +124,8 @@ impl World {
         if record.k == 0 || here != recorded || record.acker(from).is_some() {
             return;
         }
-        let why = format!("shop-{from} acknowledges and is not recorded");
-        self.violate("I10 OnlyMembersAcknowledge", why);
+        let why = format!("shop-{from} acknowledges but is not in the HA record");
+        self.violate("I10 OnlyRecordedReplicasAck", why);
     }
 
     fn check_held_at_opening(&mut self, executed: &GtidSet) {
@@ -131,15 +142,15 @@ impl World {
         let holders = record.ackers.iter().filter(holds).count();
         if holders < record.k as usize {
             let why = format!(
-                "{holders} hold {}, k={}",
+                "writes enabled while {holders} semi-sync replicas have {} ({} required)",
                 World::set_words(executed),
                 record.k
             );
-            self.violate("I8 HeldBeforeOpen", why);
+            self.violate("I8 ReplicatedBeforeWritable", why);
         }
     }
 
-    /// An order destroys what is above `kept`.
+    /// Called when a command discards the transactions outside `kept`.
     pub(crate) fn destroyed(&mut self, id: usize, received: &GtidSet, kept: &GtidSet) {
         let told = self.acknowledged.union(&self.weakly);
         let mut elsewhere = GtidSet::new();
@@ -166,13 +177,13 @@ impl World {
             .subtract(&self.let_go);
         if !lost.is_empty() {
             self.violate(
-                "I4 NoneDiscarded",
-                format!("{lost} was answered OK; kept {kept}"),
+                "I4 NoCommitDiscarded",
+                format!("discarded {lost}, whose commits returned success (kept {kept})"),
             );
         }
     }
 
-    /// What of these a member lacks, as far as the record may count on it.
+    /// Returns the GTIDs in `of` that a semi-sync replica lacks at the recorded durability level.
     fn lacks(&self, member: &Member, record: &Record, of: &GtidSet) -> GtidSet {
         let id = self.named(member.ordinal);
         let Some((id, data)) = id.and_then(|id| Some((id, self.data_of(id)?))) else {
@@ -201,12 +212,13 @@ impl World {
             .map(|(tx, lacking)| (record.ackers.len() - lacking, tx))
             .find(|(holders, _)| *holders < wanted);
         if let Some((holders, (uuid, number))) = worst {
-            let why = format!("{holders} members hold {uuid}:{number}, wanted are {wanted}");
-            self.violate("I5 HeldByK", why);
+            let why =
+                format!("{holders} semi-sync replicas have {uuid}:{number} ({wanted} required)");
+            self.violate("I5 ReplicatedToQuorum", why);
         }
     }
 
-    /// A record is about to be written over the present one.
+    /// Called before the HA record is updated.
     pub(crate) fn check_record(&mut self, next: &Record) {
         let now = self.api.record.clone();
         // One that was rebuilt leaves room for versions that were lost (R4).
@@ -217,15 +229,21 @@ impl World {
         };
         if !follows || next.epoch < now.epoch {
             self.violate(
-                "I6 Monotone",
-                format!("version {} epoch {}", next.version, next.epoch),
+                "I6 MonotonicRecord",
+                format!(
+                    "invalid update to version {}, epoch {}",
+                    next.version, next.epoch
+                ),
             );
         }
         let gone = self.consented(&now, next);
         if !next.watermark.contains(&now.watermark) && gone.is_none() {
             self.violate(
-                "I6 Monotone",
-                format!("watermark {} after {}", next.watermark, now.watermark),
+                "I6 MonotonicRecord",
+                format!(
+                    "watermark shrank to {} from {}",
+                    next.watermark, now.watermark
+                ),
             );
         }
         self.count_change(&now, next);
@@ -233,13 +251,16 @@ impl World {
             "shop",
             &katazuke_core::Plan::Do(vec![katazuke_core::Action::Record(Box::new(next.clone()))]),
         );
-        self.say(|| format!("WRITTEN {}", words.trim_end()));
+        self.say(|| format!("HA RECORD {}", words.trim_end()));
         let by_consent = next.handled_consents.iter().any(|handled| {
             !now.handled_consents.contains(handled) && World::names_a_primary(handled)
         });
         if by_consent && gone.is_none() {
-            let why = format!("{:?} were dealt with", next.handled_consents);
-            self.violate("I14 ConsentExact", why);
+            let why = format!(
+                "no annotation matches the handled approvals {:?}",
+                next.handled_consents
+            );
+            self.violate("I14 ApprovalMatches", why);
         }
         if let Some(gone) = gone {
             self.exempt(&gone);
@@ -262,7 +283,7 @@ impl World {
         self.check_raised(&now, next);
     }
 
-    /// R3: what becomes stronger is enforced first.
+    /// A higher k must be enforced before it is recorded (R3).
     fn check_raised(&mut self, now: &Record, next: &Record) {
         let same = now.primary == next.primary && now.k < next.k;
         let Some(primary) = next.primary.as_ref().filter(|_| same) else {
@@ -274,10 +295,11 @@ impl World {
             && enforced.unwrap_or(0) < next.k
         {
             let why = format!(
-                "k={} is recorded, the server waits for {enforced:?}",
-                next.k
+                "the HA record has k={}, but the primary enforces k={}",
+                next.k,
+                enforced.unwrap_or(0)
             );
-            self.violate("I7 NeverStronger", why);
+            self.violate("I7 DurabilityEnforced", why);
         }
     }
 
@@ -287,30 +309,30 @@ impl World {
             (Some(before), after) if before.step == Step::Fencing => match after {
                 None => "failovers aborted",
                 Some(after) if after.step == Step::Promoting => "failovers",
-                Some(_) => "other changes of the record",
+                Some(_) => "other HA record changes",
             },
             (Some(before), after) if before.step == Step::Demoting => match after {
-                None => "switchovers undone",
+                None => "switchovers aborted",
                 Some(after) if after.step == Step::Promoting => "switchovers",
                 Some(_) => "switchovers that became failovers",
             },
             (Some(before), None)
                 if before.kind == Kind::Reconfigure && now.ackers.len() > next.ackers.len() =>
             {
-                "ackers fenced at the source (R5)"
+                "semi-sync replicas fenced at the source"
             }
             (Some(before), None)
                 if before.kind == Kind::Reconfigure && now.ackers != next.ackers =>
             {
-                "ackers replaced (R5)"
+                "semi-sync replicas replaced"
             }
-            (_, _) if next.k == 0 && now.k > 0 => "went on alone (k := 0)",
+            (_, _) if next.k == 0 && now.k > 0 => "semi-sync disabled (k = 0)",
             (_, _) if now.primary.is_some() && next.acknowledge > now.acknowledge => {
-                "levels raised"
+                "durability level raised"
             }
-            (_, _) if next.acknowledge < now.acknowledge => "levels lowered",
-            (_, _) if next.ackers.len() > now.ackers.len() => "ackers admitted",
-            (_, _) => "other changes of the record",
+            (_, _) if next.acknowledge < now.acknowledge => "durability level lowered",
+            (_, _) if next.ackers.len() > now.ackers.len() => "semi-sync replicas added",
+            (_, _) => "other HA record changes",
         };
         self.tally.count(what);
         if let (Some(from), Some(to)) = (&now.primary, &next.primary)
@@ -324,7 +346,7 @@ impl World {
         }
     }
 
-    /// After every event: R3 between the record and the recorded primary's servers.
+    /// Checks that the writable primary enforces the HA record (R3).
     pub(crate) fn always(&mut self) {
         let (Some(primary), k) = (&self.api.record.primary, self.api.record.k) else {
             return;
@@ -343,16 +365,19 @@ impl World {
         let enforced = server.and_then(|server| server.k);
         let by_hand = server.is_some_and(|server| server.by_hand);
         if !by_hand && enforced.unwrap_or(0) < k {
-            let why = format!("it is open with k={enforced:?}, recorded is {k}");
-            self.violate("I7 NeverStronger", why);
+            let why = format!(
+                "the primary is writable with k={}, but the HA record has k={k}",
+                enforced.unwrap_or(0)
+            );
+            self.violate("I7 DurabilityEnforced", why);
         }
         if let Some(who) = self.stranger(open) {
-            let why = format!("shop-{who} acknowledges and is not recorded");
-            self.violate("I7 NeverStronger", why);
+            let why = format!("shop-{who} acknowledges but is not in the HA record");
+            self.violate("I7 DurabilityEnforced", why);
         }
     }
 
-    /// Somebody whose acknowledgements count at this server, and who is no member.
+    /// Finds a replica that acknowledges to this server but is not in the HA record.
     fn stranger(&self, open: usize) -> Option<Ordinal> {
         let run = self.process(open)?.server()?.run;
         let counts = |process: &&Process| {
@@ -385,7 +410,7 @@ impl World {
         sets.all(|set| Some(set) == first)
     }
 
-    /// The cluster is Healthy, writers have stopped: everything is everywhere.
+    /// Checks that all instances have all writes, once the cluster is Healthy and idle.
     pub(crate) fn check_end(&mut self) {
         let wanted = self.acknowledged.union(&self.read);
         let mut first = None;
@@ -393,8 +418,8 @@ impl World {
             let Some((server, data)) = self.named(ordinal).and_then(|id| self.server_and_data(id))
             else {
                 self.violate(
-                    "I1 NoAcknowledgedLost",
-                    format!("shop-{ordinal} does not run at the end"),
+                    "I1 NoLostWrites",
+                    format!("shop-{ordinal} is not running at the end"),
                 );
                 return;
             };
@@ -404,11 +429,14 @@ impl World {
             let differs = first.get_or_insert_with(|| logged.clone()) != &logged;
             if differs {
                 let set = World::set_words(&logged);
-                self.violate("I12 SameEverywhere", format!("shop-{ordinal} has {set}"));
+                self.violate(
+                    "I12 ReplicasConverge",
+                    format!("shop-{ordinal} differs from shop-0: it has {set}"),
+                );
             }
             if !lacks.is_empty() {
                 self.violate(
-                    "I1 NoAcknowledgedLost",
+                    "I1 NoLostWrites",
                     format!("shop-{ordinal} lacks {lacks} at the end"),
                 );
             }

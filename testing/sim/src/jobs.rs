@@ -1,7 +1,6 @@
-//! Long work of an agent, and the end of a Pod: what takes seconds and can die
-//! half way.
+//! Models long-running agent jobs and Pod termination, both of which a fault can interrupt.
 
-use katazuke_core::observed::{Access, Mysqld as Said};
+use katazuke_core::observed::{Access, Mysqld as ObservedMysqld};
 
 use crate::disk::{Content, Data};
 use crate::event::{Event, Work};
@@ -14,7 +13,6 @@ impl World {
             .is_some_and(|volume| matches!(volume.content, Content::Data(_)))
     }
 
-    /// Long work goes on, ends, or dies half way.
     pub(crate) fn work(&mut self, id: usize, number: u64, work: Work) {
         let Some(process) = self.process(id) else {
             return;
@@ -39,8 +37,8 @@ impl World {
                     None => true,
                 };
                 if self.running(donor, run).is_none() || broken {
-                    self.tally.count("clones broken");
-                    self.end_job(id, Some("the donor went away".to_owned()));
+                    self.tally.count("clones failed");
+                    self.end_job(id, Some("lost connection to the donor".to_owned()));
                     return;
                 }
                 let waits = self.frozen(donor)
@@ -82,7 +80,7 @@ impl World {
         let Some(base) = base else { return };
         self.renew_incarnation(id);
         let fresh = self.fresh_uuid();
-        self.tally.count("clones done");
+        self.tally.count("clones completed");
         self.fill(id, Data::new(fresh, base));
     }
 
@@ -102,7 +100,8 @@ impl World {
         }
     }
 
-    /// Section 13: some time for a switchover, then an end that lies to nobody.
+    /// Allows time for a switchover, then stops mysqld without confirming unacknowledged commits
+    /// (section 13).
     pub(crate) fn terminating(&mut self, id: usize, since: u64) {
         let now = self.now;
         let Some(process) = self.process_mut(id) else {
@@ -110,11 +109,11 @@ impl World {
         };
         process.terminating = true;
         let needed = match &process.said {
-            Said::Running(server) => {
+            ObservedMysqld::Running(server) => {
                 server.replication.is_none()
                     && !matches!(server.access, Access::Closed | Access::Opening)
             }
-            Said::Gated { .. } | Said::Starting => false,
+            ObservedMysqld::Gated { .. } | ObservedMysqld::Starting => false,
         };
         if now - since > 40_000 || matches!(process.mysqld, Mysqld::Gated) {
             self.pod_ends(id);

@@ -1,5 +1,4 @@
-//! Kubernetes: an API server with compare-and-swap on the record, Pods with
-//! uids, and kubelets that start and end containers. Never knows MySQL.
+//! Models the Kubernetes API server: Pods, PVCs, annotations, the Lease and the HA record.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +20,7 @@ pub(crate) struct Pod {
     pub(crate) process: Option<usize>,
 }
 
-/// What the API server holds.
+/// The objects stored in the API server.
 #[derive(Debug, Clone)]
 pub(crate) struct Api {
     pub(crate) record: Record,
@@ -54,19 +53,19 @@ impl Api {
 }
 
 impl World {
-    /// R1.
+    /// Updates the HA record with compare-and-swap (R1).
     pub(crate) fn write_record(&mut self, operator: usize, over: u64, record: Record) {
         if !self.api_answers() {
             return;
         }
         if self.api.record.version != over {
-            self.tally.count("record conflicts");
+            self.tally.count("HA record conflicts");
             return;
         }
         self.check_record(&record);
         self.api.record = record;
         if self.rng.u32(0..20) == 0 {
-            self.tally.count("answers lost");
+            self.tally.count("responses lost");
             return;
         }
         let delay = self.between(2, 30);

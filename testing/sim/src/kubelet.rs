@@ -1,5 +1,4 @@
-//! Kubelets and nodes: containers start, end, and lose their memory with the
-//! node. Never decides when.
+//! Models kubelets and nodes: the container lifecycle and power loss.
 
 use katazuke_core::record::Ordinal;
 
@@ -29,7 +28,7 @@ impl World {
         self.after(time, Event::PodStarts { ordinal, uid });
     }
 
-    /// `new`: a new Pod with new memory; else the same container again.
+    /// `new` is false for a container restart, which keeps the memory-backed volume.
     pub(crate) fn pod_starts(&mut self, ordinal: Ordinal, uid: &str, new: bool) {
         let Some(pod) = self.api.pods.get(&ordinal).filter(|pod| pod.uid == uid) else {
             return;
@@ -62,7 +61,7 @@ impl World {
         if let Some(pod) = self.api.pods.get_mut(&ordinal) {
             pod.process = Some(process);
         }
-        self.say(|| format!("shop-{ordinal} has a container (Pod {uid})"));
+        self.say(|| format!("container of shop-{ordinal} started (Pod {uid})"));
     }
 
     /// A graceful deletion: SIGTERM to the container.
@@ -89,7 +88,7 @@ impl World {
         }
     }
 
-    /// The agent has ended by itself: the object goes.
+    /// Removes the Pod object after the agent exits.
     pub(crate) fn pod_ends(&mut self, id: usize) {
         let Some(process) = self.process(id) else {
             return;
@@ -104,10 +103,10 @@ impl World {
         {
             self.api.pods.remove(&ordinal);
         }
-        self.say(|| format!("Pod {uid} of shop-{ordinal} is gone"));
+        self.say(|| format!("Pod {uid} of shop-{ordinal} was deleted"));
     }
 
-    /// The object is gone at once; the process is not.
+    /// Removes the Pod object immediately, while its process keeps running.
     pub(crate) fn force_delete(&mut self, ordinal: Ordinal) {
         let Some(pod) = self.api.pods.remove(&ordinal) else {
             return;
@@ -129,7 +128,7 @@ impl World {
         }
     }
 
-    /// Power: everything in memory is gone, and what was not fsynced.
+    /// Loses all memory and unsynced data on the node.
     pub(crate) fn node_dies(&mut self, ordinal: Ordinal, for_milliseconds: u64) {
         if !self.node_up(ordinal) {
             return;
@@ -168,7 +167,7 @@ impl World {
         if let Some(node) = self.nodes.get_mut(ordinal.0 as usize) {
             node.up = true;
         }
-        self.say(|| format!("the node of shop-{ordinal} is back"));
+        self.say(|| format!("the node of shop-{ordinal} restarted"));
         let Some(pod) = self.api.pods.get(&ordinal) else {
             return;
         };

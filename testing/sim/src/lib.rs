@@ -1,10 +1,9 @@
-//! The unkind world: the real core (judge and plan) against a model of MySQL,
-//! Kubernetes and the network as plain values, driven by a seed. Two phases:
-//! faults, in which only safety is asked for; then none, in which the cluster
-//! must become Healthy and quiet, or say which named situation holds it.
+//! A deterministic simulator that runs core's `judge` and `plan` against a model of MySQL,
+//! Kubernetes and the network. The fault phase checks only safety. In the recovery phase, the
+//! cluster must become Healthy and idle, or report a situation that the faults explain.
 //!
-//! Deliberately absent: clocks, async, clients; threads only to run several
-//! worlds beside each other. The same seed gives the same trace, to the letter.
+//! It uses no real clock, async code or I/O, and threads only for independent runs. A seed always
+//! produces the same trace.
 
 mod agent;
 mod alone;
@@ -14,6 +13,7 @@ mod disk;
 mod doings;
 mod event;
 mod explore;
+mod fault_schedule;
 mod faults;
 mod files;
 mod human;
@@ -32,10 +32,12 @@ mod room;
 mod run;
 mod seen;
 mod shrink;
+mod shutdown;
 mod small;
 mod soon;
 pub mod stand;
 mod starts;
+mod state_stream;
 mod statements;
 mod stories;
 mod tally;

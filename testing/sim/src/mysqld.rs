@@ -1,18 +1,18 @@
-//! The agent's process and the mysqld under it: what is in memory, and how a
-//! commit waits (AFTER_SYNC). Facts are those of docs, measured on MySQL 9.7.
+//! Models the in-memory state of the agent and mysqld, including AFTER_SYNC commits. Follows
+//! docs/mysql-facts.md, measured on MySQL 9.7.
 
 use std::collections::BTreeSet;
 
 use gtid::{GtidSet, Uuid};
 use katazuke_core::observed::{
-    Access, Mysqld as Said, Position, Receiver, RelayLog, Replication, Server as Told,
-    Volume as SaidVolume,
+    Access, Mysqld as ObservedMysqld, Position, Receiver, RelayLog, Replication,
+    Server as ObservedServer, Volume as ObservedVolume,
 };
 use katazuke_core::record::{Acknowledge, Ordinal};
 
 use crate::disk::{Data, Tx, add};
 
-/// Who waits for a commit.
+/// The session that waits for a commit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Writer {
     Client,
@@ -34,7 +34,7 @@ pub(crate) struct Waiting {
     pub(crate) writer: Writer,
 }
 
-/// An attached receiver's connection.
+/// A receiver thread's connection to its source.
 #[derive(Debug, Clone)]
 pub(crate) struct Connection {
     /// The source's process and which of its mysqlds.
@@ -47,14 +47,14 @@ pub(crate) struct Connection {
     pub(crate) next: usize,
 }
 
-/// super_read_only is being set.
+/// A `SET GLOBAL super_read_only=ON` that has not returned.
 #[derive(Debug, Clone)]
 pub(crate) struct Freezing {
     pub(crate) until: u64,
     pub(crate) then: Then,
 }
 
-/// What comes after it.
+/// The step that follows a freeze.
 #[derive(Debug, Clone)]
 pub(crate) enum Then {
     /// so-3: the order is answered.
@@ -69,7 +69,7 @@ pub(crate) enum Then {
 #[derive(Debug, Clone)]
 #[expect(
     clippy::struct_excessive_bools,
-    reason = "they are mysqld's own switches, each read by its name"
+    reason = "the fields mirror independent mysqld settings"
 )]
 pub(crate) struct Server {
     pub(crate) run: u64,
@@ -186,7 +186,7 @@ impl Server {
         }
     }
 
-    /// Commits that have enough acknowledgements, in order; with their count.
+    /// Removes and returns the commits that have enough acknowledgements, in order.
     pub(crate) fn release(&mut self) -> Vec<Waiting> {
         let needed = self.k.unwrap_or(0) as usize;
         let ready = self
@@ -249,7 +249,7 @@ impl Server {
     }
 }
 
-/// mysqld of one agent.
+/// The lifecycle state of mysqld.
 #[derive(Debug, Clone)]
 pub(crate) enum Mysqld {
     Gated,
@@ -257,7 +257,7 @@ pub(crate) enum Mysqld {
     Running(Box<Server>),
 }
 
-/// Long work.
+/// A long-running agent job.
 #[derive(Debug, Clone)]
 pub(crate) struct Job {
     pub(crate) name: &'static str,
@@ -281,12 +281,12 @@ pub(crate) struct Process {
     /// In a row.
     pub(crate) failed_starts: u32,
     /// What is published.
-    pub(crate) said: Said,
-    pub(crate) volume: SaidVolume,
+    pub(crate) said: ObservedMysqld,
+    pub(crate) volume: ObservedVolume,
     /// Rounds of questions, so that an older one is not published after a newer.
     pub(crate) round: u64,
     pub(crate) published: u64,
-    pub(crate) asking: Option<(u64, Told)>,
+    pub(crate) asking: Option<(u64, ObservedServer)>,
     /// When the kept connection last answered.
     pub(crate) answered: u64,
     /// When the last frame to each operator arrives: streams keep their order.
@@ -312,17 +312,17 @@ impl Process {
         }
     }
 
-    pub(crate) fn gated() -> Said {
-        Said::Gated {
+    pub(crate) fn gated() -> ObservedMysqld {
+        ObservedMysqld::Gated {
             failed_starts: 0,
             message: None,
         }
     }
 }
 
-/// First part of a round of questions: variables.
-pub(crate) fn ask_variables(server: &Server, data: &Data, as_of: u64) -> Told {
-    Told {
+/// First stage of a poll: global variables.
+pub(crate) fn ask_variables(server: &Server, data: &Data, as_of: u64) -> ObservedServer {
+    ObservedServer {
         as_of_version: as_of,
         uuid: data.uuid,
         version: (9, 7, 4),
@@ -343,8 +343,8 @@ pub(crate) fn ask_variables(server: &Server, data: &Data, as_of: u64) -> Told {
     }
 }
 
-/// Second part: SHOW REPLICA STATUS, in another moment.
-pub(crate) fn ask_replica(told: &mut Told, server: &Server, data: &Data) {
+/// Second stage: SHOW REPLICA STATUS.
+pub(crate) fn ask_replica(told: &mut ObservedServer, server: &Server, data: &Data) {
     told.replication = data.source.map(|source| Replication {
         source: source.uuid,
         receiver: server.receiver,
@@ -360,9 +360,9 @@ pub(crate) fn ask_replica(told: &mut Told, server: &Server, data: &Data) {
     });
 }
 
-/// Third part: the binlog, last, so that a waiter is in one or the other. Accounts
-/// that changed meanwhile are not told of.
-pub(crate) fn ask_binlog(told: &mut Told, server: &Server, data: &Data) {
+/// Third stage: the binlog, read last so that no waiting commit is missed. Accounts that changed
+/// during the poll are reported as unknown.
+pub(crate) fn ask_binlog(told: &mut ObservedServer, server: &Server, data: &Data) {
     if told.open_to.as_ref() != Some(&server.peers) {
         told.open_to = None;
     }
@@ -370,15 +370,15 @@ pub(crate) fn ask_binlog(told: &mut Told, server: &Server, data: &Data) {
     told.last_binlog = data.last_file();
 }
 
-/// All three in one moment.
-pub(crate) fn ask(server: &Server, data: &Data, as_of: u64) -> Told {
+/// Runs all three stages atomically.
+pub(crate) fn ask(server: &Server, data: &Data, as_of: u64) -> ObservedServer {
     let mut told = ask_variables(server, data, as_of);
     ask_replica(&mut told, server, data);
     ask_binlog(&mut told, server, data);
     told
 }
 
-/// A uuid that prints short, for the first six.
+/// Returns a deterministic UUID. The first six have a short form in traces.
 pub(crate) fn uuid(number: u64) -> Uuid {
     match u8::try_from(number) {
         Ok(small) if small < 6 => Uuid::from_bytes([0xaa + 0x11 * small; 16]),

@@ -1,6 +1,5 @@
-//! Two operators with the real core in them. Each sees old pictures, acts on a
-//! record read live, may be paused between deciding and acting, and may die
-//! between any two actions. Remembers nothing that matters.
+//! Models two operators that run the real core. Each observes stale caches, rereads the HA record
+//! before acting, and can be paused or killed between planning and any action.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +18,7 @@ use crate::world::World;
 
 const LEASE: u64 = 6_000;
 
-/// What an action rests on.
+/// The HA record values from which an action was planned.
 #[derive(Debug, Clone)]
 pub(crate) struct Basis {
     pub(crate) version: u64,
@@ -32,7 +31,7 @@ pub(crate) struct Basis {
     pub(crate) acknowledge: Acknowledge,
 }
 
-/// What one stream said.
+/// The latest state received from an agent.
 #[derive(Debug, Clone)]
 pub(crate) struct Heard {
     pub(crate) pod: String,
@@ -62,7 +61,7 @@ pub(crate) struct Operator {
     pub(crate) words: String,
 }
 
-/// The last pass of whoever leads.
+/// The result of the leader's latest reconciliation.
 #[derive(Debug, Clone)]
 pub(crate) struct Last {
     pub(crate) situation: Situation,
@@ -301,14 +300,15 @@ impl World {
             self.tally.count(crate::tally::word(judgement.situation));
         }
         if judgement.why.contains("no switchover completed within") && changed {
-            self.tally.count("given up since full");
+            self.tally.count("failovers due to a full disk");
         }
         if judgement.why.contains("may have been confirmed to clients") && changed {
-            self.tally.count("errant, unproven");
+            self.tally
+                .count("errant transactions possibly acknowledged");
         }
         self.api.by_hand.out = katazuke_core::by_hand::out(observed);
         if !self.api.by_hand.out.is_empty() {
-            self.tally.count("passes beside a fenced instance");
+            self.tally.count("passes with a fenced instance");
         }
         self.last = Some(Last {
             situation: judgement.situation,
@@ -340,14 +340,14 @@ impl World {
         }
     }
 
-    /// Decided, and now to be done; in between anything may have happened.
+    /// Sends a planned action, possibly delayed or duplicated.
     pub(crate) fn send(&mut self, operator: usize, life: u64, action: Action, basis: Basis) {
         let (now, mind) = (self.now, &self.operators[operator]);
         if mind.life != life {
             return;
         }
         if mind.paused_until > now {
-            self.tally.count("late actions of a paused operator");
+            self.tally.count("actions delayed by operator pause");
             let wait = self.operators[operator].paused_until - now + self.between(0, 40);
             self.after(
                 wait,
@@ -386,7 +386,6 @@ impl World {
         );
     }
 
-    /// It arrives.
     pub(crate) fn act(&mut self, operator: usize, action: Action, basis: Basis) {
         let Basis {
             version,
@@ -453,7 +452,7 @@ impl World {
         }
     }
 
-    /// Only the Pod that this operator knows.
+    /// Updates the Pod only if its UID matches this operator's cache.
     fn label(&mut self, operator: usize, of: Ordinal, role: Option<Role>) {
         let known = self.operators[operator].pods.get(&of);
         let known = known.map(|pod| pod.uid.clone());

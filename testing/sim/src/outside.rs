@@ -1,7 +1,5 @@
-//! The world without its own operators: whoever drives it decides outside, gives
-//! the orders and gets the answers here. So the real operator loop is tested
-//! over the very model that the core is tested over, with the same invariants.
-//! Never decides anything, and never reads a clock: its driver tells the time.
+//! Lets an external operator drive the simulation, so that the real reconciliation loop is tested
+//! with the same model and invariants as core. The caller advances the clock.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,12 +16,12 @@ use crate::faults::Fault;
 use crate::mysqld::Process;
 use crate::world::{Setting, World};
 
-/// Tickets begin above every life of the world's own operators.
+/// Request IDs start above any restart count of the built-in operators.
 const TICKETS: u64 = 1 << 32;
 /// The operators of this world never come up.
 const NEVER: u64 = u64::MAX;
 
-/// An order from outside, as its agent gets it.
+/// A command from the external operator to an agent.
 #[derive(Debug, Clone)]
 pub struct Given {
     /// Version of the record that it rests on.
@@ -42,7 +40,7 @@ pub struct Given {
     pub directive: Directive,
 }
 
-/// What became of an order.
+/// An agent's reply to a command.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Answer {
     /// Done, or begun.
@@ -53,7 +51,7 @@ pub enum Answer {
     Failed,
 }
 
-/// Answers that were not fetched yet.
+/// The external operator's pending replies and state subscriptions.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Outside {
     answers: BTreeMap<u64, Answer>,
@@ -61,7 +59,7 @@ pub(crate) struct Outside {
     looked: BTreeMap<usize, u64>,
 }
 
-/// A stream that has not looked for so long is none.
+/// A stream that is not polled for this long counts as disconnected.
 const FOLLOWED: u64 = 1_000;
 
 impl Outside {
@@ -78,7 +76,7 @@ impl Outside {
 }
 
 impl World {
-    /// True if somebody outside decides: the answer is theirs.
+    /// Passes a reply to the external operator. Returns `false` if there is none.
     pub(crate) fn outside_hears(&mut self, ticket: u64, agent: &Agent) -> bool {
         if let Some(outside) = &mut self.outside {
             outside.answer(ticket, Answer::Done(Box::new(agent.clone())));
@@ -95,7 +93,7 @@ impl World {
     }
 }
 
-/// A world and its driver's side of it.
+/// A simulated cluster with the built-in operators disabled.
 #[derive(Clone)]
 pub struct Stage {
     world: World,
@@ -103,7 +101,7 @@ pub struct Stage {
 }
 
 impl Stage {
-    /// Machines and clients for this many instances; no Pod yet.
+    /// Creates the nodes and clients for `replicas` instances, without Pods.
     pub fn new(seed: u64, replicas: u32) -> Self {
         let setting = Setting {
             replicas,
@@ -122,73 +120,72 @@ impl Stage {
         }
     }
 
-    /// Milliseconds since it began.
+    /// Returns the simulated time in milliseconds.
     pub fn now(&self) -> u64 {
         self.world.now
     }
 
-    /// Lets everything happen until then.
+    /// Processes all events up to the given time.
     pub fn run_until(&mut self, then: u64) {
         while self.world.step(then) {}
         self.world.now = self.world.now.max(then);
     }
 
-    /// When the next thing happens.
+    /// Returns the time of the next event.
     pub fn next(&self) -> Option<u64> {
         self.world.queue.first_key_value().map(|(key, _)| key.0)
     }
 
-    /// The first invariant that broke.
+    /// Returns the first invariant violation.
     pub fn violation(&self) -> Option<&str> {
         self.world.violation.as_deref()
     }
 
-    /// Writers stop; what was acknowledged must be everywhere a while later.
+    /// Stops client writes so that replicas can catch up.
     pub fn stop_writing(&mut self) {
         self.world.writing = false;
     }
 
-    /// Everything that was acknowledged is on every instance.
+    /// Checks that every instance has every acknowledged write.
     pub fn check_end(&mut self) {
         self.world.check_end();
     }
 
-    /// How many commits clients were told OK for.
+    /// Returns the number of acknowledged commits.
     pub fn acknowledged(&self) -> u128 {
         self.world.acknowledged.count()
     }
 
     // What the API server's kubelets and controllers do.
 
-    /// A Pod was accepted; its container starts in a while.
+    /// Creates a Pod, whose container starts after a delay.
     pub fn create_pod(&mut self, ordinal: Ordinal, generation: u32) {
         self.world.create_pod(ordinal, generation);
     }
 
-    /// SIGTERM goes to its container; its object goes when that has ended.
+    /// Sends SIGTERM to the container and removes the Pod once it exits.
     pub fn delete_pod(&mut self, ordinal: Ordinal) {
         self.world.delete_pod(ordinal);
     }
 
-    /// Whether there is a Pod of this instance still.
+    /// Whether the instance has a Pod.
     pub fn has_pod(&self, ordinal: Ordinal) -> bool {
         self.world.api.pods.contains_key(&ordinal)
     }
 
-    /// The process that runs in its Pod.
+    /// Returns the ID of the process in the instance's Pod.
     pub fn process(&self, ordinal: Ordinal) -> Option<usize> {
         self.world.named(ordinal)
     }
 
-    /// Where clients find whom, as the labels say.
+    /// Sets the role label by which clients are routed.
     pub fn label(&mut self, ordinal: Ordinal, role: Option<Role>) {
         if let Some(pod) = self.world.api.pods.get_mut(&ordinal) {
             pod.role = role;
         }
     }
 
-    /// The claim was deleted, and with it the data: with the last of it goes
-    /// what clients may ask for.
+    /// Deletes a PVC and its data. Deleting the last copy also clears the client history.
     pub fn wipe(&mut self, ordinal: Ordinal, generation: u32) {
         self.world
             .volumes
@@ -208,7 +205,7 @@ impl Stage {
         volume.is_some_and(|volume| volume.data().is_some())
     }
 
-    /// The record was written; its rules are checked.
+    /// Stores an HA record after checking its invariants.
     pub fn record(&mut self, next: Record) {
         if next != self.world.api.record {
             self.world.check_record(&next);
@@ -216,20 +213,19 @@ impl Stage {
         }
     }
 
-    /// Version of the record that the servers were last told of.
+    /// Returns the version of the stored HA record.
     pub fn recorded_version(&self) -> u64 {
         self.world.api.record.version
     }
 
-    /// The resource, and the record with it, is gone.
+    /// Clears the HA record, as deleting the MySQLCluster does.
     pub fn forget_record(&mut self) {
         self.world.api.record = Record::default();
     }
 
     // What the agents' border does.
 
-    /// What the agent of a process says now, to whom follows its stream; `None`
-    /// when the process is gone.
+    /// Polls an agent's state stream. Returns `None` if the process has exited.
     pub fn agent(&mut self, process: usize) -> Option<Agent> {
         let now = self.world.now;
         if let Some(outside) = &mut self.world.outside {
@@ -238,7 +234,7 @@ impl Stage {
         self.world.agent_says(process)
     }
 
-    /// An order arrives at a process; its answer comes later, or never.
+    /// Delivers a command and returns its request ID. The reply may be delayed or lost.
     pub fn order(&mut self, process: usize, given: Given) -> Option<u64> {
         let ordinal = self.world.process(process).map(|process| process.ordinal)?;
         self.tickets += 1;
@@ -273,7 +269,7 @@ impl Stage {
         Some(self.tickets)
     }
 
-    /// The answer to an order, once it is there; it is given once.
+    /// Removes and returns the reply to a command, if it has arrived.
     pub fn answer(&mut self, ticket: u64) -> Option<Answer> {
         let outside = self.world.outside.as_mut()?;
         outside.answers.remove(&ticket)
@@ -281,18 +277,18 @@ impl Stage {
 
     // What goes wrong.
 
-    /// SIGKILL to the mysqld of an instance.
+    /// Sends SIGKILL to the instance's mysqld.
     pub fn kill_mysqld(&mut self, ordinal: Ordinal) {
         self.world.fault(Fault::KillMysqld(Some(ordinal)));
     }
 
-    /// The machine of an instance loses power for so long.
+    /// Powers off the instance's node for the given time.
     pub fn lose_power(&mut self, ordinal: Ordinal, milliseconds: u64) {
         self.world
             .fault(Fault::NodeDies(Some(ordinal), milliseconds));
     }
 
-    /// Whether the mysqld of an instance runs and takes writes.
+    /// Whether the instance's mysqld is running and accepts writes.
     pub fn is_open(&self, ordinal: Ordinal) -> bool {
         let process = self
             .world

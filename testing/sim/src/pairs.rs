@@ -1,6 +1,5 @@
-//! The small world, exhausted: three instances, Healthy; every pair of faults,
-//! to every victim, at every gap of a list that straddles what the protocol
-//! does meanwhile. Not every order of events: that is what seeds are for.
+//! Injects every pair of faults into a Healthy three-instance cluster, for every target and at
+//! several intervals. Random seeds cover other event orders.
 
 use katazuke_core::observed::{Reads, WhenShort};
 use katazuke_core::record::{Acknowledge, Ordinal};
@@ -11,8 +10,8 @@ use crate::faults::{Fault, Way};
 use crate::run::{Outcome, begin, finish};
 use crate::world::{Setting, World};
 
-/// Between the first fault and the second: at once, within a pass, within a
-/// fence, within an opening, after the silence.
+/// The second fault occurs immediately, within a pass, during fencing, while writes are being
+/// enabled, or after the detection timeout.
 const GAPS: [u64; 5] = [0, 60, 250, 900, 5_600];
 const VICTIMS: u32 = 3;
 const TIME: u64 = 8_000;
@@ -45,7 +44,7 @@ fn menu() -> Vec<Fault> {
     menu
 }
 
-/// Runs every pair, in parts for several threads.
+/// Runs every fault pair on `threads` threads.
 pub fn exhaust(threads: u64) -> Report {
     let threads = threads.max(1);
     let mut report = Report::default();
@@ -75,9 +74,10 @@ fn some(part: u64, threads: u64) -> Report {
     let mut healthy = World::new(1, setting, false);
     healthy.states = Some(std::collections::BTreeSet::new());
     if !begin(&mut healthy) {
-        report
-            .violated
-            .push((0, "L0 Begins: not Healthy at first".to_owned()));
+        report.violated.push((
+            0,
+            "L0 Bootstraps: the cluster did not become Healthy".to_owned(),
+        ));
         return report;
     }
     let menu = menu();

@@ -1,13 +1,12 @@
-//! What goes on by itself: boots, receivers, appliers, acknowledgements,
-//! rounds of questions, freezes, clones, Pods that end.
+//! Models background activity: mysqld startup, agent polling, replication threads and semi-sync
+//! acknowledgements.
 
-use katazuke_core::observed::{Mysqld as Said, Receiver};
+use katazuke_core::observed::{Mysqld as ObservedMysqld, Receiver};
 use katazuke_core::record::{Acknowledge, Ordinal};
 
-use crate::agent::Asked;
 use crate::disk::add;
-use crate::event::{Event, Soon};
-use crate::mysqld::{self, Connection, Freezing, Mysqld, Process, Server, Then, Writer};
+use crate::event::Event;
+use crate::mysqld::{self, Connection, Mysqld, Process, Server, Writer};
 use crate::world::{Place, World};
 
 /// A receiver gives a silent connection up after this long (replica_net_timeout).
@@ -38,7 +37,7 @@ impl World {
         );
     }
 
-    /// mysqld alone, without anybody who asks it.
+    /// Brings mysqld up without starting the agent's polling.
     pub(crate) fn mysqld_runs(&mut self, id: usize, run: u64) {
         let now = self.now;
         let is_nameless = self.data_of(id).is_some_and(|data| data.nameless);
@@ -64,12 +63,12 @@ impl World {
             process.said = Process::gated();
             process.answered = now;
             process.asking = None;
-            self.say(|| format!("shop-{ordinal} runs"));
+            self.say(|| format!("mysqld of shop-{ordinal} started"));
         }
         self.after(20, Event::Replicate { process: id, run });
     }
 
-    /// A round of questions in three moments; nothing is read while it is stopped.
+    /// Runs one of the three poll stages. Polling blocks while mysqld is suspended.
     pub(crate) fn poll(&mut self, id: usize, run: u64, stage: u8) {
         if self.running(id, run).is_none() || !self.verified(id) {
             return;
@@ -133,7 +132,7 @@ impl World {
         match (stage, asking) {
             (2, Some((round, told))) if round > process.published => {
                 process.published = round;
-                process.said = Said::Running(told);
+                process.said = ObservedMysqld::Running(told);
             }
             (2, _) => {}
             (_, asking) => process.asking = asking,
@@ -167,13 +166,13 @@ impl World {
         }
     }
 
-    /// Whether the replication account of an instance is open at a server.
+    /// Whether an instance's replication account is unlocked on a server.
     pub(crate) fn open_to(&self, at: usize, ordinal: Ordinal) -> bool {
         let server = self.process(at).and_then(Process::server);
         server.is_some_and(|server| server.peers.contains(&ordinal))
     }
 
-    /// A receiver that tries: attached to whoever runs under that name now.
+    /// Connects a receiver to the server that its source's host name currently resolves to.
     pub(crate) fn connect(&mut self, id: usize) {
         let Some((ordinal, server)) = self
             .process(id)
@@ -242,7 +241,7 @@ impl World {
         });
     }
 
-    /// The connection, while data can come over it; a dead one is let go.
+    /// Returns the source connection if it can deliver data, and closes a dead one.
     fn line(&mut self, id: usize) -> Option<Connection> {
         let server = self.process(id)?.server()?;
         let ordinal = self.process(id)?.ordinal;
@@ -378,7 +377,7 @@ impl World {
         }
     }
 
-    /// Commits that need not wait any longer: engine, then OK.
+    /// Completes the commits that have enough acknowledgements.
     pub(crate) fn release(&mut self, id: usize) {
         let Some((server, data)) = self.server_and_data(id) else {
             return;
@@ -407,92 +406,13 @@ impl World {
         }
     }
 
-    /// super_read_only waits for the commits before it, and gives up at its bound (fact 23).
-    pub(crate) fn freezing(&mut self, id: usize, run: u64) {
-        let held = self.frozen(id) || self.commits_wait_for_space(id);
-        let now = self.now;
-        if self.running(id, run).is_none() {
-            return;
-        }
-        let Some((server, _)) = self.server_and_data(id) else {
-            return;
-        };
-        let Some(Freezing { until, then }) = server.freezing.clone() else {
-            return;
-        };
-        let may = !held && server.waiting.is_empty();
-        if !may && now < until {
-            self.after(20, Event::Freezing { process: id, run });
-            return;
-        }
-        server.freezing = None;
-        if may {
-            server.read_only = true;
-        }
-        match then {
-            Then::Nothing => {}
-            Then::Answer(asked) => self.frozen_answer(id, &asked, may),
-            Then::Shutdown(asked) => {
-                match may {
-                    true => self.shut_down(id),
-                    false => self.end_mysqld(id),
-                }
-                if let Some(asked) = asked {
-                    self.obeyed(id, asked.version);
-                    self.answer(&asked, id);
-                }
-            }
-        }
-    }
-
-    fn frozen_answer(&mut self, id: usize, asked: &Asked, may: bool) {
-        if !may {
-            self.tally.count("orders refused");
-            self.say(|| format!("shop-{} does not freeze: commits wait", asked.ordinal));
-            self.refuse(asked, "commits wait".to_owned());
-            return;
-        }
-        if let Some((server, _)) = self.server_and_data(id) {
-            server.serving = None;
-        }
-        self.say(|| format!("shop-{} is frozen", asked.ordinal));
-        self.obeyed(id, asked.version);
-        self.answer(asked, id);
-    }
-
-    /// SIGTERM: waiters are answered OK (fact 5), a Stop event is written, exit 0.
-    pub(crate) fn shut_down(&mut self, id: usize) {
-        let Some((server, data)) = self.server_and_data(id) else {
-            return;
-        };
-        let (uuid, serving) = (data.uuid, server.serving);
-        let waiting: Vec<_> = server.waiting.drain(..).collect();
-        if let Some(file) = data.files.last_mut() {
-            file.stopped = true;
-            file.in_use = false;
-        }
-        for waiting in waiting {
-            match waiting.writer {
-                Writer::Client | Writer::Account | Writer::Nudge => {
-                    self.answered_ok(id, uuid, waiting.tx, false);
-                }
-                Writer::Applier => {}
-            }
-        }
-        self.end_mysqld(id);
-        if let Some(epoch) = serving {
-            let time = self.between(0, 4);
-            self.after(time, Event::Soon(id, Soon::NotesExit { epoch }));
-        }
-    }
-
-    /// A row somebody was told: by k acknowledgements, or without.
+    /// Records a successful commit. `proved` means that k replicas acknowledged it.
     pub(crate) fn note_ok(&mut self, tx: crate::disk::Tx, proved: bool) {
         if proved {
             self.tally.count("acknowledged writes");
             add(&mut self.acknowledged, tx);
         } else {
-            self.tally.count("OKs without acknowledgement");
+            self.tally.count("commits without acknowledgement");
             add(&mut self.weakly, tx);
         }
     }

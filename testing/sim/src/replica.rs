@@ -1,5 +1,4 @@
-//! The statements of a replica, as mysqld takes them: what starts and stops,
-//! and what is deleted on the way. Never checks what an agent would check.
+//! Models MySQL's replication statements, without the agent's precondition checks.
 
 use gtid::GtidSet;
 use katazuke_core::observed::{Position, Receiver};
@@ -51,7 +50,7 @@ impl Server {
         self.received_before = data.received();
     }
 
-    /// The relay logs are gone, applied or not.
+    /// Deletes the relay logs, including unapplied transactions.
     pub(crate) fn forget_received(&mut self, data: &mut Data) {
         self.retrieved = GtidSet::new();
         data.relay.clear();

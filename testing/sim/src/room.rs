@@ -1,4 +1,4 @@
-//! What holds a server up without ending it: SIGSTOP, and a volume without room.
+//! Conditions that stall a running server: SIGSTOP and a full disk.
 
 use katazuke_core::record::Ordinal;
 use katazuke_core::room::Room;
@@ -7,7 +7,7 @@ use crate::mysqld::Process;
 use crate::world::World;
 
 impl World {
-    /// Its volume has no room: nothing is written, and nothing ends for it.
+    /// A full disk blocks writes but does not crash mysqld.
     pub(crate) fn full(&self, id: usize) -> bool {
         let ordinal = self.process(id).map(|process| process.ordinal);
         ordinal.is_some_and(|ordinal| self.full_until(ordinal) > self.now)
@@ -17,8 +17,7 @@ impl World {
         self.full_until.get(&ordinal).copied().unwrap_or(0)
     }
 
-    /// A commit that waits for space lets no freeze through; whether there is one
-    /// is the fault's.
+    /// A commit that waits for disk space blocks a freeze. Half of the disk faults cause one.
     pub(crate) fn commits_wait_for_space(&self, id: usize) -> bool {
         let ordinal = self.process(id).map(|process| process.ordinal);
         self.full(id) && ordinal.is_some_and(|ordinal| self.full_until(ordinal).is_multiple_of(2))

@@ -1,4 +1,4 @@
-//! One seed from the beginning to the end: bootstrap, faults, heal, verdict.
+//! Runs one seed: bootstrap, fault phase, recovery phase and final checks.
 
 use std::collections::BTreeSet;
 
@@ -10,18 +10,14 @@ use crate::catalogue::Scenario;
 use crate::tally::Tally;
 use crate::world::{Setting, World};
 
-/// Bootstrap at most.
 const BEGIN: u64 = 60_000;
-/// Faults for this long.
 const FAULTS: u64 = 60_000;
-/// Healthy within.
 const RECOVER: u64 = 300_000;
-/// So often a human is asked, one thing after the other.
 const CONSENTS: u32 = 6;
-/// After the last write: so long, and again, until all have applied it.
+/// The interval between convergence checks after the last write.
 const APPLY_ROUND: u64 = 5_000;
 const APPLY_ROUNDS_MAX: u32 = 60;
-/// And quiet for.
+/// How long the operator must be idle for the cluster to count as recovered.
 const QUIET: u64 = 12_000;
 
 /// How a run ended.
@@ -36,7 +32,7 @@ pub enum End {
 }
 
 impl End {
-    /// The invariant that broke, by its number and name.
+    /// Returns the number and name of the violated invariant.
     pub fn broken(&self) -> Option<&str> {
         match self {
             End::Violated(why) => why.split(':').next(),
@@ -45,7 +41,7 @@ impl End {
     }
 }
 
-/// A run to be made: a seed, and what of it is fixed by hand.
+/// A seed and optional overrides of what it generates.
 #[derive(Debug, Clone, Default)]
 pub struct Case {
     /// The seed.
@@ -65,7 +61,7 @@ pub struct Case {
 }
 
 impl Case {
-    /// A seed as it is.
+    /// Creates a configuration without overrides.
     pub fn of(seed: u64) -> Case {
         Case {
             seed,
@@ -73,13 +69,13 @@ impl Case {
         }
     }
 
-    /// Makes the run.
+    /// Runs the simulation.
     pub fn run(&self) -> Outcome {
         play(self)
     }
 }
 
-/// What a seed gave.
+/// The result of one run.
 #[derive(Debug, Clone)]
 pub struct Outcome {
     /// The seed.
@@ -103,7 +99,7 @@ pub fn run(seed: u64) -> Outcome {
     Case::of(seed).run()
 }
 
-/// Runs a seed and keeps what happened as lines, plans in the core's notation.
+/// Runs a seed and records a trace, with plans in core's notation.
 pub fn run_traced(seed: u64) -> Outcome {
     Case {
         traced: true,
@@ -177,12 +173,12 @@ fn play(case: &Case) -> Outcome {
     finish(&mut world, seed, FAULTS)
 }
 
-/// Until it is Healthy for the first time.
+/// Runs until the cluster first becomes Healthy.
 pub(crate) fn begin(world: &mut World) -> bool {
     settle(world, BEGIN, 1_000)
 }
 
-/// Faults for so long, then none, then the verdict.
+/// Runs the fault phase for `faults` ms, then the recovery phase and final checks.
 pub(crate) fn finish(world: &mut World, seed: u64, faults: u64) -> Outcome {
     settle(world, world.now + faults, u64::MAX);
     world.heal();
@@ -236,7 +232,9 @@ fn not_begun(world: &World) -> End {
         .as_ref()
         .map(|last| last.why.clone())
         .unwrap_or_default();
-    End::Violated(format!("L0 Begins: not Healthy at first: {why}"))
+    End::Violated(format!(
+        "L0 Bootstraps: the cluster did not become Healthy: {why}"
+    ))
 }
 
 /// Runs until it is settled for `quiet`, or `until`.
@@ -257,10 +255,10 @@ fn settle(world: &mut World, until: u64, quiet: u64) -> bool {
     false
 }
 
-/// Not Healthy in time: does what is said explain it?
+/// Classifies a run that did not become Healthy in time.
 fn held(world: &World) -> End {
     let Some(last) = &world.last else {
-        return End::Violated("L1 Recovers: no pass at all".to_owned());
+        return End::Violated("L1 Recovers: the operator never reconciled".to_owned());
     };
     let words = format!("{:?}: {}", last.situation, last.why);
     match explained(world, last.situation) {
@@ -269,8 +267,7 @@ fn held(world: &World) -> End {
     }
 }
 
-/// What stays a human's: said with its name, and only after faults that are
-/// beyond what the cluster promises to heal by itself.
+/// Whether the situation results from faults beyond the automatic recovery guarantees.
 fn explained(world: &World, situation: Situation) -> bool {
     let disk_lost = world.disks_lost > 0;
     let weak = !world.weakly.is_empty();

@@ -1,9 +1,9 @@
-//! From what an operator heard to the core's picture, as the real one does it:
-//! what could not be seen is unknown, durations are counted on its own clock.
+//! Builds core's `Observed` from a simulated operator's caches. As in the real operator, missing
+//! information is unknown and durations use the operator's clock.
 
 use katazuke_core::conditions;
 use katazuke_core::observed::{
-    Agent, Claim, Instance, Mode, Observed, OnScaleDown, Pod as SeenPod, PutOff, Rebuild, Seen,
+    Agent, Claim, Instance, Mode, Observed, OnScaleDown, Pod as ObservedPod, PutOff, Rebuild, Seen,
     Silence, Spec,
 };
 use katazuke_core::record::{Ordinal, Record};
@@ -14,7 +14,7 @@ const SILENCE: u64 = 5_000;
 const STREAM_SILENT: u64 = 1_000;
 
 impl World {
-    /// What is said of an instance that holds what nobody can prove unneeded.
+    /// Returns the status message of the first `ErrantUnproven` instance.
     pub(crate) fn errant_unproven(&self) -> Option<String> {
         let observed = self.observe(self.api.lease.0, self.api.record.clone());
         conditions::instances(&observed)
@@ -73,7 +73,7 @@ impl World {
                 milliseconds: 0,
                 why: "the watch is not synced yet".to_owned(),
             }),
-            Some(pod) => Seen::Present(SeenPod {
+            Some(pod) => Seen::Present(ObservedPod {
                 uid: pod.uid.clone(),
                 deleting: pod.deleting,
                 ended: false,
@@ -122,7 +122,7 @@ impl World {
                 .heard
                 .get(&ordinal)
                 .map_or(self.now, |heard| heard.last);
-            return silent(self.now - since, "its Pod has no address to dial");
+            return silent(self.now - since, "its Pod has no IP address");
         };
         let began = mind
             .began
@@ -135,7 +135,7 @@ impl World {
         {
             None => silent(self.now - began, "not connected yet"),
             Some(heard) if self.now - heard.last > STREAM_SILENT => {
-                silent(self.now - heard.last, "its stream went silent")
+                silent(self.now - heard.last, "its state stream timed out")
             }
             Some(heard) => Seen::Present(Agent {
                 settled_milliseconds: self.now - heard.changed,
@@ -145,7 +145,7 @@ impl World {
     }
 }
 
-/// Noise at rest does not unsettle; growth does.
+/// Compares agent states, ignoring timers that advance while idle.
 pub(crate) fn same(a: &Agent, b: &Agent) -> bool {
     let still = |agent: &Agent| Agent {
         unanswered_milliseconds: 0,

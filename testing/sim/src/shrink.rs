@@ -1,11 +1,10 @@
-//! A counterexample that can be read: the faults of a seed are left out one
-//! after the other while the same invariant still breaks. Never adds anything.
+//! Minimizes a failing run by removing faults while the same invariant is still violated.
 
 use std::collections::BTreeSet;
 
 use crate::run::{Case, Outcome};
 
-/// What is left of a violated run.
+/// A minimized failing run.
 #[derive(Debug, Clone)]
 pub struct Shrunk {
     /// The run with the faults that are left.
@@ -20,7 +19,7 @@ pub struct Shrunk {
     pub runs: u64,
 }
 
-/// Shrinks a run that violates something; `None` if it does not.
+/// Minimizes a run. Returns `None` if it violates no invariant.
 pub fn shrink(case: &Case) -> Option<Shrunk> {
     let whole = case.run();
     let broken = whole.end.broken()?.to_owned();

@@ -1,10 +1,9 @@
-//! What takes an agent a moment, and may be lost if it dies meanwhile. Never
-//! decides anything.
+//! Agent steps that complete after a short delay and are lost if the agent dies first.
 
 use crate::world::World;
 
 impl World {
-    /// The agent learns of a clean exit and notes it, if it still lives.
+    /// Marks the epoch as not strict, if the agent is still alive.
     pub(crate) fn notes_exit(&mut self, id: usize, epoch: u64) {
         if self.process(id).is_none() || !self.owns_volume(id) {
             return;
@@ -15,8 +14,8 @@ impl World {
         }
     }
 
-    /// Somebody switches a source's semi-sync off by hand, which answers whoever
-    /// waits (fact 6). Its agent sees it in its next round, and notes it.
+    /// Disabling semi-sync releases waiting commits (fact 6), so the agent marks the epoch as not
+    /// strict.
     pub(crate) fn semi_sync_off(&mut self, id: usize) {
         let Some((server, _)) = self.server_and_data(id) else {
             return;
@@ -30,7 +29,7 @@ impl World {
         }
     }
 
-    /// The receiver has stopped (R is what it is now), and only now the order is answered.
+    /// Stops the receiver and only then replies, so that the reported GTID set is final.
     pub(crate) fn fenced(&mut self, id: usize, run: u64) {
         if self.running(id, run).is_none() {
             return;
@@ -48,7 +47,7 @@ impl World {
         };
         server.stop_receiver();
         server.acks_on = false;
-        self.say(|| format!("shop-{} did Fence v={}", asked.ordinal, asked.version));
+        self.say(|| format!("shop-{} ran Fence v={}", asked.ordinal, asked.version));
         self.obeyed(id, asked.version);
         self.answer(&asked, id);
     }

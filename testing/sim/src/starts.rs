@@ -1,12 +1,12 @@
-//! Machines, and a mysqld that ends before it answers, again and again: damaged files, too
-//! little memory, a setting. Its agent counts, and answers all the while.
+//! Models nodes and a mysqld crash loop, during which the agent stays reachable and counts the
+//! failed starts.
 
-use katazuke_core::observed::Mysqld as Said;
+use katazuke_core::observed::Mysqld as ObservedMysqld;
 use katazuke_core::record::Ordinal;
 
 use crate::world::World;
 
-/// A machine; each instance has its own.
+/// A Kubernetes node. Each instance has its own.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Node {
     pub(crate) up: bool,
@@ -24,7 +24,7 @@ impl Node {
 }
 
 impl World {
-    /// From now on, and for so long.
+    /// Kills mysqld and makes its starts fail for `time` ms.
     pub(crate) fn keep_from_starting(&mut self, victim: Ordinal, time: u64) {
         let until = (self.now + time).min(self.faults_until);
         self.nodes[victim.0 as usize].starts_from = until;
@@ -33,14 +33,14 @@ impl World {
         }
     }
 
-    /// Ends one that was just started, if it is to.
+    /// Kills a starting mysqld if the fault is active. Returns whether it did.
     pub(crate) fn ends_at_start(&mut self, id: usize) -> bool {
         let ordinal = self.process(id).map(|process| process.ordinal);
         let starts_from = ordinal.map_or(0, |one| self.nodes[one.0 as usize].starts_from);
         let ends = starts_from > self.now;
         if ends {
             self.end_mysqld(id);
-            self.tally.count("starts in vain");
+            self.tally.count("failed mysqld starts");
         }
         let Some(process) = self.process_mut(id) else {
             return ends;
@@ -50,7 +50,7 @@ impl World {
             return false;
         }
         process.failed_starts += 1;
-        process.said = Said::Gated {
+        process.said = ObservedMysqld::Gated {
             failed_starts: process.failed_starts,
             message: Some("MY-012592 damaged".to_owned()),
         };

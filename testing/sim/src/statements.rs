@@ -1,5 +1,4 @@
-//! Orders that are carried out by statements on a server that answers. Each
-//! checks its precondition when it acts. Never deletes a relay log by accident.
+//! Models the agent commands that run SQL. Each checks its precondition when it executes.
 
 use gtid::{GtidSet, Uuid};
 use katazuke_core::Directive;
@@ -64,17 +63,17 @@ impl World {
 
     fn open_reads(&mut self, id: usize) -> Outcome {
         if self.setting.reads == Reads::Strict {
-            let why = "reads are let through although they are to be strict".to_owned();
+            let why = "reads were enabled early although the read policy is Strict".to_owned();
             self.violate("I9 StrictReadsWait", why);
         }
         let Some((server, data)) = self.server_and_data(id) else {
             return Outcome::Failed;
         };
         if data.source.is_some() || !server.read_only {
-            return Outcome::Refused("a replica still, or open".to_owned());
+            return Outcome::Refused("the server is a replica or is writable".to_owned());
         }
         server.offline = false;
-        self.tally.count("reads let through (Available)");
+        self.tally.count("reads enabled early (Available)");
         Outcome::Done
     }
 
@@ -83,7 +82,7 @@ impl World {
             return Outcome::Failed;
         };
         if server.read_only {
-            return Outcome::Refused("not open".to_owned());
+            return Outcome::Refused("the server is read-only".to_owned());
         }
         let waits = server
             .waiting
@@ -103,11 +102,11 @@ impl World {
             return Outcome::Failed;
         };
         if !server.read_only || data.uuid == uuid {
-            return Outcome::Refused("open for writes, or itself".to_owned());
+            return Outcome::Refused("the server is writable or is the source".to_owned());
         }
         let errant = server.received(data).subtract(within);
         if !errant.is_empty() {
-            return Outcome::Refused(format!("not covered: {}", World::set_words(&errant)));
+            return Outcome::Refused(format!("GTIDs not covered: {}", World::set_words(&errant)));
         }
         let same = data
             .source
@@ -117,7 +116,7 @@ impl World {
         }
         // A source that becomes a replica stops being one, which answers OK to waiters.
         if data.source.is_none() && !server.waiting.is_empty() {
-            return Outcome::Refused("commits wait for an acknowledgement".to_owned());
+            return Outcome::Refused("commits are waiting for acknowledgements".to_owned());
         }
         server.stop_receiver();
         server.acks_on = false;
@@ -146,7 +145,7 @@ impl World {
         };
         let attached = data.source.is_some_and(|source| source.uuid == Some(uuid));
         if !attached || server.receiver != Receiver::Yes {
-            return Outcome::Refused("not attached to it".to_owned());
+            return Outcome::Refused("not connected to that source".to_owned());
         }
         if server.acks_on && server.connection.as_ref().is_some_and(|c| c.acknowledges) {
             return Outcome::Done;
@@ -163,7 +162,7 @@ impl World {
             return Outcome::Failed;
         };
         if !server.read_only {
-            return Outcome::Refused("open for writes already".to_owned());
+            return Outcome::Refused("the server is already writable".to_owned());
         }
         if !server.executed(data).contains(until) {
             return Outcome::Refused("not applied yet".to_owned());
@@ -208,10 +207,10 @@ impl World {
         self.open_as(order.process, order.asked.version, order.epoch, k)
     }
 
-    /// By an order, or by itself under the version that it was last told.
+    /// Shared by the command and by autonomous resume, which uses the last known version.
     pub(crate) fn open_as(&mut self, id: usize, version: u64, epoch: u64, k: u32) -> Outcome {
         if self.fenced_itself(id, version) {
-            return Outcome::Refused("fenced itself".to_owned());
+            return Outcome::Refused("the instance is self-fenced".to_owned());
         }
         if self.process(id).is_some_and(|process| process.terminating) {
             return Outcome::Refused("the Pod is being deleted".to_owned());
@@ -220,7 +219,9 @@ impl World {
             return Outcome::Failed;
         };
         if data.source.is_some() || server.k != (k > 0).then_some(k) {
-            return Outcome::Refused("a replica still, or semi-sync is not as ordered".to_owned());
+            return Outcome::Refused(
+                "the server is a replica or enforces a different k".to_owned(),
+            );
         }
         let first = server.read_only;
         if k == 0
@@ -245,7 +246,7 @@ impl World {
             return Outcome::Failed;
         };
         if !server.executed(data).subtract(kept).is_empty() {
-            return Outcome::Refused("applied already".to_owned());
+            return Outcome::Refused("the transactions are already applied".to_owned());
         }
         let relayed = data.relayed();
         if data.source.is_none() || server.retrieved.subtract(kept).is_empty() {

@@ -1,17 +1,17 @@
-//! Rows of faults that chance alone would rarely put together. Each is drawn by
-//! number, so that a mutant may ask for the one that concerns it.
+//! Numbered fault sequences that random generation would rarely produce. A mutant selects one with
+//! its `story` key.
 
 use katazuke_core::record::Ordinal;
 
 use crate::faults::{Fault, Way};
 use crate::world::World;
 
-/// So many are drawn by the seeds that nobody asks for a story; the others are
-/// for whoever asks, so that seeds stay what they are.
+/// Seeds choose among this many sequences. Later ones run only on request, so that existing seeds
+/// stay reproducible.
 pub(crate) const DRAWN: u32 = 17;
 
 impl World {
-    /// Rows of faults that chance alone would rarely put together.
+    /// Returns the faults of a sequence, starting at `at`.
     pub(crate) fn story(&mut self, number: u32, at: u64) -> Vec<(u64, Fault)> {
         let time = self.between(6_000, 30_000);
         let other = Ordinal(self.rng.u32(0..self.setting.replicas));
@@ -136,7 +136,7 @@ impl World {
         }
     }
 
-    /// What one rule alone holds back, each with two others beside the primary.
+    /// Sequences for three instances that each exercise a single safety rule.
     fn asked(&mut self, number: u32, primary: Ordinal) -> Vec<(u64, Fault)> {
         let after = |by: u32| Ordinal((primary.0 + by) % self.setting.replicas);
         let (one, other) = (after(1), after(2));

@@ -1,76 +1,75 @@
-//! What happened, counted: each `always` needs a `sometimes` beside it. A run
-//! in which nothing happened proves nothing.
+//! Coverage counters, which show that the runs exercised the behavior that the invariants check.
 
 use std::collections::BTreeMap;
 
 use katazuke_core::Situation;
 
-/// What must be seen at least once over a default run.
+/// Events that must occur at least once in a default run.
 pub const WANTED: [&str; 53] = [
     "acknowledged writes",
-    "nudges",
-    "commits that waited long",
+    "writes to unblock waiting commits",
+    "writes blocked by waiting commits",
     "failovers",
     "failovers aborted",
     "switchovers",
-    "switchovers undone",
+    "switchovers aborted",
     "resumed in place",
-    "resumed alone",
-    "stayed closed alone",
+    "autonomous resumes",
+    "autonomous resumes declined",
     "cold starts",
-    "rejoined by trim",
-    "undoing cut short",
-    "recoveries cut short",
-    "trims that the look after the boot refused",
+    "rejoined by binlog truncation",
+    "rollbacks interrupted",
+    "crash recoveries interrupted",
+    "binlog truncations that failed verification",
     "rejoined by re-clone (Discard)",
     "relay logs discarded",
     "new volume generations",
-    "clones done",
-    "clones broken",
-    "ackers replaced (R5)",
-    "ackers fenced at the source (R5)",
+    "clones completed",
+    "clones failed",
+    "semi-sync replicas replaced",
+    "semi-sync replicas fenced at the source",
     "scale ups",
     "scale downs",
-    "fences by hand",
-    "passes beside a fenced instance",
-    "ackers admitted",
-    "levels raised",
-    "levels lowered",
-    "went on alone (k := 0)",
+    "manual fences",
+    "passes with a fenced instance",
+    "semi-sync replicas added",
+    "durability level raised",
+    "durability level lowered",
+    "semi-sync disabled (k = 0)",
     "unprotected (Continue)",
-    "reads let through (Available)",
+    "reads enabled early (Available)",
     "blocked",
     "writes waiting",
     "disk full",
-    "given up since full",
-    "errant, unproven",
-    "acknowledged data uncertain (named)",
-    "losses accepted",
-    "tails let go",
-    "consents that fit nothing",
-    "late orders refused",
-    "orders refused",
-    "late actions of a paused operator",
-    "record conflicts",
-    "answers lost",
-    "OKs without acknowledgement",
+    "failovers due to a full disk",
+    "errant transactions possibly acknowledged",
+    "acknowledged data uncertain",
+    "data loss approvals",
+    "discard approvals",
+    "stale approvals",
+    "stale commands rejected",
+    "commands rejected",
+    "actions delayed by operator pause",
+    "HA record conflicts",
+    "responses lost",
+    "commits without acknowledgement",
     "mysqld killed",
     "power lost",
     "unsynced relay logs lost",
     "disks lost",
     "Pods force-deleted",
-    "volume locked by a predecessor",
+    "volume locked by a previous agent",
 ];
 
-/// Under which name a situation is counted.
+/// Returns the counter name for a situation.
 pub(crate) fn word(situation: Situation) -> &'static str {
     match situation {
         Situation::Blocked => "blocked",
         Situation::DiskFull => "disk full",
         Situation::WritesWaiting => "writes waiting",
         Situation::Unprotected => "unprotected (Continue)",
-        Situation::AckedDataMissing => "acknowledged data missing (named)",
-        Situation::AckedDataUncertain => "acknowledged data uncertain (named)",
+        Situation::AckedDataMissing => "acknowledged data missing",
+        Situation::AckedDataUncertain => "acknowledged data uncertain",
         Situation::Diverged => "diverged",
         Situation::PrimaryUnclear => "primary unclear",
         Situation::Resuming => "resumed in place",
@@ -89,31 +88,30 @@ pub(crate) fn word(situation: Situation) -> &'static str {
     }
 }
 
-/// Counts by name, in order of the names.
+/// Event counts, sorted by name.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Tally {
     counts: BTreeMap<String, u64>,
 }
 
 impl Tally {
-    /// One more.
     pub(crate) fn count(&mut self, what: &str) {
         *self.counts.entry(what.to_owned()).or_default() += 1;
     }
 
-    /// How often.
+    /// Returns the value of a counter.
     pub fn of(&self, what: &str) -> u64 {
         self.counts.get(what).copied().unwrap_or(0)
     }
 
-    /// Everything of another run.
+    /// Adds the counts of another run.
     pub fn add(&mut self, other: &Tally) {
         for (what, count) in &other.counts {
             *self.counts.entry(what.clone()).or_default() += count;
         }
     }
 
-    /// What was wanted and never seen.
+    /// Returns the required events that never occurred.
     pub fn missing(&self) -> Vec<&'static str> {
         WANTED
             .into_iter()
@@ -121,7 +119,7 @@ impl Tally {
             .collect()
     }
 
-    /// A line each.
+    /// Formats one line per counter.
     pub fn lines(&self) -> impl Iterator<Item = String> {
         self.counts
             .iter()

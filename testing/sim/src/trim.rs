@@ -1,6 +1,5 @@
-//! A tail is cut off the last binlog (re-3): the agent's steps, each on disk
-//! before the next, so that it may die between any two; and the look at what
-//! was booted (fact 2). Never trusts what it found before it died.
+//! Models binlog truncation (re-3). Each step is persisted before the next, so the agent can die
+//! between any two. The result is verified after mysqld starts (fact 2).
 
 use gtid::{GtidSet, Uuid};
 use katazuke_core::observed::{Undo, Undoing};
@@ -11,7 +10,7 @@ use crate::event::{Event, Work};
 use crate::mysqld::{Job, Mysqld};
 use crate::world::World;
 
-/// What is next.
+/// The next step of a truncation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Step {
     Mark,
@@ -22,13 +21,13 @@ pub(crate) enum Step {
 }
 
 impl World {
-    /// The marker of an undo is on its volume.
+    /// Whether the volume has the marker of an unfinished rollback.
     pub(crate) fn is_undone(&self, id: usize) -> bool {
         self.volume_of(id)
             .is_some_and(|volume| volume.undo.is_some())
     }
 
-    /// For whom an order has to be meant.
+    /// Returns the server UUID that a command must be addressed to.
     pub(crate) fn addressee(&self, id: usize) -> Option<Uuid> {
         let volume = self.volume_of(id)?;
         let data = volume.data()?;
@@ -59,7 +58,7 @@ impl World {
         };
         let (step, undo) = match &volume.undo {
             Some(undo) if undo.how == Undoing::Trim => (Step::Archive, undo.clone()),
-            Some(_) => return Outcome::Refused("it is undone with all data".to_owned()),
+            Some(_) => return Outcome::Refused("the rollback requires a re-clone".to_owned()),
             None if data.received().subtract(kept).is_empty() => return Outcome::Done,
             None => match can_be_cut(data, kept) {
                 Err(why) => return Outcome::Refused(why.to_owned()),
@@ -147,13 +146,13 @@ impl World {
         self.next_step(id, number, next, undo, version);
     }
 
-    /// auto.cnf goes, and mysqld writes another one.
+    /// Removes auto.cnf, so that mysqld generates a new UUID.
     pub(crate) fn renew_uuid(&mut self, id: usize) -> Outcome {
         if let Err(outcome) = self.idle(id) {
             return outcome;
         }
         if self.is_undone(id) {
-            return Outcome::Refused("an undo is not finished".to_owned());
+            return Outcome::Refused("a rollback is in progress".to_owned());
         }
         let fresh = self.fresh_uuid();
         let Some(data) = self.volume_of_mut(id).and_then(Volume::data_mut) else {
@@ -174,7 +173,7 @@ impl World {
         }
     }
 
-    /// As its agent tells it once it has read its volume.
+    /// Returns the incarnation that the agent reports, including the volume's loss counter.
     pub(crate) fn incarnation(&self, id: usize) -> String {
         let life = self.process(id).map(|process| process.incarnation.as_str());
         let life = life.unwrap_or_default();
@@ -185,7 +184,7 @@ impl World {
         }
     }
 
-    /// The data, as long as it has the old name.
+    /// Returns the data directory if it still has the old UUID.
     fn data_to_undo(&mut self, id: usize, uuid: Uuid) -> Option<&mut Data> {
         let data = self.volume_of_mut(id)?.data_mut()?;
         (data.uuid == uuid).then_some(data)
@@ -198,7 +197,7 @@ impl World {
         }
     }
 
-    /// Before anything is said about a server that was booted. `false`: it ends.
+    /// Runs before a started server is reported. Kills mysqld and returns `false` on failure.
     pub(crate) fn verified(&mut self, id: usize) -> bool {
         if self.frozen(id) {
             return true;
@@ -220,17 +219,17 @@ impl World {
             volume.undo = after;
         }
         if good {
-            self.tally.count("rejoined by trim");
+            self.tally.count("rejoined by binlog truncation");
         } else {
             self.tally
-                .count("trims that the look after the boot refused");
+                .count("binlog truncations that failed verification");
             self.end_mysqld(id);
         }
         good
     }
 }
 
-/// As the real one looks at the files when it acts.
+/// Mirrors the real agent's check of the binlog files.
 fn can_be_cut(data: &Data, kept: &GtidSet) -> Result<(), &'static str> {
     let tail = data.received().subtract(kept);
     let Some(last) = data.files.last() else {
@@ -242,10 +241,10 @@ fn can_be_cut(data: &Data, kept: &GtidSet) -> Result<(), &'static str> {
         .skip_while(|tx| crate::disk::has(kept, ***tx));
     let goes = crate::disk::set(goes.map(|tx| **tx));
     if goes != tail || !tail.intersect(&data.relayed()).is_empty() {
-        return Err("the tail is not the end of the last binlog");
+        return Err("the errant transactions are not at the end of the last binlog");
     }
     match last.in_use && !last.stopped {
         true => Ok(()),
-        false => Err("it is committed already"),
+        false => Err("the transactions are already committed"),
     }
 }

@@ -1,15 +1,14 @@
-//! The world: everything that exists, the queue of what happens next, and the
-//! clock that jumps from event to event. Never reads a real clock.
+//! The simulation state, its event queue and the virtual clock.
 
 use std::collections::BTreeMap;
 
 use gtid::GtidSet;
 use katazuke_core::notation;
-use katazuke_core::observed::{Agent, Mysqld as Said, Reads, Volume as SaidVolume, WhenShort};
+use katazuke_core::observed::{Reads, Volume as ObservedVolume, WhenShort};
 use katazuke_core::record::{Acknowledge, Ordinal};
 
 use crate::alone::Asks;
-use crate::disk::{Data, Noted, Volume};
+use crate::disk::{Data, Volume};
 use crate::event::Event;
 use crate::kube::Api;
 use crate::mysqld::{Mysqld, Process, Server};
@@ -17,17 +16,17 @@ use crate::operator::Operator;
 use crate::starts::Node;
 use crate::tally::Tally;
 
-/// A place in the network.
+/// One end of a network link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Place {
     Instance(Ordinal),
     Operator(usize),
 }
 
-/// Instances that a world has room for.
+/// The maximum number of simulated instances.
 pub(crate) const REPLICAS_MAX: u32 = 5;
 
-/// The settings of one world.
+/// The cluster spec of a run.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Setting {
     pub(crate) replicas: u32,
@@ -36,7 +35,7 @@ pub(crate) struct Setting {
     pub(crate) reads: Reads,
 }
 
-/// Everything.
+/// The complete state of a simulation run.
 #[derive(Clone)]
 pub(crate) struct World {
     pub(crate) now: u64,
@@ -215,7 +214,7 @@ impl World {
             .is_some_and(|node| node.up)
     }
 
-    /// A message's time on its way: short, sometimes not.
+    /// Returns a random network latency, usually short.
     pub(crate) fn delay(&mut self) -> u64 {
         match self.rng.u32(0..100) {
             0..90 => self.between(1, 6),
@@ -232,7 +231,7 @@ impl World {
         self.processes.get_mut(id).filter(|process| process.alive)
     }
 
-    /// The process that the name of an instance leads to.
+    /// Returns the process that an instance's host name resolves to.
     pub(crate) fn named(&self, ordinal: Ordinal) -> Option<usize> {
         let process = self.api.pods.get(&ordinal)?.process?;
         self.process(process).map(|_| process)
@@ -278,7 +277,7 @@ impl World {
 
     // Processes.
 
-    /// A container of this Pod starts: `fresh` when its memory volume is new.
+    /// Starts a container of this Pod and returns its process ID.
     pub(crate) fn start_process(
         &mut self,
         ordinal: Ordinal,
@@ -303,7 +302,7 @@ impl World {
             mysqld: Mysqld::Gated,
             failed_starts: 0,
             said: Process::gated(),
-            volume: SaidVolume::Locked,
+            volume: ObservedVolume::Locked,
             round: 0,
             published: 0,
             asking: None,
@@ -330,11 +329,11 @@ impl World {
                 process.volume = said;
             }
         } else if volume.lock != Some(id) {
-            self.tally.count("volume locked by a predecessor");
+            self.tally.count("volume locked by a previous agent");
         }
     }
 
-    /// mysqld is gone; what it had written is in the page cache still.
+    /// Kills mysqld. Its writes remain in the page cache.
     pub(crate) fn end_mysqld(&mut self, id: usize) {
         self.leave_in_engine(id);
         let said = self.volume_of(id).map(Volume::said);
@@ -349,8 +348,8 @@ impl World {
         }
     }
 
-    /// What of the binlog the engine had not committed when mysqld ended. A
-    /// recovery that was cut short may have committed it, the flag still set.
+    /// Records the binlog transactions that InnoDB had not committed when mysqld died. An
+    /// interrupted recovery may have committed them with the in-use flag still set.
     fn leave_in_engine(&mut self, id: usize) {
         let prepared = match self.process(id).map(|process| &process.mysqld) {
             Some(Mysqld::Running(server)) => {
@@ -363,7 +362,7 @@ impl World {
                 if !holds || self.rng.bool() {
                     return;
                 }
-                self.tally.count("recoveries cut short");
+                self.tally.count("crash recoveries interrupted");
                 GtidSet::new()
             }
             Some(Mysqld::Gated) | None => return,
@@ -373,14 +372,14 @@ impl World {
         }
     }
 
-    /// The whole container is gone.
+    /// Kills the whole container.
     pub(crate) fn end_process(&mut self, id: usize) {
         let is_undone = self.owns_volume(id)
             && self
                 .volume_of(id)
                 .is_some_and(|volume| volume.undo.is_some());
         if is_undone {
-            self.tally.count("undoing cut short");
+            self.tally.count("rollbacks interrupted");
         }
         self.end_mysqld(id);
         if let Some(process) = self.process_mut(id) {
@@ -390,104 +389,6 @@ impl World {
             && volume.lock == Some(id)
         {
             volume.lock = None;
-        }
-    }
-
-    /// What the agent of a process says now.
-    pub(crate) fn agent_says(&self, id: usize) -> Option<Agent> {
-        let process = self.process(id)?;
-        let noted = match self.owns_volume(id) {
-            true => self
-                .volume_of(id)
-                .map(|volume| volume.noted.clone())
-                .unwrap_or_default(),
-            false => Noted::default(),
-        };
-        let server = process.server();
-        let follows = self.data_of(id).is_some_and(|data| data.source.is_some());
-        let unanswered = match server {
-            Some(_) => self.now - process.answered,
-            None => 0,
-        };
-        Some(Agent {
-            incarnation: self.incarnation(id),
-            seen_version: noted.version,
-            self_fenced: noted.self_fenced,
-            memory: noted.memory(),
-            not_strict: noted.not_strict,
-            volume: process.volume.clone(),
-            mysqld: match (&process.mysqld, &process.said) {
-                (Mysqld::Starting { .. }, _) | (Mysqld::Running(_), Said::Gated { .. }) => {
-                    Said::Starting
-                }
-                (Mysqld::Gated | Mysqld::Running(_), said) => said.clone(),
-            },
-            terminating: process.terminating,
-            // The real one has its turn and no job.
-            job: (process.job.as_ref())
-                .filter(|job| job.name != "Trim")
-                .map(|job| job.name.to_owned()),
-            job_failure: process.job_failure.clone(),
-            archives: Vec::new(), // how long one is kept is not modelled
-            settled_milliseconds: 0,
-            unanswered_milliseconds: unanswered,
-            source_silent_milliseconds: server
-                .filter(|_| follows)
-                .map(|server| self.now.saturating_sub(server.heard)),
-            room: self.room(id),
-            flush: None, // how long a write takes is not modelled
-            resumed_alone: None,
-        })
-    }
-
-    /// Sent to both operators every quarter of a second, as long as the agent lives.
-    pub(crate) fn frame(&mut self, id: usize) {
-        if self.process(id).is_none() {
-            return;
-        }
-        if !self.owns_volume(id) {
-            self.try_lock(id);
-        }
-        self.tell(id);
-        let next = self.between(120, 250);
-        self.after(next, Event::Frame(id));
-    }
-
-    /// A frame on its way to whoever listens.
-    pub(crate) fn tell(&mut self, id: usize) {
-        let Some(agent) = self.agent_says(id) else {
-            return;
-        };
-        let Some(process) = self.process(id) else {
-            return;
-        };
-        let (ordinal, pod) = (process.ordinal, process.pod.clone());
-        for operator in 0..2 {
-            if !self.linked(Place::Instance(ordinal), Place::Operator(operator)) {
-                continue;
-            }
-            let life = self.operators[operator].life;
-            let delay = match self.rng.u32(0..12) {
-                0 => self.between(50, 700),
-                _ => self.between(1, 8),
-            };
-            let now = self.now;
-            let Some(process) = self.process_mut(id) else {
-                return;
-            };
-            process.arrives[operator] = process.arrives[operator].max(now + delay);
-            let delay = process.arrives[operator] - now;
-            let agent = Box::new(agent.clone());
-            self.after(
-                delay,
-                Event::Reply {
-                    operator,
-                    life,
-                    pod: pod.clone(),
-                    ordinal,
-                    agent,
-                },
-            );
         }
     }
 }

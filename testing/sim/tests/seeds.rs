@@ -1,5 +1,4 @@
-//! The seeds that once failed, a handful of new ones, and the proof that a seed
-//! always gives the same run.
+//! Runs the regression seeds and a few others, and checks that runs are deterministic.
 
 use sim::{End, run, run_traced};
 

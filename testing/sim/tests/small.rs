@@ -1,5 +1,4 @@
-//! A piece of the small world on every `cargo test`; all of it is
-//! `cargo xtask sim --exhaustive`.
+//! Runs the model checker with small budgets. `cargo xtask sim --exhaustive` runs the full ones.
 
 use sim::{Budget, exhaust_small};
 

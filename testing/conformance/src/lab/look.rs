@@ -1,5 +1,4 @@
-//! What is seen of real servers: the questions that the agent asks, and what
-//! its start gate reads on disk.
+//! Builds snapshots of real servers from the variables and files that the agent reads.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +16,7 @@ const VARIABLES: &str = "SELECT @@server_uuid AS uuid, @@global.gtid_executed AS
     @@global.rpl_semi_sync_source_wait_for_replica_count AS k, \
     @@global.rpl_semi_sync_replica_enabled AS acks";
 
-/// What a server said, sets as they are.
+/// The raw results of the state queries.
 struct Said {
     uuid: Uuid,
     executed: GtidSet,
@@ -29,7 +28,7 @@ struct Said {
     acks: Acks,
 }
 
-/// What its files say.
+/// The GTIDs found in the binary logs.
 struct Files {
     binlog: GtidSet,
     tail: Vec<wire::Tail>,
@@ -39,7 +38,7 @@ struct Files {
 type End = (String, u64);
 
 impl Lab {
-    /// What is seen now.
+    /// Captures the current state of all servers and client writes.
     pub async fn picture(&mut self) -> Result<Picture> {
         let mut ends = BTreeMap::new();
         for server in &mut self.servers {
@@ -59,13 +58,13 @@ impl Lab {
         Ok(Picture { servers, writes })
     }
 
-    /// What the clients were told, with words, for a failure.
+    /// Formats the result of each client write for a failure report.
     pub fn told(&self) -> String {
         let told: Vec<String> = self.writes.iter().map(super::Write::words).collect();
         told.join("; ")
     }
 
-    /// The logs' last lines, for a failure.
+    /// Returns the end of each error log for a failure report.
     pub fn logs(&self) -> String {
         let logs: Vec<String> = self
             .servers
@@ -97,12 +96,12 @@ impl Lab {
         Ok(())
     }
 
-    /// A variable or a status of a server, for what is only asked here.
+    /// Runs a query and returns its first value.
     pub async fn value(&mut self, of: Name, statement: &str) -> Result<String> {
         self.server(of)?.mysqld.value(statement).await
     }
 
-    /// The same; the inner error is the server's, with its number.
+    /// Like `query_value`, but returns a MySQL error code and message as the inner error.
     pub async fn try_value(
         &mut self,
         of: Name,
@@ -118,13 +117,13 @@ impl Lab {
         })
     }
 
-    /// Status as it is shown.
+    /// Returns a `SHOW GLOBAL STATUS` value.
     pub async fn status(&mut self, of: Name, status: &str) -> Result<String> {
         let server = self.server(of)?;
         server.status(status).await
     }
 
-    /// The in-use flag of the last binlog but so many (fact 4).
+    /// Returns the in-use flag of a binlog file; `before_last` is 0 for the newest (fact 4).
     pub fn in_use(&mut self, of: Name, before_last: usize) -> Result<bool> {
         let datadir = self.server(of)?.mysqld.datadir();
         let named = files::named(&datadir, layout::BINLOG_BASENAME);
@@ -133,7 +132,7 @@ impl Lab {
             .len()
             .checked_sub(1 + before_last)
             .and_then(|index| named.get(index))
-            .ok_or_else(|| format!("{of} has {named:?}"))?;
+            .ok_or_else(|| format!("server {of} has too few binlog files: {named:?}"))?;
         files::in_use(path).map_err(|error| error.to_string())
     }
 
@@ -144,7 +143,7 @@ impl Lab {
 }
 
 impl Bench {
-    /// What was received takes the place of what there was, without an identity.
+    /// Replaces the data directory with a finished clone, which has no server UUID yet.
     async fn after_clone(&mut self) -> Result<()> {
         let Some((cloning, _)) = &mut self.cloning else {
             return Ok(());
@@ -236,7 +235,7 @@ impl Bench {
         };
         let uuid = text("uuid");
         let said = Said {
-            uuid: uuid.parse().map_err(|_| format!("{uuid} is no uuid"))?,
+            uuid: uuid.parse().map_err(|_| format!("invalid UUID {uuid}"))?,
             executed: set_in(row, "executed")?,
             purged: set_in(row, "purged")?,
             access,
@@ -278,7 +277,7 @@ impl Bench {
         Ok((name.into_owned(), size.len()))
     }
 
-    /// By the agent's own reader.
+    /// Reads the binary logs with the agent's scanner.
     fn files(&self) -> Result<Files> {
         let agent_dir = self.mysqld.directory.join("agent");
         match agent::facts_on_disk(&self.mysqld.datadir(), &agent_dir) {

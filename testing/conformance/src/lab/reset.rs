@@ -1,6 +1,5 @@
-//! Between two cases: every server runs, is closed, holds nothing, follows
-//! nobody, and has one binlog file. By statements where that is possible, since
-//! a boot takes seconds.
+//! Resets servers between cases: running, offline, empty, with no source and one binlog file. Uses
+//! SQL where possible, because a restart takes seconds.
 
 use std::time::Duration;
 
@@ -9,17 +8,16 @@ use sim::stand::{Name, Names};
 
 use super::{Bench, Lab, Result};
 
-/// A server that does not obey by then is killed and booted.
 const BOUND: Duration = Duration::from_secs(10);
 
-/// In order. Semi-sync off releases whoever waits (fact 6).
+/// Run in order. Disabling semi-sync releases waiting commits (fact 6).
 const ALONE: [&str; 3] = [
     "SET GLOBAL offline_mode=ON",
     "STOP REPLICA",
     "SET GLOBAL rpl_semi_sync_source_enabled=OFF",
 ];
 
-/// In order, once nobody is connected.
+/// Run in order, after all clients and replicas have disconnected.
 const AFRESH: [&str; 7] = [
     "RESET REPLICA ALL",
     "SET GLOBAL rpl_semi_sync_replica_enabled=OFF",
@@ -31,7 +29,7 @@ const AFRESH: [&str; 7] = [
 ];
 
 impl Lab {
-    /// As new.
+    /// Returns all servers to their initial state.
     pub async fn reset(&mut self) -> Result<()> {
         let names: Vec<Name> = self
             .servers
@@ -58,7 +56,7 @@ impl Lab {
         for server in &mut self.servers {
             server.afresh(&names).await?;
             let uuid = server.mysqld.value("SELECT @@server_uuid").await?;
-            let uuid = uuid.parse().map_err(|_| format!("{uuid} is no uuid"))?;
+            let uuid = uuid.parse().map_err(|_| format!("invalid UUID {uuid}"))?;
             self.names.learn(server.mysqld.name, uuid);
         }
         Ok(())
@@ -66,7 +64,7 @@ impl Lab {
 }
 
 impl Bench {
-    /// Nobody hangs in it any more.
+    /// Releases locks and restarts a server that is paused, cloning or stopped.
     async fn free(&mut self, names: &[Name]) -> Result<()> {
         self.stalling = None;
         self.freezing = None;
@@ -80,7 +78,7 @@ impl Bench {
         let _none = std::fs::remove_dir_all(self.mysqld.incoming());
         if !self.mysqld.runs() {
             if !self.mysqld.datadir().join("mysql.ibd").exists() {
-                return Err(format!("{} has no data any more", self.mysqld.name));
+                return Err(format!("server {} lost its data", self.mysqld.name));
             }
             self.boot(&[]).await?;
         }
@@ -92,7 +90,7 @@ impl Bench {
             let told = tokio::time::timeout(BOUND, self.mysqld.tell(statement)).await;
             match told {
                 Ok(told) => drop(told?.map_err(|error| format!("{statement}: {error}"))?),
-                Err(_) => return Err(format!("{}: {statement} hangs", self.mysqld.name)),
+                Err(_) => return Err(format!("{}: {statement} timed out", self.mysqld.name)),
             }
         }
         Ok(())

@@ -1,5 +1,4 @@
-//! Clients of the real servers: each write has a connection of its own and
-//! remembers what it was told. Never tries anything twice.
+//! Client writes to real servers. Each uses its own connection and is not retried.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -10,12 +9,12 @@ use sim::stand::{Answer, Name, Told};
 
 use super::{Lab, Result};
 
-/// Errors of a server that did nothing yet: read-only (1290), offline (3032).
+/// Errors raised before anything is written: read-only (1290) and offline mode (3032).
 const REFUSED: [u16; 2] = [1290, 3032];
-/// A connection that is not there by then hangs (fact 7).
+/// Logins can block indefinitely (fact 7).
 const CONNECT: Duration = Duration::from_secs(5);
 
-/// A write, and what is known of it.
+/// A client write and its progress.
 pub(super) struct Write {
     at: Name,
     known: Arc<Mutex<Known>>,
@@ -33,7 +32,7 @@ impl Write {
         known.told.as_ref().map_or(Told::Waits, |(told, _)| *told)
     }
 
-    /// With the server's words.
+    /// Formats the result with the server's error message.
     pub(super) fn words(&self) -> String {
         let known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
         match &known.told {
@@ -44,7 +43,7 @@ impl Write {
 }
 
 impl Lab {
-    /// Begins it; returns once the statement is under way or was answered.
+    /// Starts a write in the background.
     pub(super) fn write(&mut self, at: Name) -> Result<Answer> {
         self.written += 1;
         let id = self.written;
@@ -78,7 +77,7 @@ async fn client(options: OptsBuilder, id: u64, known: Arc<Mutex<Known>>) {
     let mut conn = match connected {
         Ok(Ok(conn)) => conn,
         Ok(Err(error)) => return tell(Told::Refused, error.to_string()),
-        Err(_) => return tell(Told::Lost, "no login".to_owned()),
+        Err(_) => return tell(Told::Lost, "login timed out".to_owned()),
     };
     {
         let mut known = known.lock().unwrap_or_else(PoisonError::into_inner);

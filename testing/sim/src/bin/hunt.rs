@@ -1,13 +1,12 @@
-//! `hunt`: what `cargo xtask mutants` builds and runs once per mutant, in a copy
-//! of the tree in which one rule is switched off. Prints `key=value` lines and
-//! never decides whether that is good or bad.
+//! Searches for an invariant violation and prints the result as `key=value` lines. `cargo xtask
+//! mutants` builds and runs this binary once per mutant.
 
 use std::process::ExitCode;
 
 use katazuke_core::record::Acknowledge;
 use sim::{Budget, Hunt, Quarry, exhaust_small, hunt};
 
-/// More than any budget that is worth a mutant's time.
+/// Exceeds the state count of any practical mutant budget.
 const STATES_MAX: usize = 3_000_000;
 
 fn main() -> ExitCode {
@@ -28,7 +27,7 @@ fn main() -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// One word of the command line; `false` if it means nothing.
+/// Applies one `key=value` argument. Returns `false` if it is invalid.
 fn take(word: &str, quarry: &mut Quarry, threads: &mut u64) -> bool {
     let Some((key, value)) = word.split_once('=') else {
         return false;
@@ -55,7 +54,8 @@ fn take(word: &str, quarry: &mut Quarry, threads: &mut u64) -> bool {
     true
 }
 
-/// The small world instead: faults, late actions, stale looks, writes, requests.
+/// Runs the model checker. The budget is faults, delayed actions, stale observations, writes and
+/// switchover requests.
 fn small(text: &str) -> ExitCode {
     let numbers: Vec<u8> = text.split(',').filter_map(|n| n.parse().ok()).collect();
     let [faults, late, stale, writes, requests] = numbers[..] else {

@@ -1,7 +1,6 @@
-//! What the catalogue has and the model has no part for. Never a claim: the named
-//! text must be found in the named file.
+//! Catalogue faults that the simulator does not model.
 
-/// A fault of the catalogue that the model has no part for.
+/// A fault and the test or lint that covers it outside the simulator.
 #[derive(Debug, Clone, Copy)]
 pub struct Elsewhere {
     /// Its number.
@@ -31,7 +30,7 @@ const fn elsewhere(
 const STORMS: &str = "crates/operator/tests/operator_loop/storms.rs";
 const THROUGH: &str = "fn a_cluster_comes_through_every_storm_and_is_quiet_afterwards";
 
-/// What the model has no part for, and the test that has.
+/// All unmodeled faults. A test checks that each reference exists.
 pub const ELSEWHERE: &[Elsewhere] = &[
     elsewhere(
         49,

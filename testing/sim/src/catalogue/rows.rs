@@ -1,17 +1,15 @@
-//! The rows of faults of the catalogue, in its order. Never longer than the
-//! first phase, in which faults may happen.
+//! Fault sequences of the catalogue scenarios. Each must fit in the fault phase.
 
 use katazuke_core::record::Ordinal;
 
 use crate::faults::{Fault, Way};
 use crate::world::World;
 
-/// Longer than a silence that is taken for a loss.
+/// Exceeds the failure detection timeout.
 pub(super) const LONG: u64 = 20_000;
-/// Until the end of the faults.
+/// Lasts until the end of the fault phase.
 pub(super) const VERY_LONG: u64 = 55_000;
 
-/// A replica and the other one.
 fn replicas(world: &mut World) -> [Ordinal; 2] {
     let primary = world.api.record.primary_ordinal().unwrap_or(Ordinal(0));
     let mut others: Vec<Ordinal> = world.ordinals().filter(|one| *one != primary).collect();
@@ -29,7 +27,7 @@ pub(super) fn isolate(_: &mut World) -> Vec<(u64, Fault)> {
     ]
 }
 
-/// The operators hear everybody.
+/// All agents remain reachable from the operators.
 pub(super) fn cut_replication(world: &mut World) -> Vec<(u64, Fault)> {
     let cut = |replica| (0, Fault::Cut(None, replica, Way::Both, VERY_LONG));
     replicas(world).map(cut).into()
@@ -84,7 +82,7 @@ pub(super) fn both_down(world: &mut World) -> Vec<(u64, Fault)> {
     replicas(world).map(down).into()
 }
 
-/// Their agents answer.
+/// The replicas' agents remain responsive.
 pub(super) fn both_frozen(world: &mut World) -> Vec<(u64, Fault)> {
     let frozen = |replica| (0, Fault::Freeze(Some(replica), LONG));
     replicas(world).map(frozen).into()
@@ -194,7 +192,7 @@ pub(super) fn failover_twice(world: &mut World) -> Vec<(u64, Fault)> {
     ]
 }
 
-/// It decided before it stood still, and acts when another has led since.
+/// An operator is paused after planning, and acts after losing leadership.
 pub(super) fn late_action(_: &mut World) -> Vec<(u64, Fault)> {
     vec![
         (0, Fault::OperatorPauses(0, LONG)),

@@ -1,12 +1,11 @@
-//! The invariants of the small world: the same numbers and sentences as in the
-//! big one (`crate::invariants`), over bits.
+//! The model checker's invariants, numbered as in `crate::invariants`.
 
 use gtid::GtidSet;
 use katazuke_core::record::{Member, Record};
 
 use super::state::{NODES, Set, State, Tables, life, node_of, uuid};
 
-/// An invariant that broke, with a sentence.
+/// The name of a violated invariant, followed by a message.
 pub(super) type Broken = String;
 
 impl State {
@@ -34,9 +33,9 @@ impl State {
         let watermark = self.bits(&record.watermark);
         let primary = record.primary.as_ref().map(|primary| primary.uuid);
         if primary != Some(uuid(at)) && released & !watermark != 0 {
-            let who = primary.and_then(node_of);
             return Err(format!(
-                "I2 OneAcknowledges: shop-{at} acknowledged, recorded is {who:?}"
+                "I2 SinglePrimary: shop-{at} acknowledged a write but is not the recorded \
+                 primary"
             ));
         }
         self.check_held(record, released)
@@ -49,19 +48,19 @@ impl State {
         match lost {
             0 => Ok(()),
             lost => Err(format!(
-                "I1 NoAcknowledgedLost: shop-{at} is opened without {}",
+                "I1 NoLostWrites: shop-{at} enabled writes without {}",
                 self.gtids(lost)
             )),
         }
     }
 
-    /// An order destroys what is above `kept`.
+    /// Called when a command discards the transactions outside `kept`.
     pub(super) fn destroyed(&self, at: usize, received: Set, kept: &GtidSet) -> Result<(), Broken> {
         let told = self.acknowledged | self.weakly;
         match received & told & !self.elsewhere(at) {
             0 => Ok(()),
             lost => Err(format!(
-                "I4 NoneDiscarded: {} was answered OK; kept {kept}",
+                "I4 NoCommitDiscarded: discarded {}, whose commits returned success (kept {kept})",
                 self.gtids(lost)
             )),
         }
@@ -88,7 +87,9 @@ impl State {
             if holders < record.k as usize {
                 let gtid = self.gtids(bit);
                 let k = record.k;
-                return Err(format!("I5 HeldByK: {holders} members hold {gtid}, k={k}"));
+                return Err(format!(
+                    "I5 ReplicatedToQuorum: {holders} semi-sync replicas have {gtid} ({k} required)"
+                ));
             }
         }
         Ok(())
@@ -101,7 +102,7 @@ impl State {
             || !next.watermark.contains(&now.watermark)
         {
             return Err(format!(
-                "I6 Monotone: version {} epoch {} watermark {}",
+                "I6 MonotonicRecord: invalid update to version {}, epoch {}, watermark {}",
                 next.version, next.epoch, next.watermark
             ));
         }
@@ -126,7 +127,7 @@ impl State {
         };
         if body.k < record.k {
             return Err(format!(
-                "I7 NeverStronger: it is open with k={}, recorded is {}",
+                "I7 DurabilityEnforced: the primary is writable with k={}, the HA record has k={}",
                 body.k, record.k
             ));
         }
@@ -139,7 +140,7 @@ impl State {
         match (0..NODES).filter(counts).find(|node| !is_member(node)) {
             None => Ok(()),
             Some(who) => Err(format!(
-                "I7 NeverStronger: shop-{who} acknowledges and is not recorded"
+                "I7 DurabilityEnforced: shop-{who} acknowledges but is not in the HA record"
             )),
         }
     }

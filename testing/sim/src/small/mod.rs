@@ -1,10 +1,8 @@
-//! The small world, exhausted: every state that can be reached with so many
-//! faults, held-back actions and stale looks, breadth first, so that the first
-//! counterexample is a shortest one. The real judge and plan decide; what they
-//! decide may arrive whenever it likes, from an operator that may be gone.
+//! A bounded model checker. It visits every state reachable within a budget of faults, delayed
+//! actions and stale observations, breadth first, so the first counterexample is a shortest one.
+//! The real `judge` and `plan` decide, and their actions can arrive after the operator has died.
 //!
-//! Deliberately absent: time (whoever is silent has been so for long), clones
-//! and trims, Pods. Those are the big world's (`crate::world`).
+//! Time, clones, binlog truncation and Pods are modeled only in `crate::world`.
 
 mod check;
 mod orders;
@@ -30,7 +28,7 @@ const fn budget(faults: u8, late: u8, stale: u8, writes: u8, requests: u8) -> Bu
     }
 }
 
-/// What is exhausted on every change.
+/// The budgets checked on every change.
 pub const USUAL: [Budget; 4] = [
     budget(2, 0, 0, 1, 0),
     budget(1, 1, 0, 1, 0),
@@ -38,7 +36,7 @@ pub const USUAL: [Budget; 4] = [
     budget(1, 0, 1, 1, 0),
 ];
 
-/// What is exhausted where there is more time.
+/// Larger budgets for long runs.
 pub const LARGER: [Budget; 4] = [
     budget(2, 0, 0, 2, 0),
     budget(1, 1, 0, 1, 1),
@@ -46,7 +44,7 @@ pub const LARGER: [Budget; 4] = [
     budget(2, 1, 0, 1, 0),
 ];
 
-/// Exhausts budgets, each on a thread, at most so many at a time.
+/// Checks each budget on its own thread, at most `threads` at a time.
 pub fn exhaust_all(budgets: &[Budget], states_max: usize, threads: usize) -> Vec<Exhausted> {
     let mut all = Vec::new();
     for some in budgets.chunks(threads.max(1)) {
@@ -67,7 +65,7 @@ pub fn exhaust_all(budgets: &[Budget], states_max: usize, threads: usize) -> Vec
     all
 }
 
-/// What an exhaustion gave.
+/// The result of checking one budget.
 #[derive(Debug, Clone)]
 pub struct Exhausted {
     /// What could go wrong.
@@ -88,10 +86,10 @@ pub struct Exhausted {
     pub path: Vec<String>,
 }
 
-/// From where a state was reached first, by the state's hash.
+/// Maps a state's hash to the state and step from which it was first reached.
 type Parents = HashMap<u64, (u64, Step)>;
 
-/// Visits every state within the budget, at most so many.
+/// Visits every state within the budget, stopping once `states_max` is reached.
 pub fn exhaust_small(budget: Budget, states_max: usize) -> Exhausted {
     let mut tables = Tables::default();
     let begin = State::healthy(&mut tables, budget);
@@ -151,7 +149,7 @@ fn digest(state: &State) -> u64 {
     hasher.finish()
 }
 
-/// The steps to a state and the one that broke something, played once more.
+/// Replays and describes the steps that lead to a violation.
 fn path(
     begin: State,
     parents: &Parents,

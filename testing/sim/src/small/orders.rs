@@ -1,6 +1,4 @@
-//! An order arrives at an agent of the small world: version and server are
-//! checked and persisted (R2), the precondition holds at that moment, then it
-//! is done. The same rules as in the big world, without its clock.
+//! Agent commands in the model checker. The rules match `crate::agent`, without timing.
 
 use gtid::GtidSet;
 use katazuke_core::Directive;
@@ -10,7 +8,7 @@ use super::check::Broken;
 use super::state::{Body, Late, NODES, Set, State, node_of, uuid};
 
 impl State {
-    /// Does what an agent does with an order; says nothing to anybody.
+    /// Validates and executes a command. No reply is sent.
     pub(super) fn obey(
         &mut self,
         at: usize,
@@ -36,7 +34,7 @@ impl State {
         Ok(())
     }
 
-    /// Whether it was done.
+    /// Returns whether the command succeeded.
     fn act(&mut self, at: usize, directive: &Directive, basis: Late) -> Result<bool, Broken> {
         match directive {
             Directive::Boot => Ok(self.boot(at)),
@@ -140,7 +138,7 @@ impl State {
         }
     }
 
-    /// At once, where it can be: otherwise it goes on trying.
+    /// Connects immediately if possible; otherwise the receiver keeps retrying.
     fn attach(&mut self, at: usize) -> bool {
         self.connect(at);
         true
@@ -365,7 +363,6 @@ fn reset_replica(body: &mut Body) {
     body.source = None;
 }
 
-/// Everything that other instances have.
 impl State {
     pub(super) fn elsewhere(&self, at: usize) -> Set {
         (0..NODES)

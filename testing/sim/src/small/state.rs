@@ -1,5 +1,5 @@
-//! One state of the small world: three instances, two transactions, what is on
-//! the way. Plain values with a hash; nothing here decides or moves anything.
+//! The hashable state of the model checker: three instances, a few transactions and the messages in
+//! flight.
 
 use std::collections::BTreeMap;
 
@@ -8,17 +8,16 @@ use katazuke_core::Action;
 use katazuke_core::observed::{Access, Receiver};
 use katazuke_core::record::{Acknowledge, Member, Ordinal, Record};
 
-/// Instances.
 pub(super) const NODES: usize = 3;
 
 /// A set of transactions, a bit each.
 pub(super) type Set = u8;
 
-/// What a running mysqld has in memory, or its files while there is none.
+/// The in-memory and on-disk state of a mysqld.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 #[expect(
     clippy::struct_excessive_bools,
-    reason = "they are mysqld's own switches, each read by its name"
+    reason = "the fields mirror independent mysqld settings"
 )]
 pub(super) struct Body {
     pub(super) runs: bool,
@@ -49,7 +48,7 @@ pub(super) struct Body {
     pub(super) peers: u8,
 }
 
-/// One instance and its machine.
+/// An instance and its node.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Node {
     pub(super) up: bool,
@@ -73,7 +72,7 @@ pub(super) struct Node {
     pub(super) acking: Option<(usize, u8, Set)>,
 }
 
-/// What was decided and not yet done.
+/// An action that was planned but not yet delivered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) struct Late {
     pub(super) action: u16,
@@ -81,7 +80,7 @@ pub(super) struct Late {
     pub(super) peers: u8,
 }
 
-/// What may still go wrong.
+/// Limits on the faults, delays and requests along one path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Budget {
     /// Kills, power losses and cuts.
@@ -98,7 +97,7 @@ pub struct Budget {
     pub versions: u64,
 }
 
-/// Everything.
+/// The complete state of the modeled cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct State {
     pub(super) nodes: [Node; NODES],
@@ -115,7 +114,7 @@ pub(super) struct State {
     pub(super) left: Budget,
 }
 
-/// Values that states name by number: records and actions.
+/// Interned HA records and actions, which states refer to by index.
 #[derive(Debug, Default)]
 pub(super) struct Tables {
     pub(super) records: Vec<Record>,
@@ -150,7 +149,7 @@ impl Tables {
     }
 }
 
-/// The server of an instance: nothing is cloned in this world, so one each.
+/// Returns an instance's server UUID, which is fixed because clones are not modeled.
 pub(super) fn uuid(node: usize) -> Uuid {
     crate::mysqld::uuid(node as u64)
 }
@@ -180,7 +179,7 @@ impl Body {
         self.log | self.relay
     }
 
-    /// Behind the first so many transactions of this binlog.
+    /// Returns the binlog position after the transactions in `has`.
     pub(super) fn place(&self, has: Set) -> u8 {
         1 + u8::try_from((self.log & has).count_ones()).unwrap_or(u8::MAX)
     }
@@ -289,7 +288,6 @@ impl State {
             .fold(0, |bits, index| bits | 1 << index)
     }
 
-    /// How many its writer had written, with this one.
     fn number(&self, index: usize) -> u64 {
         let writer = self.writers.get(index);
         let upto = self.writers.iter().take(index + 1);

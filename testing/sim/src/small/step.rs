@@ -1,5 +1,4 @@
-//! Everything that can happen next in a small state. Each step is one thing:
-//! whatever two things can happen in either order do so in some path.
+//! State transitions of the model checker. Steps are atomic, so every interleaving is explored.
 
 use katazuke_core::observed::{Access, Receiver};
 use katazuke_core::record::Ordinal;
@@ -9,7 +8,7 @@ use katazuke_core::{Action, Plan, Situation, judge, plan};
 use super::check::Broken;
 use super::state::{Late, NODES, State, Tables, link};
 
-/// One thing.
+/// An atomic state transition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Step {
     /// A client writes at an open server.
@@ -50,13 +49,13 @@ pub(super) enum Step {
     Withdraw,
 }
 
-/// Where steps lead.
+/// A step and the state or violation that it produces.
 pub(super) struct Next {
     pub(super) step: Step,
     pub(super) state: Result<State, Broken>,
 }
 
-/// All steps of a state, and the situation that was judged in it.
+/// Returns the situation in a state and all of its successors.
 pub(super) fn all(state: &State, tables: &mut Tables) -> (Situation, Vec<Next>) {
     let mut next = Vec::new();
     for node in 0..NODES {
@@ -75,7 +74,7 @@ pub(super) fn all(state: &State, tables: &mut Tables) -> (Situation, Vec<Next>) 
     (situation, next)
 }
 
-/// What a server does by itself; whether it did.
+/// A background step of a server. Returns whether it applied.
 type Change = fn(&mut State, usize) -> bool;
 
 fn push(next: &mut Vec<Next>, step: Step, state: Result<State, Broken>) {
@@ -180,7 +179,7 @@ fn links(state: &State, next: &mut Vec<Next>) {
     }
 }
 
-/// One pass of whoever leads, or believes that it leads.
+/// Models one reconciliation by a current or stale leader.
 fn pass(state: &State, tables: &mut Tables, next: &mut Vec<Next>) -> Situation {
     let observed = state.observe(tables);
     let judgement = judge(&observed);
@@ -218,7 +217,7 @@ fn pass(state: &State, tables: &mut Tables, next: &mut Vec<Next>) -> Situation {
     judgement.situation
 }
 
-/// One action is held back; whether those after it are done.
+/// Delays one action, and either delivers or drops those after it.
 fn partly(
     state: &State,
     actions: &[(Action, Late)],
@@ -249,7 +248,7 @@ fn peers(observed: &katazuke_core::Observed, action: &Action) -> u8 {
 }
 
 impl State {
-    /// An action arrives; an order to whoever cannot be reached is lost.
+    /// Applies an action. Commands to unreachable agents are lost.
     fn deliver(&mut self, action: &Action, basis: Late, tables: &mut Tables) -> Result<(), Broken> {
         match action {
             Action::Record(record) => {
@@ -366,7 +365,7 @@ fn index(of: Ordinal) -> Option<usize> {
     (0..NODES).find(|node| super::state::ordinal(*node) == of)
 }
 
-/// For the words of a path.
+/// Formats a step for a counterexample.
 pub(super) fn words(step: Step, state: &State, tables: &Tables) -> String {
     let late = |index: usize| match state.late.get(index) {
         Some(late) => {
@@ -389,10 +388,12 @@ pub(super) fn words(step: Step, state: &State, tables: &Tables) -> String {
         )
     };
     match step {
-        Step::Late(index) => format!("late: {}", late(index)),
+        Step::Late(index) => format!("delayed action: {}", late(index)),
         Step::PassAll => decided(),
-        Step::PassWithout(held) => format!("{} (action {held} held back)", decided()),
-        Step::PassOnly(held) => format!("{} (none from action {held} on)", decided()),
+        Step::PassWithout(held) => format!("{} (action {held} delayed)", decided()),
+        Step::PassOnly(held) => {
+            format!("{} (action {held} delayed, later ones dropped)", decided())
+        }
         Step::Write(_)
         | Step::Connect(_)
         | Step::Receive(_)

@@ -1,5 +1,5 @@
-//! What an operator sees of a small state: the core's own picture. Time passes
-//! as fast as it can: whoever is silent has been silent for long.
+//! Builds core's `Observed` from a model checker state. An unreachable instance has always exceeded
+//! the detection timeout.
 
 use katazuke_core::observed::{
     Agent, ByHand, Claim, Instance, Memory, Mode, Mysqld, Observed, OnDisk, OnScaleDown, Pod,
@@ -83,7 +83,7 @@ impl State {
             refusal: (node.refused > 0).then(|| Refusal {
                 act: "Freeze".to_owned(),
                 version: node.refused,
-                message: "commits wait".to_owned(),
+                message: "commits are waiting".to_owned(),
             }),
         }
     }
@@ -121,7 +121,7 @@ impl State {
         }
     }
 
-    /// What the receiver of an instance hears of its source.
+    /// Returns the time since the receiver last received data from its source.
     fn silent(&self, index: usize) -> Option<u64> {
         let (source, _) = self.running(index)?.source?;
         let hears = self.running(source).is_some() && self.linked(index, Some(source));

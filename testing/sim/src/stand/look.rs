@@ -1,5 +1,4 @@
-//! What is seen of the model: the questions that are asked of a real server.
-//! Never changes anything.
+//! Builds snapshots of the model for comparison with real servers.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +10,7 @@ use crate::disk::{Data, Source};
 use crate::mysqld::Server;
 
 impl Stand {
-    /// What is seen now.
+    /// Captures the current state of all servers and client writes.
     pub fn picture(&mut self) -> Picture {
         self.hear_answers();
         let all: Vec<Name> = self

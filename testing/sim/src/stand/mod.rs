@@ -1,9 +1,7 @@
-//! The model on a test stand: the same servers, receivers and disks as in the
-//! simulator, without operators, agents, clients and faults, moved by single
-//! steps. Conformance tells a real mysqld the same and compares what is seen.
+//! Drives the simulator's MySQL model step by step, without operators, agents or random faults. The
+//! conformance tests run the same steps on real servers.
 //!
-//! Never has a rule of its own for what a server does: each step calls what the
-//! simulator calls. What only a client can see, its connection, is kept here.
+//! Steps must call the code that the simulator uses. Only client connections are modeled here.
 
 mod look;
 mod picture;
@@ -34,7 +32,7 @@ struct Written {
     told: Told,
 }
 
-/// Servers of the model.
+/// A set of simulated servers driven by a script.
 pub struct Stand {
     world: World,
     names: Names,
@@ -42,7 +40,7 @@ pub struct Stand {
 }
 
 impl Stand {
-    /// So many servers: up, closed, empty, each with the others' accounts open.
+    /// Creates running, offline, empty servers with all replication accounts unlocked.
     pub fn new(servers: u32) -> Stand {
         let setting = Setting {
             replicas: servers,
@@ -91,7 +89,7 @@ impl Stand {
         }
     }
 
-    /// Does it, and lets everything come to rest.
+    /// Executes a step and runs the model until it settles.
     pub fn step(&mut self, step: &Step) -> Answer {
         let answer = match step {
             Step::Write(at) => self.write(*at),
@@ -287,7 +285,7 @@ impl Stand {
         Answer::Done
     }
 
-    /// Who was not answered yet never will be.
+    /// Marks the server's pending writes as lost.
     fn lose_clients(&mut self, name: Name) {
         for write in &mut self.writes {
             if write.at == name && write.told == Told::Waits {
@@ -335,7 +333,7 @@ impl Stand {
         Answer::Done
     }
 
-    /// Writes that hang before the binlog go on as soon as they may.
+    /// Resumes writes that were blocked before reaching the binlog.
     fn go_on(&mut self) -> bool {
         let mut moved = false;
         for number in 0..self.writes.len() {

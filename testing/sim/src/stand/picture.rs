@@ -1,5 +1,5 @@
-//! What can be seen of the servers between two steps. Sets are words in which
-//! a server's identity is its letter, so that pictures of two worlds compare.
+//! Snapshots of server state. UUIDs are replaced by letters so that the model and real servers can
+//! be compared. Conformance scripts match the `Display` output.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,7 +8,7 @@ use gtid::{GtidSet, Uuid};
 
 use super::step::Name;
 
-/// Everything that is compared.
+/// The state of all servers and client writes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Picture {
     /// Each server.
@@ -17,7 +17,7 @@ pub struct Picture {
     pub writes: Vec<Told>,
 }
 
-/// What a client knows of its write.
+/// The result of a write as seen by its client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Told {
     /// Nothing yet.
@@ -30,7 +30,7 @@ pub enum Told {
     Refused,
 }
 
-/// A server.
+/// The state of one server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Shown {
     /// mysqld runs.
@@ -79,7 +79,7 @@ pub struct Replica {
     pub at_end: bool,
 }
 
-/// Whether it acknowledges: the variable, and the connection that read it.
+/// A replica's semi-sync state: the variable and the status of its current connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Acks {
     /// Neither.
@@ -124,14 +124,14 @@ pub struct Binlog {
     pub in_use: bool,
 }
 
-/// Identities by their letters: `a`, and `a'` for the second one of the same server.
+/// Short names for server UUIDs: `a`, then `a'` for the same server's next UUID.
 #[derive(Debug, Clone, Default)]
 pub struct Names {
     known: BTreeMap<Uuid, String>,
 }
 
 impl Names {
-    /// The letter of this identity of a server; a new one gets one more mark.
+    /// Returns the alias of a server's UUID, assigning one if it is new.
     pub fn learn(&mut self, of: Name, uuid: Uuid) -> String {
         if let Some(known) = self.known.get(&uuid) {
             return known.clone();
@@ -147,7 +147,7 @@ impl Names {
         name
     }
 
-    /// The letter of an identity.
+    /// Returns the alias of a UUID, or the UUID itself if it has none.
     pub fn of(&self, uuid: Uuid) -> String {
         self.known
             .get(&uuid)
@@ -155,7 +155,7 @@ impl Names {
             .unwrap_or_else(|| uuid.to_string())
     }
 
-    /// A set in letters, sorted by them.
+    /// Formats a GTID set using aliases, sorted by alias.
     pub fn words(&self, set: &GtidSet) -> String {
         let mut parts: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for (uuid, tag, interval) in set.intervals() {

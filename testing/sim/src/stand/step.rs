@@ -1,8 +1,6 @@
-//! The vocabulary of conformance: what is done to a server, one variant each,
-//! and what it answered. Plain values, so that the model and a real mysqld can
-//! be told the same.
+//! Script steps and results shared by the model and the real servers.
 
-/// A server of the stand, by its number: `a` is 0.
+/// The index of a server, displayed as a letter: 0 is `a`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Name(pub u32);
 
@@ -37,7 +35,7 @@ pub enum Step {
     },
 }
 
-/// What is done to a process.
+/// A way to start or signal mysqld.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Signal {
     /// SIGKILL.
@@ -52,7 +50,7 @@ pub enum Signal {
     Pause,
 }
 
-/// What a server is told.
+/// An administrative SQL operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Statement {
     /// super_read_only, read_only and offline_mode off.
@@ -85,7 +83,7 @@ pub enum Statement {
     FlushEngine,
 }
 
-/// What is done to files.
+/// A modification of a stopped server's files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Damage {
     /// The last n received transactions are not in the relay log.
@@ -114,7 +112,7 @@ impl Switch {
     }
 }
 
-/// What the server said to a step.
+/// A server's response to a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Answer {
     /// Done.

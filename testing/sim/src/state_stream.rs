@@ -1,0 +1,107 @@
+//! Models the stream over which an agent reports its state to the operators.
+
+use katazuke_core::observed::{Agent, Mysqld as ObservedMysqld};
+
+use crate::disk::Noted;
+use crate::event::Event;
+use crate::mysqld::Mysqld;
+use crate::world::{Place, World};
+
+impl World {
+    /// Returns the state that an agent currently reports.
+    pub(crate) fn agent_says(&self, id: usize) -> Option<Agent> {
+        let process = self.process(id)?;
+        let noted = match self.owns_volume(id) {
+            true => self
+                .volume_of(id)
+                .map(|volume| volume.noted.clone())
+                .unwrap_or_default(),
+            false => Noted::default(),
+        };
+        let server = process.server();
+        let follows = self.data_of(id).is_some_and(|data| data.source.is_some());
+        let unanswered = match server {
+            Some(_) => self.now - process.answered,
+            None => 0,
+        };
+        Some(Agent {
+            incarnation: self.incarnation(id),
+            seen_version: noted.version,
+            self_fenced: noted.self_fenced,
+            memory: noted.memory(),
+            not_strict: noted.not_strict,
+            volume: process.volume.clone(),
+            mysqld: match (&process.mysqld, &process.said) {
+                (Mysqld::Starting { .. }, _)
+                | (Mysqld::Running(_), ObservedMysqld::Gated { .. }) => ObservedMysqld::Starting,
+                (Mysqld::Gated | Mysqld::Running(_), said) => said.clone(),
+            },
+            terminating: process.terminating,
+            // The real one has its turn and no job.
+            job: (process.job.as_ref())
+                .filter(|job| job.name != "Trim")
+                .map(|job| job.name.to_owned()),
+            job_failure: process.job_failure.clone(),
+            archives: Vec::new(), // how long one is kept is not modelled
+            settled_milliseconds: 0,
+            unanswered_milliseconds: unanswered,
+            source_silent_milliseconds: server
+                .filter(|_| follows)
+                .map(|server| self.now.saturating_sub(server.heard)),
+            room: self.room(id),
+            flush: None, // how long a write takes is not modelled
+            resumed_alone: None,
+        })
+    }
+
+    /// Publishes the agent's state periodically while it is alive.
+    pub(crate) fn frame(&mut self, id: usize) {
+        if self.process(id).is_none() {
+            return;
+        }
+        if !self.owns_volume(id) {
+            self.try_lock(id);
+        }
+        self.tell(id);
+        let next = self.between(120, 250);
+        self.after(next, Event::Frame(id));
+    }
+
+    /// Sends the agent's state to each reachable operator.
+    pub(crate) fn tell(&mut self, id: usize) {
+        let Some(agent) = self.agent_says(id) else {
+            return;
+        };
+        let Some(process) = self.process(id) else {
+            return;
+        };
+        let (ordinal, pod) = (process.ordinal, process.pod.clone());
+        for operator in 0..2 {
+            if !self.linked(Place::Instance(ordinal), Place::Operator(operator)) {
+                continue;
+            }
+            let life = self.operators[operator].life;
+            let delay = match self.rng.u32(0..12) {
+                0 => self.between(50, 700),
+                _ => self.between(1, 8),
+            };
+            let now = self.now;
+            let Some(process) = self.process_mut(id) else {
+                return;
+            };
+            process.arrives[operator] = process.arrives[operator].max(now + delay);
+            let delay = process.arrives[operator] - now;
+            let agent = Box::new(agent.clone());
+            self.after(
+                delay,
+                Event::Reply {
+                    operator,
+                    life,
+                    pod: pod.clone(),
+                    ordinal,
+                    agent,
+                },
+            );
+        }
+    }
+}
