@@ -57,7 +57,7 @@
   seeds: 2000
   breaks: [I1, I2, I5]
   edits:
-    - file: crates/core/src/semisync.rs
+    - file: crates/core/src/replication/semisync.rs
       find: (k, ackers) => Some(ackers - k + 1),
       put: (k, ackers) => Some(ackers - k),
 
@@ -69,7 +69,7 @@
   seeds: 400
   breaks: [I1, I2, I5]
   edits:
-    - file: crates/core/src/semisync.rs
+    - file: crates/core/src/replication/semisync.rs
       find: if member.is_as_good_in(&agent.incarnation, level) {
       put: if member.is_as_good_in(&agent.incarnation, level) || !agent.incarnation.is_empty() {
 
@@ -101,7 +101,7 @@
   seeds: 2000
   breaks: [I1, I5]
   edits:
-    - file: crates/core/src/election.rs
+    - file: crates/core/src/replication/election.rs
       find: .filter(|m| m.member.ordinal != ordinal && m.received == everything)
       put: .filter(|m| m.member.ordinal != ordinal)
 
@@ -111,10 +111,10 @@
   seeds: 2000
   breaks: [I1, I3, I6]
   edits:
-    - file: crates/core/src/election.rs
+    - file: crates/core/src/replication/election.rs
       find: "if !everything.contains(&observed.record.watermark) {"
       put: "if everything.is_empty() && !observed.record.watermark.is_empty() {"
-    - file: crates/core/src/primary.rs
+    - file: crates/core/src/replication/primary_health.rs
       find: "true => watermark_reached(observed).and_then(|()| somebody_applies(observed)),"
       put: "true => watermark_reached(observed).or(Ok(())),"
 
@@ -139,7 +139,7 @@
   seeds: 2000
   breaks: [I1, I2, I5]
   edits:
-    - file: testing/sim/src/physics.rs
+    - file: testing/sim/src/background.rs
       find: let synced = server.fsyncs;
       put: let synced = server.fsyncs && now == 0;
 
@@ -149,7 +149,7 @@
   seeds: 2000
   breaks: [I1, I5]
   edits:
-    - file: crates/core/src/plan/level.rs
+    - file: crates/core/src/plan/durability.rs
       find: return all.then(|| Record {
       put: return (all || !record.ackers.is_empty()).then(|| Record {
 
@@ -159,7 +159,7 @@
   seeds: 400
   breaks: [I8]
   edits:
-    - file: crates/core/src/semisync.rs
+    - file: crates/core/src/replication/semisync.rs
       find: holders >= observed.record.k as usize
       put: holders < usize::MAX
 
@@ -226,7 +226,7 @@
     - file: crates/core/src/plan/switchover.rs
       find: let fenced = Fenced::proven_by(observed, transition.since).ok()?;
       put: let fenced = Fenced::proven_by(observed, 0).ok()?;
-    - file: crates/core/src/semisync.rs
+    - file: crates/core/src/replication/semisync.rs
       find: "if replication.is_some_and(|r| r.receiver != Receiver::No || r.semi_sync_enabled) {"
       put: "if since > 0 && replication.is_some_and(|r| r.receiver != Receiver::No || r.semi_sync_enabled) {"
 
@@ -240,7 +240,7 @@
     - file: crates/core/src/plan/switchover.rs
       find: let fenced = Fenced::proven_by(observed, transition.since).ok()?;
       put: let fenced = Fenced::proven_by(observed, 0).ok()?;
-    - file: crates/core/src/semisync.rs
+    - file: crates/core/src/replication/semisync.rs
       find: "if replication.is_some_and(|r| r.receiver != Receiver::No || r.semi_sync_enabled) {"
       put: "if since > 0 && replication.is_some_and(|r| r.receiver != Receiver::No || r.semi_sync_enabled) {"
 
@@ -249,14 +249,14 @@
   what: a replica counts as fenced once it confirms the version, even if its state was read earlier
   exhaust: [1, 0, 1, 1, 0]
   edits:
-    - file: crates/core/src/semisync.rs
+    - file: crates/core/src/replication/semisync.rs
       find: |
         if server.as_of_version < since {
             return Err("its received set
       put: |
         if server.as_of_version < since && since == 0 {
             return Err("its received set
-    - file: crates/core/src/semisync.rs
+    - file: crates/core/src/replication/semisync.rs
       find: "if replication.is_some_and(|r| r.receiver != Receiver::No || r.semi_sync_enabled) {"
       put: "if since == 0 && replication.is_some_and(|r| r.receiver != Receiver::No || r.semi_sync_enabled) {"
 
@@ -265,10 +265,10 @@
   what: a connecting receiver thread is left running and treated as stopped
   exhaust: [2, 1, 0, 1, 0]
   edits:
-    - file: crates/core/src/semisync.rs
+    - file: crates/core/src/replication/semisync.rs
       find: "if replication.is_some_and(|r| r.receiver != Receiver::No || r.semi_sync_enabled) {"
       put: "if replication.is_some_and(|r| r.receiver == Receiver::Yes) {"
-    - file: testing/sim/src/small/orders.rs
+    - file: testing/sim/src/model_check/commands.rs
       find: |
         Directive::Fence => {
             if let Some(body) = self.body(at) {
@@ -281,7 +281,7 @@
   what: failover fences one semi-sync replica too few
   exhaust: [2, 0, 0, 1, 0]
   edits:
-    - file: crates/core/src/semisync.rs
+    - file: crates/core/src/replication/semisync.rs
       find: (k, ackers) => Some(ackers - k + 1),
       put: (k, ackers) => Some(ackers - k),
 
@@ -290,7 +290,7 @@
   what: a semi-sync replica that lost its page cache still counts toward a lossless failover
   exhaust: [2, 0, 0, 1, 0]
   edits:
-    - file: crates/core/src/semisync.rs
+    - file: crates/core/src/replication/semisync.rs
       find: if member.is_as_good_in(&agent.incarnation, level) {
       put: if member.is_as_good_in(&agent.incarnation, level) || !agent.incarnation.is_empty() {
 
@@ -300,16 +300,16 @@
   seeds: 800
   breaks: [I1]
   edits:
-    - file: crates/core/src/election.rs
+    - file: crates/core/src/replication/election.rs
       find: "if holder.executed.contains(&everything) && holder.version.is_some() {"
       put: "if holder.version.is_some() {"
-    - file: testing/sim/src/statements.rs
+    - file: testing/sim/src/sql_commands.rs
       find: |
         if !server.executed(data).contains(until) {
             return Outcome::Refused("not applied yet".to_owned());
         }
       put: let _ = until;
-    - file: testing/sim/src/statements.rs
+    - file: testing/sim/src/sql_commands.rs
       find: |
         if !data.relay.is_empty() {
             return Outcome::Refused("received and not applied".to_owned());
@@ -338,10 +338,10 @@
   seeds: 800
   breaks: [I4]
   edits:
-    - file: crates/core/src/standing/proof.rs
+    - file: crates/core/src/replication/replica_state/proof.rs
       find: let stopped = first.is_some_and(|first| data.tail.iter().skip(first).any(|file| file.stopped));
       put: let stopped = first.is_none() && !in_binlog.is_empty();
-    - file: crates/core/src/trim.rs
+    - file: crates/core/src/replication/binlog_truncation.rs
       find: "if !last.in_use || last.stopped {"
       put: "if !last.in_use {"
 
@@ -352,7 +352,7 @@
   seeds: 1200
   breaks: [I4]
   edits:
-    - file: crates/core/src/standing/proof.rs
+    - file: crates/core/src/replication/replica_state/proof.rs
       find: let stopped = first.is_some_and(|first| data.tail.iter().skip(first).any(|file| file.stopped));
       put: let stopped = first.is_some() && data.tail.last().is_some_and(|file| file.stopped);
 
@@ -364,13 +364,13 @@
   seeds: 200
   breaks: [I4]
   edits:
-    - file: crates/core/src/standing/proof.rs
+    - file: crates/core/src/replication/replica_state/proof.rs
       find: "if !deposed.strict {"
       put: "if !deposed.strict && deposed.epoch == 0 {"
-    - file: crates/core/src/standing/proof.rs
+    - file: crates/core/src/replication/replica_state/proof.rs
       find: "if agent.not_strict.contains(&deposed.epoch) {"
       put: "if agent.not_strict.contains(&0) {"
-    - file: crates/core/src/standing/proof.rs
+    - file: crates/core/src/replication/replica_state/proof.rs
       find: |
         match data {
             Some(data) if own => never_stopped_after(data, &errant.only(uuid))?,
@@ -401,7 +401,7 @@
   seeds: 200
   breaks: [I1, I2, I7, I10]
   edits:
-    - file: testing/sim/src/physics.rs
+    - file: testing/sim/src/background.rs
       find: server.peers.clone_from(&volume.noted.peers);
       put: server.peers = (0..9).map(Ordinal).chain(volume.noted.peers.iter().copied()).collect();
 
@@ -410,7 +410,7 @@
   what: a joining replica acknowledges before it is added to the HA record
   exhaust: [1, 0, 0, 0, 0]
   edits:
-    - file: testing/sim/src/small/orders.rs
+    - file: testing/sim/src/model_check/commands.rs
       find: |
         body.acks_on = false;
         body.active = false;
@@ -430,7 +430,7 @@
   seeds: 300
   breaks: [I1, I2, I5]
   edits:
-    - file: testing/sim/src/statements.rs
+    - file: testing/sim/src/sql_commands.rs
       find: |
         server.applier = data.source.is_some();
         let known
@@ -444,7 +444,7 @@
   seeds: 800
   breaks: [I12]
   edits:
-    - file: crates/core/src/standing.rs
+    - file: crates/core/src/replication/replica_state.rs
       find: |
         let errant = server.received().subtract(&source.written());
         if errant.is_empty() {
@@ -454,17 +454,17 @@
             return Standing::ToFollow;
         }
         if errant.is_empty() {
-    - file: crates/core/src/standing.rs
+    - file: crates/core/src/replication/replica_state.rs
       find: let errant = foreign.subtract(&foreign.only(source.uuid));
       put: let errant = foreign.subtract(&foreign);
-    - file: crates/core/src/standing.rs
+    - file: crates/core/src/replication/replica_state.rs
       find: |
         let errant = data.binlog.union(&data.relay).subtract(&known);
         if errant.is_empty() {
       put: |
         let errant = data.binlog.union(&data.relay).subtract(&known);
         if errant.is_empty() || data.undo.is_none() {
-    - file: testing/sim/src/statements.rs
+    - file: testing/sim/src/sql_commands.rs
       find: let errant = server.received(data).subtract(within);
       put: let errant = within.subtract(within);
 
@@ -474,7 +474,7 @@
   seeds: 2000
   breaks: [I13]
   edits:
-    - file: testing/sim/src/physics.rs
+    - file: testing/sim/src/background.rs
       find: let fresh = is_nameless.then(|| self.fresh_uuid());
       put: let fresh = is_nameless.then_some(()).and(None);
 
@@ -485,7 +485,7 @@
   story: 23
   seeds: 300
   edits:
-    - file: crates/core/src/standing.rs
+    - file: crates/core/src/replication/replica_state.rs
       find: |
         match &data.undo {
             Some(undo) => being_undone(observed, ordinal, data, undo, *failed_starts),
@@ -496,7 +496,7 @@
             Some(undo) if *failed_starts > 1_000 => being_undone(observed, ordinal, data, undo, *failed_starts),
             Some(_) | None => gated(observed, ordinal, agent, data),
         }
-    - file: testing/sim/src/trim.rs
+    - file: testing/sim/src/binlog_truncation.rs
       find: |
         pub(crate) fn is_undone(&self, id: usize) -> bool {
             self.volume_of(id)
@@ -511,7 +511,7 @@
   seeds: 300
   breaks: [I1, I2, I8]
   edits:
-    - file: crates/core/src/alone.rs
+    - file: crates/core/src/autonomous.rs
       find: "if found >= told.k {"
       put: "if found <= told.k {"
 
@@ -523,7 +523,7 @@
   seeds: 400
   breaks: [I1, I2, I5, I7]
   edits:
-    - file: crates/core/src/alone.rs
+    - file: crates/core/src/autonomous.rs
       find: "if let Some(id) = &told.transition {"
       put: "if let Some(id) = told.transition.as_ref().filter(|id| id.is_empty()) {"
 
@@ -533,7 +533,7 @@
   story: 10
   seeds: 300
   edits:
-    - file: testing/sim/src/trim.rs
+    - file: testing/sim/src/binlog_truncation.rs
       find: let good = left.is_empty() && undo.how == Undoing::Trim;
       put: let good = undo.how == Undoing::Trim;
 
@@ -543,7 +543,7 @@
   seeds: 600
   breaks: [I13]
   edits:
-    - file: testing/sim/src/trim.rs
+    - file: testing/sim/src/binlog_truncation.rs
       find: data.nameless = true;
       put: data.nameless = false;
 
@@ -553,7 +553,7 @@
   seeds: 2000
   breaks: [I1, I6, I14]
   edits:
-    - file: crates/core/src/consent/accepted.rs
+    - file: crates/core/src/requests/approval/promotion.rs
       find: if *epoch != record.epoch {
       put: if false {
 
@@ -563,7 +563,7 @@
   seeds: 2000
   breaks: [I1, I6, I14]
   edits:
-    - file: crates/core/src/plan/accept.rs
+    - file: crates/core/src/plan/forced_promotion.rs
       find: "watermark: kept.clone(),"
       put: "watermark: gtid::GtidSet::new(),"
 
@@ -575,14 +575,14 @@
   seeds: 300
   breaks: [I1, I5, I7, I10]
   edits:
-    - file: crates/core/src/semisync.rs
+    - file: crates/core/src/replication/semisync.rs
       find: |
         if server.as_of_version < since {
             return Err("the primary has not locked
       put: |
         if server.as_of_version < since && since == 0 {
             return Err("the primary has not locked
-    - file: crates/core/src/semisync.rs
+    - file: crates/core/src/replication/semisync.rs
       find: "Some(open) if open.contains(&member.ordinal) => {"
       put: "Some(open) if open.contains(&member.ordinal) && since == 0 => {"
 
@@ -594,7 +594,7 @@
   seeds: 300
   breaks: [I1, I5, I7, I10]
   edits:
-    - file: crates/core/src/semisync.rs
+    - file: crates/core/src/replication/semisync.rs
       find: silent && (no_data || has_heard(observed, ordinal, agent))
       put: silent || !silent || no_data || has_heard(observed, ordinal, agent)
 
@@ -607,7 +607,7 @@
   seeds: 300
   breaks: [I1, I4, I5]
   edits:
-    - file: crates/core/src/semisync.rs
+    - file: crates/core/src/replication/semisync.rs
       find: if member.is_as_good_in(&agent.incarnation, level) {
       put: if level == Acknowledge::Fsynced || member.is_as_good_in(&agent.incarnation, level) {
 
@@ -620,6 +620,6 @@
   seeds: 300
   breaks: [I1, I4, I5]
   edits:
-    - file: testing/sim/src/files.rs
+    - file: testing/sim/src/storage_faults.rs
       find: if !lost.is_empty() {
       put: if lost.len() > 1_000_000 {

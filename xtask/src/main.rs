@@ -49,7 +49,7 @@ enum Task {
     Workload(testbed::workload::Command),
     /// Proxy the API server with a stale cache; run inside the control plane's network.
     #[command(hide = true)]
-    StaleApi(testbed::stale::Arguments),
+    StaleApi(testbed::stale_api::Arguments),
     /// Delay packets; run inside a node's network namespace.
     #[command(hide = true)]
     Latency,
@@ -78,7 +78,7 @@ fn main() -> ExitCode {
     match done {
         Ok(code) => code,
         Err(error) => {
-            eprintln!("error: {}", commands::with_causes(error.as_ref()));
+            eprintln!("error: {}", commands::format_error_chain(error.as_ref()));
             ExitCode::FAILURE
         }
     }

@@ -11,23 +11,25 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use testbed::cluster::{self, Cluster, ClusterError, Cut, Existing, Options, Snapshot};
+use testbed::cluster::{
+    self, Cluster, ClusterError, ExistingClusterPolicy, HostSnapshot, LinkCut, UpOptions,
+};
 use testbed::host::Progress;
 
 /// There is one cluster per machine.
-static MACHINE: Mutex<()> = Mutex::new(());
+static HOST_LOCK: Mutex<()> = Mutex::new(());
 
 /// Exclusive use of the host. Removes the test's cluster when dropped.
-struct Machine {
-    before: Snapshot,
+struct HostGuard {
+    before: HostSnapshot,
     /// Whether there may be a cluster that is ours to remove.
     used: Cell<bool>,
     _turn: MutexGuard<'static, ()>,
 }
 
-impl Machine {
-    fn take() -> Self {
-        let turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
+impl HostGuard {
+    fn acquire() -> Self {
+        let turn = HOST_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
         let found = cluster::leftovers().unwrap();
         assert!(
             found.is_empty(),
@@ -36,28 +38,28 @@ impl Machine {
         // Modules add sysctls, so they are loaded before the snapshot.
         cluster::prepare_kernel().unwrap();
         Self {
-            before: Snapshot::take().unwrap(),
+            before: HostSnapshot::take().unwrap(),
             used: Cell::new(false),
             _turn: turn,
         }
     }
 
     fn up(&self, nodes: u8) -> Cluster {
-        let cluster = cluster::up(&Options {
+        let cluster = cluster::up(&UpOptions {
             nodes,
-            existing: Existing::Keep,
-            progress: Progress::shown(),
+            existing: ExistingClusterPolicy::Keep,
+            progress: Progress::stderr(),
         });
         let others = matches!(
             cluster,
-            Err(ClusterError::Busy { .. } | ClusterError::Other { .. })
+            Err(ClusterError::Busy { .. } | ClusterError::OwnedByOtherCheckout { .. })
         );
         self.used.set(!others);
         cluster.unwrap()
     }
 
-    fn assert_as_before(&self) {
-        let changes = Snapshot::take().unwrap().changes_since(&self.before);
+    fn assert_unchanged(&self) {
+        let changes = HostSnapshot::take().unwrap().changes_since(&self.before);
         assert!(
             changes.is_empty(),
             "the cluster left something behind: {changes:#?}"
@@ -65,7 +67,7 @@ impl Machine {
     }
 }
 
-impl Drop for Machine {
+impl Drop for HostGuard {
     fn drop(&mut self) {
         // A failed test must not fail those after it; its logs stay.
         if self.used.get()
@@ -133,7 +135,7 @@ fn run_pod(cluster: &Cluster, name: &str, node: &str) {
         .unwrap();
 }
 
-fn in_pod(cluster: &Cluster, pod: &str, script: &str) -> Result<String, ClusterError> {
+fn exec_in_pod(cluster: &Cluster, pod: &str, script: &str) -> Result<String, ClusterError> {
     // The command waits by itself: kubectl's own time-out does not end an exec.
     cluster.kubectl(["exec", pod, "--", "timeout", "5", "sh", "-ec", script])
 }
@@ -152,7 +154,7 @@ fn eventually(what: &str, mut is_so: impl FnMut() -> bool) -> Duration {
 
 /// Whether a TCP connection from the client host is accepted: the kernel of a
 /// frozen node still does that.
-fn accepts(cluster: &Cluster, address: &str, port: u16) -> bool {
+fn accepts_connection(cluster: &Cluster, address: &str, port: u16) -> bool {
     on_client_host(cluster, &format!("exec 3<>/dev/tcp/{address}/{port}"))
 }
 
@@ -168,7 +170,7 @@ fn fastest_connection(cluster: &Cluster, address: &str) -> Duration {
 }
 
 /// Whether mysqld sends its initial handshake.
-fn greets(cluster: &Cluster, address: &str) -> bool {
+fn sends_handshake(cluster: &Cluster, address: &str) -> bool {
     on_client_host(
         cluster,
         &format!("exec 3<>/dev/tcp/{address}/3306; [ $(head -c 1 <&3 | wc -c) = 1 ]"),
@@ -219,7 +221,7 @@ fn kill_everything() {
 
 #[test]
 fn nothing_is_left_after_everything_was_killed() {
-    let machine = Machine::take();
+    let machine = HostGuard::acquire();
     let cluster = machine.up(3);
     run_pod(&cluster, "db", "kz-2");
     assert!(
@@ -228,12 +230,12 @@ fn nothing_is_left_after_everything_was_killed() {
     );
     kill_everything();
     cluster::down().unwrap();
-    machine.assert_as_before();
+    machine.assert_unchanged();
 }
 
 #[test]
 fn nothing_is_left_after_up_was_killed_in_the_middle() {
-    let machine = Machine::take();
+    let machine = HostGuard::acquire();
     let mut killed_in_the_middle = 0;
     for milliseconds in [50, 100, 150, 250, 400, 600, 2000] {
         machine.used.set(true);
@@ -246,7 +248,7 @@ fn nothing_is_left_after_up_was_killed_in_the_middle() {
         up.wait().unwrap();
         killed_in_the_middle += i32::from(!cluster::leftovers().unwrap().is_empty());
         cluster::down().unwrap();
-        machine.assert_as_before();
+        machine.assert_unchanged();
     }
     assert!(
         killed_in_the_middle > 0,
@@ -255,25 +257,25 @@ fn nothing_is_left_after_up_was_killed_in_the_middle() {
 }
 
 #[test]
-fn faults_are_what_they_are_called_and_can_be_undone() {
-    let machine = Machine::take();
+fn faults_take_effect_and_are_reversible() {
+    let machine = HostGuard::acquire();
     let cluster = machine.up(3);
     run_pod(&cluster, "db", "kz-2");
     a_second_up_keeps_the_cluster(&machine, &cluster);
-    the_client_host_reaches_services_and_pods_until_cut(&cluster);
-    a_frozen_node_is_silent_until_thawed(&cluster);
-    a_slow_node_is_slow_until_it_is_fast(&cluster);
-    the_api_server_comes_back_and_logs_who_wrote(&cluster);
-    etcd_comes_back_under_an_api_server_that_ran_on(&cluster);
-    a_volume_grows(&cluster);
-    a_power_loss_loses_what_was_not_synced(&cluster);
+    check_link_cut(&cluster);
+    check_freeze_and_thaw(&cluster);
+    check_latency(&cluster);
+    check_api_server_restart_and_audit_log(&cluster);
+    check_etcd_restart(&cluster);
+    check_volume_expansion(&cluster);
+    check_power_loss(&cluster);
     a_crash_closes_no_connection(&cluster);
-    a_partitioned_node_is_lost_until_healed(&cluster);
+    check_partition(&cluster);
     cluster::down().unwrap();
-    machine.assert_as_before();
+    machine.assert_unchanged();
 }
 
-fn a_second_up_keeps_the_cluster(machine: &Machine, cluster: &Cluster) {
+fn a_second_up_keeps_the_cluster(machine: &HostGuard, cluster: &Cluster) {
     let uid = [
         "get",
         "namespace",
@@ -290,42 +292,47 @@ fn address_of(cluster: &Cluster, kind: &str, path: &str) -> String {
         .unwrap()
 }
 
-fn the_client_host_reaches_services_and_pods_until_cut(cluster: &Cluster) {
+fn check_link_cut(cluster: &Cluster) {
     let pod = address_of(cluster, "pod", ".status.podIP");
     let service = address_of(cluster, "service", ".spec.clusterIP");
-    eventually("the Service to be reachable", || greets(cluster, &service));
-    assert!(greets(cluster, &pod));
-    let cut = Cut {
+    eventually("the Service to be reachable", || {
+        sends_handshake(cluster, &service)
+    });
+    assert!(sends_handshake(cluster, &pod));
+    let cut = LinkCut {
         from: "10.10.0.9".parse().unwrap(),
         to: pod.parse().unwrap(),
     };
-    cluster.cut(cut).unwrap();
+    cluster.cut_link(cut).unwrap();
     assert!(
-        !greets(cluster, &service),
+        !sends_handshake(cluster, &service),
         "a cut link must cut the Service as well"
     );
-    cluster.mend(cut).unwrap();
-    cluster.mend(cut).unwrap();
-    assert!(greets(cluster, &service));
+    cluster.restore_link(cut).unwrap();
+    cluster.restore_link(cut).unwrap();
+    assert!(sends_handshake(cluster, &service));
 }
 
-fn a_frozen_node_is_silent_until_thawed(cluster: &Cluster) {
+fn check_freeze_and_thaw(cluster: &Cluster) {
     let (node, pod) = (
         cluster.node("kz-2").unwrap(),
         address_of(cluster, "pod", ".status.podIP"),
     );
     node.freeze().unwrap();
     assert!(
-        accepts(cluster, &pod, 3306),
+        accepts_connection(cluster, &pod, 3306),
         "the kernel must still accept connections"
     );
-    assert!(!greets(cluster, &pod), "a frozen mysqld must not respond");
+    assert!(
+        !sends_handshake(cluster, &pod),
+        "a frozen mysqld must not respond"
+    );
     node.thaw().unwrap();
-    assert!(greets(cluster, &pod));
+    assert!(sends_handshake(cluster, &pod));
 }
 
 /// Only the direction toward the Pod is delayed.
-fn a_slow_node_is_slow_until_it_is_fast(cluster: &Cluster) {
+fn check_latency(cluster: &Cluster) {
     let node = cluster.node("kz-2").unwrap();
     let pod = address_of(cluster, "pod", ".status.podIP");
     let is_slow = || fastest_connection(cluster, &pod) >= Duration::from_millis(100);
@@ -336,7 +343,7 @@ fn a_slow_node_is_slow_until_it_is_fast(cluster: &Cluster) {
     eventually("the node to be fast", || !is_slow());
 }
 
-fn etcd_comes_back_under_an_api_server_that_ran_on(cluster: &Cluster) {
+fn check_etcd_restart(cluster: &Cluster) {
     let get = ["get", "node", "kz-1", "--request-timeout=2s"];
     cluster.etcd_kill().unwrap();
     cluster.kubectl(get).unwrap_err();
@@ -344,7 +351,7 @@ fn etcd_comes_back_under_an_api_server_that_ran_on(cluster: &Cluster) {
     cluster.kubectl(get).unwrap();
 }
 
-fn the_api_server_comes_back_and_logs_who_wrote(cluster: &Cluster) {
+fn check_api_server_restart_and_audit_log(cluster: &Cluster) {
     cluster.api_server_kill().unwrap();
     cluster
         .kubectl(["get", "nodes", "--request-timeout=2s"])
@@ -355,7 +362,7 @@ fn the_api_server_comes_back_and_logs_who_wrote(cluster: &Cluster) {
     cluster.kubectl(["label", "pod", "db", "seen=yes"]).unwrap();
     let ours = |event: &cluster::AuditEvent| event.is_write() && event.user.username == "admin";
     eventually("the write to be logged", || {
-        log.since(position).unwrap().iter().any(ours)
+        log.events_since(position).unwrap().iter().any(ours)
     });
     assert!(
         cluster
@@ -366,9 +373,9 @@ fn the_api_server_comes_back_and_logs_who_wrote(cluster: &Cluster) {
     );
 }
 
-fn a_volume_grows(cluster: &Cluster) {
+fn check_volume_expansion(cluster: &Cluster) {
     let size = || {
-        in_pod(
+        exec_in_pod(
             cluster,
             "db",
             "df --output=size --block-size=1M /data | tail -1",
@@ -390,8 +397,8 @@ fn a_volume_grows(cluster: &Cluster) {
     });
 }
 
-fn a_power_loss_loses_what_was_not_synced(cluster: &Cluster) {
-    in_pod(
+fn check_power_loss(cluster: &Cluster) {
+    exec_in_pod(
         cluster,
         "db",
         "echo kept > /data/synced; sync /data/synced; echo lost > /data/unsynced",
@@ -404,12 +411,15 @@ fn a_power_loss_loses_what_was_not_synced(cluster: &Cluster) {
     // The kubelet of a node that was gone for a moment still reports the old
     // Pod for some seconds; the files tell.
     eventually("the Pod to run again", || {
-        in_pod(cluster, "db", "ls /data")
+        exec_in_pod(cluster, "db", "ls /data")
             .is_ok_and(|files| files.contains("\nsynced\n") && !files.contains("unsynced"))
     });
-    assert_eq!(in_pod(cluster, "db", "cat /data/synced").unwrap(), "kept\n");
+    assert_eq!(
+        exec_in_pod(cluster, "db", "cat /data/synced").unwrap(),
+        "kept\n"
+    );
     eventually("mysqld to recover", || {
-        greets(cluster, &address_of(cluster, "pod", ".status.podIP"))
+        sends_handshake(cluster, &address_of(cluster, "pod", ".status.podIP"))
     });
 }
 
@@ -438,11 +448,15 @@ fn a_crash_closes_no_connection(cluster: &Cluster) {
     node.wait_ready().unwrap();
 }
 
-fn a_partitioned_node_is_lost_until_healed(cluster: &Cluster) {
+fn check_partition(cluster: &Cluster) {
     let node = cluster.node("kz-3").unwrap();
     node.partition().unwrap();
-    assert!(!accepts(cluster, &node.address().to_string(), 10250));
-    node.wait_lost().unwrap();
+    assert!(!accepts_connection(
+        cluster,
+        &node.address().to_string(),
+        10250
+    ));
+    node.wait_unreachable().unwrap();
     assert!(Path::new(&node.pod_logs()).exists());
     node.heal().unwrap();
     node.wait_ready().unwrap();

@@ -15,12 +15,12 @@ use std::time::{Duration, Instant};
 
 use mysql_async::prelude::Queryable;
 use nix::sys::signal::Signal;
-use tier::{Cluster, stuck::Stuck};
-use wire::{Act, Outcome, Volume};
+use tier::{Cluster, failed_primary::FailedPrimary};
+use wire::{Command, CommandOutcome, VolumeState};
 
-const WAITERS: u64 = 120;
+const BLOCKED_COMMITS: u64 = 120;
 /// A clone and its fsyncs, on a slow disk.
-const CLONE_BOUND: Duration = Duration::from_mins(10);
+const CLONE_TIMEOUT: Duration = Duration::from_mins(10);
 const ROW_BYTES: u64 = 7_900;
 const ROWS_PER_STATEMENT: u64 = 1_000;
 
@@ -37,41 +37,46 @@ fn main() {
 }
 
 async fn measure(megabytes: u64) {
-    let cluster = filled(megabytes).await;
-    let bytes = used(&cluster);
-    let stuck = Stuck::of(cluster, WAITERS, Signal::SIGKILL).await;
+    let cluster = cluster_with_data(megabytes).await;
+    let bytes = data_directory_bytes(&cluster);
+    let stuck = FailedPrimary::from_cluster(cluster, BLOCKED_COMMITS, Signal::SIGKILL).await;
     let cluster = &stuck.cluster;
 
     let begun = Instant::now();
-    assert_eq!(stuck.trim().await.outcome, Outcome::Started);
+    assert_eq!(
+        stuck.truncate_binlog().await.outcome,
+        CommandOutcome::Started
+    );
     let answered = begun.elapsed();
-    stuck.runs().await;
+    stuck.wait_until_running().await;
     let runs = begun.elapsed();
-    caught_up(cluster).await;
+    attach_and_catch_up(cluster).await;
     let trim = begun.elapsed();
 
-    cluster.done(0, Act::Kill).await;
+    cluster.execute(0, Command::Kill).await;
     let begun = Instant::now();
     let kept = stuck.kept.clone();
-    let state = cluster.done(0, Act::Discard { epoch: 1, kept }).await;
-    assert_eq!(state.volume, Volume::Empty);
+    let state = cluster
+        .execute(0, Command::Discard { epoch: 1, kept })
+        .await;
+    assert_eq!(state.volume, VolumeState::Empty);
     let emptied = begun.elapsed();
     let donor = cluster.endpoint(1).await;
-    let cloning = cluster.order(0, Act::Clone { donor }).await.outcome;
-    assert_eq!(cloning, Outcome::Started);
+    let cloning = cluster.send(0, Command::Clone { donor }).await.outcome;
+    assert_eq!(cloning, CommandOutcome::Started);
     cluster.instances[0]
-        .until_within(CLONE_BOUND, "cloned data", |state| {
+        .wait_for_state_within(CLONE_TIMEOUT, "cloned data", |state| {
             assert_eq!(state.job_failure, None);
-            matches!(state.volume, Volume::Data { .. }) && state.job.is_none()
+            matches!(state.volume, VolumeState::Data { .. }) && state.job.is_none()
         })
         .await;
     let cloned = begun.elapsed();
     cluster.boot(0).await;
-    caught_up(cluster).await;
+    attach_and_catch_up(cluster).await;
     let clone = begun.elapsed();
 
     println!(
-        "data on the volume: {} MB; waiting transactions: {WAITERS}",
+        "data on the volume: {} MB; waiting transactions: {BLOCKED_COMMITS}",
         bytes / 1_000_000
     );
     println!(
@@ -82,21 +87,21 @@ async fn measure(megabytes: u64) {
 }
 
 /// Attached, with everything that the new primary has.
-async fn caught_up(cluster: &Cluster) {
+async fn attach_and_catch_up(cluster: &Cluster) {
     cluster.attach(0, 1).await;
     let all = cluster.server(1).await.executed;
     cluster
-        .until_server(0, "everything", |server| server.executed.contains(&all))
+        .wait_for_server(0, "everything", |server| server.executed.contains(&all))
         .await;
 }
 
 /// A cluster of two, filled before the second is cloned from the first: its
 /// binlogs stay small.
-async fn filled(megabytes: u64) -> Cluster {
-    let cluster = Cluster::of(2).await;
+async fn cluster_with_data(megabytes: u64) -> Cluster {
+    let cluster = Cluster::start_empty(2).await;
     cluster.bootstrap().await;
-    cluster.done(0, Act::Open { k: 0 }).await;
-    cluster.done(0, Act::EnsureApp).await;
+    cluster.execute(0, Command::Open { k: 0 }).await;
+    cluster.execute(0, Command::EnsureApp).await;
     let mut client = cluster.instances[0].client().await.unwrap();
     client
         .query_drop("CREATE TABLE big (id BIGINT AUTO_INCREMENT PRIMARY KEY, filler TEXT)")
@@ -110,19 +115,19 @@ async fn filled(megabytes: u64) -> Cluster {
         client.query_drop(&insert).await.unwrap();
     }
     let donor = cluster.endpoint(0).await;
-    let cloning = cluster.order(1, Act::Clone { donor }).await.outcome;
-    assert_eq!(cloning, Outcome::Started);
+    let cloning = cluster.send(1, Command::Clone { donor }).await.outcome;
+    assert_eq!(cloning, CommandOutcome::Started);
     cluster.instances[1]
-        .until_within(CLONE_BOUND, "cloned data", |state| {
-            matches!(state.volume, Volume::Data { .. }) && state.job.is_none()
+        .wait_for_state_within(CLONE_TIMEOUT, "cloned data", |state| {
+            matches!(state.volume, VolumeState::Data { .. }) && state.job.is_none()
         })
         .await;
     cluster.join(1, 0).await;
-    cluster.done(0, Act::SemiSync { k: 1 }).await;
+    cluster.execute(0, Command::SemiSync { k: 1 }).await;
     cluster
 }
 
-fn used(cluster: &Cluster) -> u64 {
+fn data_directory_bytes(cluster: &Cluster) -> u64 {
     let output = std::process::Command::new("du")
         .args(["--summarize", "--bytes"])
         .arg(cluster.instances[0].path("volume/data"))

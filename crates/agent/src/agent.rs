@@ -15,43 +15,47 @@ use std::{
 };
 
 use tokio::sync::watch;
-use wire::{AgentState, Alone, Disk, Mysqld, Stamp, Volume};
+use wire::{AgentState, AutonomousStatus, DiskUsage, MysqldState, RecordRevision, VolumeState};
 
-pub(crate) use mysqld_state::Running;
+pub(crate) use mysqld_state::RunningMysqld;
 
-use crate::{
-    audience::Audience, certificate::SubjectPattern, flush::Flushes, lock, mysqld::child::Children,
-    options::Options, sql::accounts::Account, volume::record::Record,
-};
+use crate::api::certificate::SubjectPattern;
+use crate::api::presence::OperatorPresence;
+use crate::lock;
+use crate::mysqld::child::ProcessManager;
+use crate::options::Options;
+use crate::sql::accounts::ReplicationAccount;
+use crate::volume::fsync_latency::FsyncSamples;
+use crate::volume::record::AgentRecord;
 
 /// The shared state of the agent process.
 #[derive(Debug)]
 pub(crate) struct Agent {
     pub(crate) options: Options,
-    pub(crate) children: Children,
+    pub(crate) children: ProcessManager,
     subjects: SubjectPattern,
-    board: watch::Sender<AgentState>,
+    state_sender: watch::Sender<AgentState>,
     /// `None` until the volume is locked and its record has been read.
-    record: Mutex<Option<Record>>,
-    running: Mutex<Option<Arc<Running>>>,
+    record: Mutex<Option<AgentRecord>>,
+    running: Mutex<Option<Arc<RunningMysqld>>>,
     /// Serializes commands, so that each version check happens just before execution.
-    pub(crate) turn: tokio::sync::Mutex<()>,
+    pub(crate) command_lock: tokio::sync::Mutex<()>,
     /// Held from the final check before starting mysqld until the process is registered.
-    pub(crate) gate: Mutex<()>,
+    pub(crate) start_lock: Mutex<()>,
     /// Whether a pre-initialized data directory exists. Held while creating or using it.
-    pub(crate) pristine: tokio::sync::Mutex<bool>,
+    pub(crate) preinitialized: tokio::sync::Mutex<bool>,
     pub(crate) failed_starts: AtomicU32,
     /// Highest version of any successful command.
-    obeyed: Mutex<Stamp>,
+    last_executed: Mutex<RecordRevision>,
     started: Instant,
-    pub(crate) audience: Audience,
-    pub(crate) flushes: Flushes,
+    pub(crate) operator_presence: OperatorPresence,
+    pub(crate) fsync_samples: FsyncSamples,
 }
 
 impl Agent {
     pub(crate) fn new(
         options: Options,
-        children: Children,
+        children: ProcessManager,
         subjects: SubjectPattern,
         incarnation: String,
     ) -> Self {
@@ -61,35 +65,35 @@ impl Agent {
             cluster_uid: options.cluster_uid.clone(),
             incarnation,
             sequence: 0,
-            seen: Stamp::default(),
+            highest_revision: RecordRevision::default(),
             self_fenced: None,
             not_strict: Vec::new(),
-            volume: Volume::Locked,
-            mysqld: Mysqld::Gated { last_exit: None },
+            volume: VolumeState::Locked,
+            mysqld: MysqldState::Gated { last_exit: None },
             terminating: false,
             job: None,
             job_failure: None,
-            disk: Disk::default(),
-            flush: None,
+            disk: DiskUsage::default(),
+            fsync_latency: None,
             archives: Vec::new(),
-            alone: None,
-            told: None,
+            autonomous: None,
+            last_topology: None,
         };
         Self {
             options,
             children,
             subjects,
-            board: watch::Sender::new(state),
+            state_sender: watch::Sender::new(state),
             record: Mutex::new(None),
             running: Mutex::new(None),
-            turn: tokio::sync::Mutex::new(()),
-            gate: Mutex::default(),
-            pristine: tokio::sync::Mutex::new(false),
+            command_lock: tokio::sync::Mutex::new(()),
+            start_lock: Mutex::default(),
+            preinitialized: tokio::sync::Mutex::new(false),
             failed_starts: AtomicU32::new(0),
-            obeyed: Mutex::default(),
+            last_executed: Mutex::default(),
             started: Instant::now(),
-            audience: Audience::nobody(),
-            flushes: Flushes::default(),
+            operator_presence: OperatorPresence::new(),
+            fsync_samples: FsyncSamples::default(),
         }
     }
 
@@ -98,16 +102,16 @@ impl Agent {
     }
 
     pub(crate) fn state(&self) -> AgentState {
-        self.board.borrow().clone()
+        self.state_sender.borrow().clone()
     }
 
     pub(crate) fn subscribe(&self) -> watch::Receiver<AgentState> {
-        self.board.subscribe()
+        self.state_sender.subscribe()
     }
 
     /// Updates the state and notifies watchers if it changed.
     pub(crate) fn publish(&self, change: impl FnOnce(&mut AgentState)) {
-        self.board.send_if_modified(|state| {
+        self.state_sender.send_if_modified(|state| {
             let before = state.clone();
             change(state);
             let changed = *state != before;
@@ -119,33 +123,33 @@ impl Agent {
     }
 
     /// Publishes why mysqld cannot resume without an operator.
-    pub(crate) fn publish_stays(&self, stays: Option<String>) {
+    pub(crate) fn publish_resume_blocker(&self, blocked_reason: Option<String>) {
         self.publish(|state| {
-            let alone = Alone {
-                stays,
-                ..state.alone.take().unwrap_or_default()
+            let autonomous = AutonomousStatus {
+                blocked_reason,
+                ..state.autonomous.take().unwrap_or_default()
             };
-            state.alone = (alone != Alone::default()).then_some(alone);
+            state.autonomous = (autonomous != AutonomousStatus::default()).then_some(autonomous);
         });
     }
 
-    pub(crate) fn running(&self) -> Option<Arc<Running>> {
+    pub(crate) fn running(&self) -> Option<Arc<RunningMysqld>> {
         lock(&self.running).clone()
     }
 
-    pub(crate) fn set_running(&self, running: Option<Arc<Running>>) {
+    pub(crate) fn set_running(&self, running: Option<Arc<RunningMysqld>>) {
         *lock(&self.running) = running;
     }
 
     /// Returns the replication accounts of `peers`.
-    pub(crate) fn accounts(&self, peers: &[String]) -> Vec<Account> {
+    pub(crate) fn replication_accounts(&self, peers: &[String]) -> Vec<ReplicationAccount> {
         peers
             .iter()
-            .map(|peer| Account::new(peer, &self.subjects))
+            .map(|peer| ReplicationAccount::new(peer, &self.subjects))
             .collect()
     }
 
-    pub(crate) fn forget_failed_starts(&self) {
+    pub(crate) fn reset_failed_starts(&self) {
         self.failed_starts.store(0, Ordering::Relaxed);
     }
 }

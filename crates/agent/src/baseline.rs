@@ -7,18 +7,18 @@ use serde_json::{Value, json};
 use crate::sql::accounts;
 use crate::volume::incarnation;
 use crate::volume::lock::VolumeLock;
-use crate::volume::record::{self, Record};
+use crate::volume::record::{self, AgentRecord};
 
 #[test]
 fn records_are_read_and_written_without_loss() {
     let released = compat::path("volume");
     let directory = tempfile::tempdir().unwrap();
-    Record::read(&released)
+    AgentRecord::read(&released)
         .unwrap()
         .write(directory.path())
         .unwrap();
-    let undo = record::read_undo(&released).unwrap().unwrap();
-    record::write_undo(directory.path(), &undo).unwrap();
+    let undo = record::read_rollback_marker(&released).unwrap().unwrap();
+    record::write_rollback_marker(directory.path(), &undo).unwrap();
     for file in ["record.json", "undo.json"] {
         let written = fs::read(directory.path().join(file)).unwrap();
         let written: Value = serde_json::from_slice(&written).unwrap();
@@ -29,7 +29,7 @@ fn records_are_read_and_written_without_loss() {
 #[test]
 fn stored_names() {
     let directory = tempfile::tempdir().unwrap();
-    let _lock = VolumeLock::take(directory.path()).unwrap();
+    let _lock = VolumeLock::try_acquire(directory.path()).unwrap();
     let lock_file = directory
         .path()
         .read_dir()
@@ -40,10 +40,10 @@ fn stored_names() {
     let peers = ["shop-1.2", "a-cluster-with-a-very-long-name-0"];
     let current = json!({
         "lock-file": lock_file.file_name().to_str(),
-        "agent-account": accounts::AGENT,
-        "admin-user": accounts::ADMINISTRATOR,
-        "replication-users": peers.map(accounts::user),
-        "incarnation-after-losses": incarnation::after("boot:token", 2),
+        "agent-account": accounts::AGENT_ACCOUNT,
+        "admin-user": accounts::ADMIN_USER,
+        "replication-users": peers.map(accounts::replication_user_name),
+        "incarnation-after-losses": incarnation::with_loss_count("boot:token", 2),
     });
     compat::assert_document("volume-names.yaml", &current);
 }

@@ -2,33 +2,21 @@
 //! commands and reports the instance's state. It has no access to the Kubernetes API. It must stay
 //! small and must not panic, because mysqld exits with it.
 
-mod acts;
 mod agent;
-mod alone;
-mod archives;
-mod audience;
+mod api;
+mod autonomous;
 #[cfg(test)]
 mod baseline;
-mod certificate;
-mod client;
+mod cli;
+mod commands;
 mod faults;
-mod flush;
-mod gate;
-mod life;
 mod metrics;
 mod mysqld;
-mod nudge;
 mod options;
-mod orders;
-mod outsiders;
-mod probes;
 mod run;
-mod server;
+mod semisync;
 mod sql;
-mod stall;
-mod strictness;
 mod terminate;
-mod tls;
 mod volume;
 
 use std::{
@@ -37,16 +25,16 @@ use std::{
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-pub use archives::{ArchiveCommand, archive};
-pub use client::{ClientCommand, client};
+pub use cli::archives::{ArchiveCommand, run_archive_command};
+pub use cli::mysql_client::{MysqlClientCommand, run_mysql_client};
 pub use mysqld::settings::forced_arguments;
 pub use options::Options;
 
 /// Runs the agent until SIGTERM.
 pub fn main(options: Options) -> ExitCode {
-    let level = logs::start(&options.log);
+    let level = logs::init(&options.log);
     // mysql_async needs a default crypto provider. An error means it is already installed.
-    let _same = rustls::crypto::ring::default_provider().install_default();
+    let _already_installed = rustls::crypto::ring::default_provider().install_default();
     let runtime = match tokio::runtime::Builder::new_multi_thread()
         .worker_threads(3)
         .enable_all()
@@ -58,9 +46,9 @@ pub fn main(options: Options) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    let ended = runtime.block_on(run::run(options, level));
+    let result = runtime.block_on(run::run(options, level));
     runtime.shutdown_background();
-    match ended {
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             tracing::error!(%error, "agent is exiting after a fatal error");
@@ -71,7 +59,7 @@ pub fn main(options: Options) -> ExitCode {
 
 /// Copies the running program to `destination`, a directory or a file name.
 pub fn install(destination: &Path) -> ExitCode {
-    logs::start(&logs::Options::default());
+    logs::init(&logs::LogOptions::default());
     match run::install(destination) {
         Ok(target) => {
             tracing::info!(target_file = %target.display(), "installed the agent binary");
@@ -85,8 +73,8 @@ pub fn install(destination: &Path) -> ExitCode {
 }
 
 /// Scans the data directory of a stopped mysqld.
-pub fn facts_on_disk(datadir: &Path, agent_dir: &Path) -> wire::Volume {
-    volume::on_disk::volume(
+pub fn scan_data_directory(datadir: &Path, agent_dir: &Path) -> wire::VolumeState {
+    volume::on_disk::scan_volume(
         datadir,
         agent_dir,
         &volume::live_binlog::LiveBinlog::default(),

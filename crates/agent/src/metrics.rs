@@ -8,48 +8,52 @@ mod value;
 
 use std::time::Duration;
 
-use wire::{AgentState, Mysqld, Replication, Server, layout};
+use wire::{AgentState, MysqldState, ReplicationStatus, ServerState, layout};
 
-use crate::{agent::Agent, certificate, probes::serves};
-pub(crate) use sampler::Sampler;
-use text::Text;
+use crate::agent::Agent;
+use crate::api::certificate;
+use crate::api::probes::is_serving;
+pub(crate) use sampler::StatsSampler;
+use text::MetricsEncoder;
 
 /// Values available without querying mysqld.
-struct Known {
+struct AgentMetrics {
     state: AgentState,
     uptime: Duration,
-    operator_silent: Duration,
+    operator_disconnected: Duration,
     certificate_expiry: Option<i64>,
-    flush: Option<Duration>,
+    fsync_latency: Option<Duration>,
 }
 
 /// Renders all metrics as OpenMetrics text.
-pub(crate) async fn page(agent: &Agent, sampler: &Sampler) -> String {
-    let known = Known {
+pub(crate) async fn render(agent: &Agent, sampler: &StatsSampler) -> String {
+    let metrics = AgentMetrics {
         state: agent.state(),
         uptime: agent.uptime(),
-        operator_silent: agent.audience.silence(),
-        certificate_expiry: certificate::expiry(&agent.options.tls(layout::TLS_CERT)).ok(),
-        flush: agent.flushes.typical(),
+        operator_disconnected: agent.operator_presence.disconnected_for(),
+        certificate_expiry: certificate::expiry(&agent.options.tls_path(layout::TLS_CERT)).ok(),
+        fsync_latency: agent.fsync_samples.median(),
     };
-    let answers = match (&known.state.mysqld, agent.running()) {
-        (Mysqld::Running { .. }, Some(running)) => sampler.answers(&running).await,
-        (Mysqld::Running { .. } | Mysqld::Starting | Mysqld::Gated { .. }, _) => None,
+    let stats = match (&metrics.state.mysqld, agent.running()) {
+        (MysqldState::Running { .. }, Some(running)) => sampler.stats(&running).await,
+        (MysqldState::Running { .. } | MysqldState::Starting | MysqldState::Gated { .. }, _) => {
+            None
+        }
     };
-    let mut text = Text::default();
-    add_own(&mut text, &known);
-    exporter::add(&mut text, answers.as_deref());
+    let mut text = MetricsEncoder::default();
+    add_agent_metrics(&mut text, &metrics);
+    exporter::add_mysql_metrics(&mut text, stats.as_deref());
     text.to_string()
 }
 
-fn add_own(text: &mut Text, known: &Known) {
-    let Known {
+fn add_agent_metrics(text: &mut MetricsEncoder, metrics: &AgentMetrics) {
+    let AgentMetrics {
         state,
         uptime,
-        operator_silent,
+        operator_disconnected,
         certificate_expiry,
-        flush,
-    } = known;
+        fsync_latency,
+    } = metrics;
     text.gauge(
         "katazuke_agent_uptime_seconds",
         "Time since the agent started",
@@ -65,20 +69,20 @@ fn add_own(text: &mut Text, known: &Known) {
     text.gauge(
         "katazuke_agent_version_seen",
         "Highest HA record version received from the operator",
-        state.seen.version,
+        state.highest_revision.version,
     );
-    add_disk(text, state);
-    if let Some(flush) = flush {
+    add_disk_metrics(text, state);
+    if let Some(fsync_latency) = fsync_latency {
         text.gauge(
             "katazuke_agent_disk_flush_seconds",
             "Median of recent fsync latencies on the data volume",
-            flush.as_secs_f64(),
+            fsync_latency.as_secs_f64(),
         );
     }
-    add_alone(text, state, *operator_silent);
+    add_autonomous_metrics(text, state, *operator_disconnected);
     let server = match &state.mysqld {
-        Mysqld::Running { server } => Some(server),
-        Mysqld::Gated { .. } | Mysqld::Starting => None,
+        MysqldState::Running { server } => Some(server),
+        MysqldState::Gated { .. } | MysqldState::Starting => None,
     };
     text.gauge(
         "katazuke_agent_mysqld_up",
@@ -88,15 +92,15 @@ fn add_own(text: &mut Text, known: &Known) {
     text.gauge(
         "katazuke_agent_mysqld_serving",
         "1 if mysqld is serving reads or writes",
-        u8::from(serves(state)),
+        u8::from(is_serving(state)),
     );
     if let Some(server) = server {
-        add_server(text, server);
+        add_server_metrics(text, server);
     }
 }
 
-fn add_disk(text: &mut Text, state: &AgentState) {
-    let wire::Disk {
+fn add_disk_metrics(text: &mut MetricsEncoder, state: &AgentState) {
+    let wire::DiskUsage {
         total_bytes,
         free_bytes,
     } = state.disk;
@@ -117,27 +121,31 @@ fn add_disk(text: &mut Text, state: &AgentState) {
     );
 }
 
-fn add_alone(text: &mut Text, state: &AgentState, operator_silent: Duration) {
-    let alone = state.alone.clone().unwrap_or_default();
+fn add_autonomous_metrics(
+    text: &mut MetricsEncoder,
+    state: &AgentState,
+    operator_disconnected: Duration,
+) {
+    let autonomous = state.autonomous.clone().unwrap_or_default();
     text.gauge(
         "katazuke_agent_operator_silent_seconds",
         "Time since an operator was last connected; 0 while connected",
-        operator_silent.as_secs(),
+        operator_disconnected.as_secs(),
     );
     text.gauge(
         "katazuke_agent_closed_alone",
         "1 if no operator is connected and the agent cannot safely resume mysqld",
-        u8::from(alone.stays.is_some()),
+        u8::from(autonomous.blocked_reason.is_some()),
     );
     text.gauge(
         "katazuke_agent_resumed_alone_time_seconds",
         "Unix time at which the primary resumed writes without an operator; 0 if it has not \
          under the current HA record version",
-        alone.resumed_at_seconds.unwrap_or_default(),
+        autonomous.resumed_at_seconds.unwrap_or_default(),
     );
 }
 
-fn add_server(text: &mut Text, server: &Server) {
+fn add_server_metrics(text: &mut MetricsEncoder, server: &ServerState) {
     text.gauge(
         "katazuke_agent_mysqld_read_only",
         "1 if super_read_only is in effect",
@@ -164,11 +172,11 @@ fn add_server(text: &mut Text, server: &Server) {
         server.clients,
     );
     if let Some(replication) = &server.replication {
-        add_replication(text, replication);
+        add_replication_metrics(text, replication);
     }
 }
 
-fn add_replication(text: &mut Text, replication: &Replication) {
+fn add_replication_metrics(text: &mut MetricsEncoder, replication: &ReplicationStatus) {
     text.gauge(
         "katazuke_agent_mysqld_acknowledges",
         "1 if this replica sends semi-sync acknowledgements",

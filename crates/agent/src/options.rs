@@ -7,12 +7,12 @@ use clap::Args;
 use mysql_async::{ClientIdentity, SslOpts};
 use wire::layout;
 
-use crate::sql::accounts::user;
+use crate::sql::accounts::replication_user_name;
 
 /// mysqld's socket, in the run directory.
 pub(crate) const SOCKET_FILE: &str = "mysqld.sock";
 /// Holds the administrator password generated at the last start of mysqld.
-pub(crate) const ADMINISTRATOR_FILE: &str = "administrator";
+pub(crate) const ADMIN_PASSWORD_FILE: &str = "administrator";
 
 /// Arguments of `agent run`. Default paths and ports match the Pod spec.
 #[derive(Debug, Clone, Args)]
@@ -70,13 +70,13 @@ pub struct Options {
     pub mysqld: PathBuf,
     /// Logging options.
     #[command(flatten)]
-    pub log: logs::Options,
+    pub log: logs::LogOptions,
 }
 
 impl Options {
     /// TLS options for connecting to MySQL with this instance's certificate.
     pub(crate) fn client_tls(&self) -> SslOpts {
-        let path = |file| self.tls(file).into();
+        let path = |file| self.tls_path(file).into();
         let identity = ClientIdentity::new(path(layout::TLS_CERT), path(layout::TLS_KEY));
         SslOpts::default()
             .with_client_identity(Some(identity))
@@ -85,8 +85,8 @@ impl Options {
     }
 
     /// The account that this server replicates with.
-    pub(crate) fn replicates_as(&self) -> String {
-        user(&wire::peer_name(&self.instance, self.generation))
+    pub(crate) fn replication_user(&self) -> String {
+        replication_user_name(&wire::peer_name(&self.instance, self.generation))
     }
 
     pub(crate) fn socket(&self) -> PathBuf {
@@ -99,30 +99,30 @@ impl Options {
     }
 
     /// Where mysqld writes its slow log, for the agent to read.
-    pub(crate) fn slow_log(&self) -> PathBuf {
+    pub(crate) fn slow_log_path(&self) -> PathBuf {
         self.run_dir.join("slow.log")
     }
 
-    pub(crate) fn tls(&self, file: &str) -> PathBuf {
+    pub(crate) fn tls_path(&self, file: &str) -> PathBuf {
         self.tls_dir.join(file)
     }
 
     /// A data directory that is initialized in advance and holds no user data.
-    pub(crate) fn pristine(&self) -> PathBuf {
+    pub(crate) fn preinitialized_dir(&self) -> PathBuf {
         self.agent_dir.join("pristine")
     }
 
     /// Staging directory for a clone in progress.
-    pub(crate) fn incoming(&self) -> PathBuf {
+    pub(crate) fn clone_staging_dir(&self) -> PathBuf {
         self.agent_dir.join("incoming")
     }
 
     /// The file that fills the volume during a disk-full fault.
-    pub(crate) fn ballast(&self) -> PathBuf {
+    pub(crate) fn ballast_path(&self) -> PathBuf {
         self.agent_dir.join("ballast")
     }
 
-    pub(crate) fn archive(&self) -> PathBuf {
+    pub(crate) fn archive_dir(&self) -> PathBuf {
         self.agent_dir.join("archive")
     }
 }

@@ -14,41 +14,37 @@ use tokio::{
     signal::unix::{SignalKind, signal},
     time::sleep,
 };
-use wire::{Volume, layout};
+use wire::{VolumeState, layout};
 
-use crate::{
-    acts::discard::prepare,
-    agent::Agent,
-    alone,
-    certificate::{CertificateError, SubjectPattern},
-    faults::ballast,
-    flush,
-    mysqld::{child::Children, slow_log},
-    options::Options,
-    probes, server,
-    terminate::terminate,
-    tls::{self, TlsError},
-    volume::{
-        archive::removal,
-        durable, incarnation,
-        live_binlog::LiveBinlog,
-        lock::VolumeLock,
-        record::{self, Record},
-    },
-};
+use crate::agent::Agent;
+use crate::api::certificate::{CertificateError, SubjectPattern};
+use crate::api::tls::{self, TlsError};
+use crate::api::{self, probes};
+use crate::autonomous;
+use crate::commands::discard::spawn_preinitialization;
+use crate::faults::ballast;
+use crate::mysqld::child::ProcessManager;
+use crate::mysqld::slow_log;
+use crate::options::Options;
+use crate::terminate::terminate;
+use crate::volume::archive::removal;
+use crate::volume::live_binlog::LiveBinlog;
+use crate::volume::lock::VolumeLock;
+use crate::volume::record::{self, AgentRecord};
+use crate::volume::{durable, fsync_latency, incarnation};
 
-const LOCK_RETRY: Duration = Duration::from_millis(500);
+const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// Interval for checking certificates, rollback archives and an unreadable volume.
-const HOUSEKEEPING: Duration = Duration::from_secs(10);
+const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(10);
 /// Short, because the remaining space can fill up within seconds.
-const ROOM: Duration = Duration::from_secs(1);
+const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A fatal agent error.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RunError {
-    #[error("failed to {doing}: {source}")]
+    #[error("failed to {operation}: {source}")]
     Io {
-        doing: &'static str,
+        operation: &'static str,
         source: io::Error,
     },
     #[error(transparent)]
@@ -58,8 +54,8 @@ pub(crate) enum RunError {
 }
 
 /// Runs the agent until SIGTERM or SIGINT has been handled.
-pub(crate) async fn run(options: Options, level: logs::Level) -> Result<(), RunError> {
-    let io = |doing| move |source| RunError::Io { doing, source };
+pub(crate) async fn run(options: Options, level: logs::LogLevelHandle) -> Result<(), RunError> {
+    let io = |operation| move |source| RunError::Io { operation, source };
     fs::create_dir_all(&options.run_dir).map_err(io("create the run directory"))?;
     let log_socket = options.log_socket();
     tokio::spawn(async move {
@@ -67,9 +63,9 @@ pub(crate) async fn run(options: Options, level: logs::Level) -> Result<(), RunE
             tracing::warn!(%error, "failed to serve the log level socket");
         }
     });
-    slow_log::follow(&options);
-    let subjects = SubjectPattern::read(&options.tls(layout::TLS_CERT))?;
-    let children = Children::reap().map_err(io("install the SIGCHLD handler"))?;
+    slow_log::spawn_reader(&options);
+    let subjects = SubjectPattern::read(&options.tls_path(layout::TLS_CERT))?;
+    let children = ProcessManager::start_reaper().map_err(io("install the SIGCHLD handler"))?;
     let incarnation = incarnation::read(&options.run_dir).map_err(io("read the incarnation"))?;
     let agent = Arc::new(Agent::new(options, children, subjects, incarnation));
     let mut terminations =
@@ -77,30 +73,30 @@ pub(crate) async fn run(options: Options, level: logs::Level) -> Result<(), RunE
     let mut interrupts =
         signal(SignalKind::interrupt()).map_err(io("install the SIGINT handler"))?;
     let bind = agent.options.bind;
-    let orders = server::bind(bind, agent.options.agent_port)
+    let api_listener = api::bind(bind, agent.options.agent_port)
         .await
         .map_err(io("bind the agent port"))?;
-    let probes = server::bind(bind, agent.options.probe_port)
+    let probes = api::bind(bind, agent.options.probe_port)
         .await
         .map_err(io("bind the probe port"))?;
-    tokio::spawn(own_volume(Arc::clone(&agent)));
+    tokio::spawn(acquire_volume(Arc::clone(&agent)));
     tokio::spawn(housekeeping(Arc::clone(&agent)));
-    tokio::spawn(watch_room(Arc::clone(&agent)));
-    let serving = serve(&agent, orders, probes);
+    tokio::spawn(monitor_disk_space(Arc::clone(&agent)));
+    let serving = serve(&agent, api_listener, probes);
     tokio::pin!(serving);
     tokio::select! {
-        never = &mut serving => return Err(failed(never)),
+        never = &mut serving => return Err(into_error(never)),
         _ = terminations.recv() => {}
         _ = interrupts.recv() => {}
     }
     // Keep serving commands so that the operator can perform a switchover.
     tokio::select! {
-        never = &mut serving => Err(failed(never)),
+        never = &mut serving => Err(into_error(never)),
         () = terminate(&agent) => Ok(()),
     }
 }
 
-fn failed(serving: Result<Infallible, RunError>) -> RunError {
+fn into_error(serving: Result<Infallible, RunError>) -> RunError {
     match serving {
         Ok(never) => match never {},
         Err(error) => error,
@@ -109,69 +105,69 @@ fn failed(serving: Result<Infallible, RunError>) -> RunError {
 
 async fn serve(
     agent: &Arc<Agent>,
-    orders: TcpListener,
+    api_listener: TcpListener,
     probes: TcpListener,
 ) -> Result<Infallible, RunError> {
     tokio::select! {
-        never = server::serve(Arc::clone(agent), orders) => Ok(never?),
+        never = api::serve(Arc::clone(agent), api_listener) => Ok(never?),
         never = probes::serve(Arc::clone(agent), probes) => Ok(never),
     }
 }
 
 /// Locks and scans the volume, then runs autonomous recovery.
-async fn own_volume(agent: Arc<Agent>) {
+async fn acquire_volume(agent: Arc<Agent>) {
     let lock = loop {
-        match VolumeLock::take(&agent.options.agent_dir) {
+        match VolumeLock::try_acquire(&agent.options.agent_dir) {
             Ok(Some(lock)) => break lock,
             Ok(None) => tracing::warn!("data volume is locked by another process; retrying"),
             Err(error) => {
                 tracing::error!(%error, "failed to lock the data volume");
                 agent.publish(|state| {
-                    state.volume = Volume::Unreadable {
+                    state.volume = VolumeState::Unreadable {
                         message: error.to_string(),
                     }
                 });
             }
         }
-        sleep(LOCK_RETRY).await;
+        sleep(LOCK_RETRY_INTERVAL).await;
     };
-    tokio::spawn(flush::watch(Arc::clone(&agent)));
+    tokio::spawn(fsync_latency::monitor_latency(Arc::clone(&agent)));
     let record = read_record(&agent).await;
-    clear(&agent.options);
-    agent.adopt_record(record);
+    remove_temporary_files(&agent.options);
+    agent.set_record(record);
     agent.refresh_volume(&LiveBinlog::default());
-    prepare(&agent);
-    tokio::spawn(read_again(Arc::clone(&agent)));
-    alone::watch(Arc::clone(&agent)).await;
+    spawn_preinitialization(&agent);
+    tokio::spawn(rescan_unreadable_volume(Arc::clone(&agent)));
+    autonomous::run_recovery_loop(Arc::clone(&agent)).await;
     // Hold the lock until the process exits.
     std::future::pending::<()>().await;
     drop(lock);
 }
 
 /// Retries until the record is readable, logging each new error. Commands are refused until then.
-async fn read_record(agent: &Agent) -> Record {
-    let mut told = String::new();
+async fn read_record(agent: &Agent) -> AgentRecord {
+    let mut last_error = String::new();
     loop {
-        let message = match Record::read(&agent.options.agent_dir) {
+        let message = match AgentRecord::read(&agent.options.agent_dir) {
             Ok(record) => return record,
             Err(error) => error.to_string(),
         };
-        if message != told {
+        if message != last_error {
             tracing::error!(error = message, "failed to read the agent record");
-            told.clone_from(&message);
-            agent.publish(|state| state.volume = Volume::Unreadable { message });
+            last_error.clone_from(&message);
+            agent.publish(|state| state.volume = VolumeState::Unreadable { message });
         }
-        sleep(LOCK_RETRY).await;
+        sleep(LOCK_RETRY_INTERVAL).await;
     }
 }
 
 /// Rescans an unreadable volume in case the storage has recovered. Commands are refused in that
 /// state, so nothing else would trigger a scan.
-async fn read_again(agent: Arc<Agent>) {
+async fn rescan_unreadable_volume(agent: Arc<Agent>) {
     loop {
-        sleep(HOUSEKEEPING).await;
-        let _turn = agent.turn.lock().await;
-        let is_unreadable = matches!(agent.state().volume, Volume::Unreadable { .. });
+        sleep(HOUSEKEEPING_INTERVAL).await;
+        let _guard = agent.command_lock.lock().await;
+        let is_unreadable = matches!(agent.state().volume, VolumeState::Unreadable { .. });
         if !is_unreadable || agent.running().is_some() || agent.state().job.is_some() {
             continue;
         }
@@ -184,35 +180,35 @@ async fn read_again(agent: Arc<Agent>) {
 }
 
 /// Removes temporary files left by a previous agent process.
-fn clear(options: &Options) {
+fn remove_temporary_files(options: &Options) {
     for directory in [
-        options.pristine(),
-        options.incoming(),
+        options.preinitialized_dir(),
+        options.clone_staging_dir(),
         options.agent_dir.join("discarded"),
-        options.agent_dir.join(removal::DROPPED),
+        options.agent_dir.join(removal::DELETING_DIR),
     ] {
         if let Err(error) = durable::remove_directory(&directory) {
             tracing::warn!(%error, directory = %directory.display(), "failed to remove temporary directory");
         }
     }
-    ballast::clear(options);
+    ballast::clean_up(options);
     // Without a data directory the rollback is complete. A stale marker would be applied to the
     // next data directory.
-    let gone =
+    let is_missing =
         fs::metadata(&options.datadir).is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
-    if gone && let Err(error) = record::remove_undo(&options.agent_dir) {
+    if is_missing && let Err(error) = record::remove_rollback_marker(&options.agent_dir) {
         tracing::error!(%error, "failed to remove a stale rollback marker");
     }
 }
 
 /// Runs as a separate task, because SQL blocks on a full disk and `statvfs` can block on a failing
 /// one.
-async fn watch_room(agent: Arc<Agent>) {
+async fn monitor_disk_space(agent: Arc<Agent>) {
     loop {
-        sleep(ROOM).await;
-        let looking = Arc::clone(&agent);
-        let looked = tokio::task::spawn_blocking(move || looking.refresh_disk()).await;
-        if let Err(error) = looked {
+        sleep(DISK_CHECK_INTERVAL).await;
+        let worker = Arc::clone(&agent);
+        let result = tokio::task::spawn_blocking(move || worker.refresh_disk()).await;
+        if let Err(error) = result {
             tracing::error!(%error, "failed to check disk space");
         }
     }
@@ -220,13 +216,13 @@ async fn watch_room(agent: Arc<Agent>) {
 
 /// Refreshes the rollback archive list and makes mysqld reload renewed certificates.
 async fn housekeeping(agent: Arc<Agent>) {
-    let mut certificates = tls::changed_at(&agent.options);
+    let mut certificates = tls::modification_times(&agent.options);
     loop {
-        sleep(HOUSEKEEPING).await;
+        sleep(HOUSEKEEPING_INTERVAL).await;
         if agent.record().is_some() {
             agent.refresh_archives();
         }
-        let changed_at = tls::changed_at(&agent.options);
+        let changed_at = tls::modification_times(&agent.options);
         if changed_at == certificates {
             continue;
         }
@@ -235,10 +231,10 @@ async fn housekeeping(agent: Arc<Agent>) {
             continue;
         };
         match running
-            .orders
+            .command_session
             .lock()
             .await
-            .run("ALTER INSTANCE RELOAD TLS")
+            .execute("ALTER INSTANCE RELOAD TLS")
             .await
         {
             Ok(()) => certificates = changed_at,

@@ -4,30 +4,32 @@
 use std::{sync::Arc, time::Duration};
 
 use tokio::time::{Instant, sleep};
-use wire::Mysqld;
+use wire::MysqldState;
 
-use crate::{acts::end, agent::Agent, faults::ballast};
+use crate::agent::Agent;
+use crate::commands::shutdown;
+use crate::faults::ballast;
 
-const SWITCHOVER: Duration = Duration::from_secs(10);
-const STEP: Duration = Duration::from_millis(50);
+const SWITCHOVER_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Returns after mysqld has exited.
 pub(crate) async fn terminate(agent: &Arc<Agent>) {
     tracing::info!("received termination signal; shutting down");
     agent.publish(|state| state.terminating = true);
-    ballast::clear(&agent.options);
-    let deadline = Instant::now() + SWITCHOVER;
-    while needed(agent) && Instant::now() < deadline {
-        sleep(STEP).await;
+    ballast::clean_up(&agent.options);
+    let deadline = Instant::now() + SWITCHOVER_TIMEOUT;
+    while needs_switchover(agent) && Instant::now() < deadline {
+        sleep(POLL_INTERVAL).await;
     }
-    end::end(agent).await;
+    shutdown::shut_down_mysqld(agent).await;
 }
 
 /// Whether this is a primary that still accepts clients, even if it is read-only or replicates from
 /// an external source. Replicas can stop immediately.
-fn needed(agent: &Agent) -> bool {
+fn needs_switchover(agent: &Agent) -> bool {
     match agent.state().mysqld {
-        Mysqld::Running { server } => !server.offline && !server.is_replica(),
-        Mysqld::Gated { .. } | Mysqld::Starting => false,
+        MysqldState::Running { server } => !server.offline && !server.is_replica(),
+        MysqldState::Gated { .. } | MysqldState::Starting => false,
     }
 }

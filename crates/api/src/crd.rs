@@ -1,9 +1,9 @@
 //! Builds the CRDs from the Rust types, the CEL validation rules and the size limits.
 
 use crate::game_day::{GameDay, GameDayRun};
-use crate::rules::{self, BOUNDS, Bound, Rule};
+use crate::rules::{self, CelRule, SIZE_LIMITS, SizeLimit};
 use crate::spec::MySQLCluster;
-use crate::{Phase, game_day_rules};
+use crate::{RunPhase, game_day_rules};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
     CustomResourceDefinition, JSON, JSONSchemaProps, JSONSchemaPropsOrArray, JSONSchemaPropsOrBool,
     ValidationRule,
@@ -15,41 +15,46 @@ use serde_json::{Value, json};
 ///
 /// Use this instead of `MySQLCluster::crd()`, which has no validation rules.
 pub fn crd() -> CustomResourceDefinition {
-    let unseen = json!({
+    let default_status = json!({
         "observedGeneration": 0,
         "situation": "Unseen",
-        "why": UNSEEN,
-        "conditions": [never_judged(UNSEEN)],
+        "why": NO_OPERATOR_MESSAGE,
+        "conditions": [unreconciled_condition(NO_OPERATOR_MESSAGE)],
     });
-    define(MySQLCluster::crd(), BOUNDS, &rules::all(), &unseen)
+    complete_crd(
+        MySQLCluster::crd(),
+        SIZE_LIMITS,
+        &rules::all(),
+        &default_status,
+    )
 }
 
 /// Returns the optional [`GameDay`] and [`GameDayRun`] CRDs.
 pub fn game_day_crds() -> [CustomResourceDefinition; 2] {
-    let bounds = game_day_rules::BOUNDS;
+    let limits = game_day_rules::SHARED_SIZE_LIMITS;
     let game_day = json!({
         "observedGeneration": 0,
-        "why": NO_CONTROLLER,
-        "conditions": [never_judged(NO_CONTROLLER)],
+        "why": NO_CONTROLLER_MESSAGE,
+        "conditions": [unreconciled_condition(NO_CONTROLLER_MESSAGE)],
     });
-    let run = json!({"phase": Phase::Unseen, "why": NO_CONTROLLER});
+    let run = json!({"phase": RunPhase::Unseen, "why": NO_CONTROLLER_MESSAGE});
     [
-        define(
+        complete_crd(
             GameDay::crd(),
-            &[bounds, game_day_rules::BOUNDS_OF_DAYS].concat(),
-            &game_day_rules::of_days(),
+            &[limits, game_day_rules::GAME_DAY_SIZE_LIMITS].concat(),
+            &game_day_rules::for_game_day(),
             &game_day,
         ),
-        define(GameDayRun::crd(), bounds, &game_day_rules::of_runs(), &run),
+        complete_crd(GameDayRun::crd(), limits, &game_day_rules::for_run(), &run),
     ]
 }
 
 /// Adds size limits, validation rules and a default status to a derived CRD.
-fn define(
+fn complete_crd(
     mut crd: CustomResourceDefinition,
-    bounds: &[Bound],
-    rules: &[Rule],
-    unseen: &Value,
+    limits: &[SizeLimit],
+    rules: &[CelRule],
+    default_status: &Value,
 ) -> CustomResourceDefinition {
     let schemas = crd
         .spec
@@ -57,51 +62,51 @@ fn define(
         .iter_mut()
         .filter_map(|version| version.schema.as_mut());
     for schema in schemas.filter_map(|schema| schema.open_api_v3_schema.as_mut()) {
-        every(schema, &tidy);
-        for bound in bounds {
-            limit(schema, bound);
+        visit_schemas(schema, &normalize_schema);
+        for size_limit in limits {
+            apply_size_limit(schema, size_limit);
         }
         for rule in rules {
-            add(schema, rule);
+            add_rule(schema, rule);
         }
-        say_unseen(schema, unseen);
+        set_default_status(schema, default_status);
     }
     crd
 }
 
 /// Sets the status that a resource has before its first reconciliation. kstatus, and therefore
 /// GitOps tools, treat a missing status as success (sigs.k8s.io/cli-utils, pkg/kstatus/README.md).
-fn say_unseen(schema: &mut JSONSchemaProps, unseen: &Value) {
+fn set_default_status(schema: &mut JSONSchemaProps, default_status: &Value) {
     let status = schema
         .properties
         .as_mut()
         .and_then(|properties| properties.get_mut("status"));
     if let Some(status) = status {
-        status.default = Some(JSON(unseen.clone()));
+        status.default = Some(JSON(default_status.clone()));
     }
 }
 
-fn never_judged(why: &str) -> Value {
+fn unreconciled_condition(message: &str) -> Value {
     json!({
         "type": "Ready",
         "status": "Unknown",
         "reason": "Unseen",
-        "message": why,
+        "message": message,
         "lastTransitionTime": "1970-01-01T00:00:00Z",
     })
 }
 
-const UNSEEN: &str = "The operator has not reconciled this resource yet. If this persists, check that it is \
+const NO_OPERATOR_MESSAGE: &str = "The operator has not reconciled this resource yet. If this persists, check that it is \
      running and watches this namespace: kubectl get deployments,pods --all-namespaces -l \
      app.kubernetes.io/name=katazuke";
 
-const NO_CONTROLLER: &str = "The game day controller has not reconciled this resource yet. If this persists, check that \
+const NO_CONTROLLER_MESSAGE: &str = "The game day controller has not reconciled this resource yet. If this persists, check that \
      it is running: kubectl get deployments,pods --all-namespaces -l \
      app.kubernetes.io/component=gameday";
 
 /// Clears `nullable`, so that the API server prunes and defaults nulls before it evaluates rules,
 /// and replaces integer formats that Kubernetes does not support.
-fn tidy(schema: &mut JSONSchemaProps) {
+fn normalize_schema(schema: &mut JSONSchemaProps) {
     schema.nullable = None;
     schema.format = match schema.format.take().as_deref() {
         Some("uint8" | "uint16" | "uint32" | "uint64" | "uint") => Some("int64".to_owned()),
@@ -110,34 +115,37 @@ fn tidy(schema: &mut JSONSchemaProps) {
     };
 }
 
-fn every(schema: &mut JSONSchemaProps, edit: &impl Fn(&mut JSONSchemaProps)) {
+fn visit_schemas(schema: &mut JSONSchemaProps, edit: &impl Fn(&mut JSONSchemaProps)) {
     edit(schema);
     for child in schema
         .properties
         .iter_mut()
         .flat_map(|properties| properties.values_mut())
     {
-        every(child, edit);
+        visit_schemas(child, edit);
     }
     match &mut schema.items {
-        Some(JSONSchemaPropsOrArray::Schema(child)) => every(child, edit),
+        Some(JSONSchemaPropsOrArray::Schema(child)) => visit_schemas(child, edit),
         Some(JSONSchemaPropsOrArray::Schemas(children)) => {
             for child in children {
-                every(child, edit);
+                visit_schemas(child, edit);
             }
         }
         None => {}
     }
     match &mut schema.additional_properties {
-        Some(JSONSchemaPropsOrBool::Schema(child)) => every(child, edit),
+        Some(JSONSchemaPropsOrBool::Schema(child)) => visit_schemas(child, edit),
         Some(JSONSchemaPropsOrBool::Bool(_)) | None => {}
     }
 }
 
 /// Returns the schema at a path such as `spec.config.*`, where `*` selects map values or list
 /// items. A test checks that every path used by a rule exists.
-fn at<'s>(schema: &'s mut JSONSchemaProps, place: &str) -> Option<&'s mut JSONSchemaProps> {
-    place
+fn schema_at<'s>(
+    schema: &'s mut JSONSchemaProps,
+    field_path: &str,
+) -> Option<&'s mut JSONSchemaProps> {
+    field_path
         .split('.')
         .filter(|step| !step.is_empty())
         .try_fold(schema, |schema, step| {
@@ -154,33 +162,33 @@ fn at<'s>(schema: &'s mut JSONSchemaProps, place: &str) -> Option<&'s mut JSONSc
         })
 }
 
-fn limit(schema: &mut JSONSchemaProps, bound: &Bound) {
-    match *bound {
-        Bound::Properties(place, most) => {
-            if let Some(schema) = at(schema, place) {
-                schema.max_properties = Some(most);
+fn apply_size_limit(schema: &mut JSONSchemaProps, size_limit: &SizeLimit) {
+    match *size_limit {
+        SizeLimit::Properties(field_path, max) => {
+            if let Some(schema) = schema_at(schema, field_path) {
+                schema.max_properties = Some(max);
             }
         }
-        Bound::Length(place, most) => {
-            if let Some(schema) = at(schema, place) {
-                schema.max_length = Some(most);
+        SizeLimit::Length(field_path, max) => {
+            if let Some(schema) = schema_at(schema, field_path) {
+                schema.max_length = Some(max);
             }
         }
-        Bound::Items(place, most) => {
-            if let Some(schema) = at(schema, place) {
-                schema.max_items = Some(most);
+        SizeLimit::Items(field_path, max) => {
+            if let Some(schema) = schema_at(schema, field_path) {
+                schema.max_items = Some(max);
             }
         }
     }
 }
 
-fn add(schema: &mut JSONSchemaProps, rule: &Rule) {
-    let Rule {
-        at: place,
+fn add_rule(schema: &mut JSONSchemaProps, rule: &CelRule) {
+    let CelRule {
+        path: field_path,
         cel,
         message,
     } = rule;
-    if let Some(schema) = at(schema, place) {
+    if let Some(schema) = schema_at(schema, field_path) {
         schema
             .x_kubernetes_validations
             .get_or_insert_default()
@@ -202,29 +210,37 @@ mod tests {
     }
 
     /// Each schema with its expected rules and size limits.
-    fn all() -> Vec<(JSONSchemaProps, Vec<Rule>, Vec<Bound>)> {
+    fn schemas_with_rules() -> Vec<(JSONSchemaProps, Vec<CelRule>, Vec<SizeLimit>)> {
         let [day, run] = game_day_crds();
-        let bounds = game_day_rules::BOUNDS.to_vec();
-        let of_days = [game_day_rules::BOUNDS, game_day_rules::BOUNDS_OF_DAYS].concat();
+        let limits = game_day_rules::SHARED_SIZE_LIMITS.to_vec();
+        let game_day_limits = [
+            game_day_rules::SHARED_SIZE_LIMITS,
+            game_day_rules::GAME_DAY_SIZE_LIMITS,
+        ]
+        .concat();
         vec![
-            (schema(&crd()), rules::all(), BOUNDS.to_vec()),
-            (schema(&day), game_day_rules::of_days(), of_days),
-            (schema(&run), game_day_rules::of_runs(), bounds),
+            (schema(&crd()), rules::all(), SIZE_LIMITS.to_vec()),
+            (
+                schema(&day),
+                game_day_rules::for_game_day(),
+                game_day_limits,
+            ),
+            (schema(&run), game_day_rules::for_run(), limits),
         ]
     }
 
     #[test]
-    fn every_rule_and_bound_has_its_place() {
-        for (mut schema, rules, bounds) in all() {
+    fn rule_and_limit_paths_exist() {
+        for (mut schema, rules, limits) in schemas_with_rules() {
             for rule in rules {
-                let at = at(&mut schema, rule.at).expect(rule.at);
-                assert!(at.x_kubernetes_validations.is_some(), "{}", rule.at);
+                let at = schema_at(&mut schema, rule.path).expect(rule.path);
+                assert!(at.x_kubernetes_validations.is_some(), "{}", rule.path);
             }
-            for bound in bounds {
-                let (Bound::Properties(place, _)
-                | Bound::Length(place, _)
-                | Bound::Items(place, _)) = bound;
-                assert!(at(&mut schema, place).is_some(), "{place}");
+            for size_limit in limits {
+                let (SizeLimit::Properties(field_path, _)
+                | SizeLimit::Length(field_path, _)
+                | SizeLimit::Items(field_path, _)) = size_limit;
+                assert!(schema_at(&mut schema, field_path).is_some(), "{field_path}");
             }
         }
     }
@@ -251,7 +267,7 @@ mod tests {
             }
         }
         let mut missing = Vec::new();
-        for (schema, _, _) in all() {
+        for (schema, _, _) in schemas_with_rules() {
             walk(&schema, "", &mut missing);
         }
         assert_eq!(missing, Vec::<String>::new());
@@ -259,8 +275,8 @@ mod tests {
 
     #[test]
     fn nothing_is_nullable_and_every_format_is_known_to_kubernetes() {
-        for (mut schema, _, _) in all() {
-            every(&mut schema, &|schema| {
+        for (mut schema, _, _) in schemas_with_rules() {
+            visit_schemas(&mut schema, &|schema| {
                 assert_eq!(schema.nullable, None);
                 if let Some(format) = &schema.format {
                     assert!(
@@ -273,18 +289,18 @@ mod tests {
     }
 
     #[test]
-    fn what_a_string_rule_reads_is_bounded() {
-        for (mut schema, rules, _) in all() {
-            for rule in rules.iter().filter(|rule| !rule.at.is_empty()) {
-                let schema = at(&mut schema, rule.at).unwrap();
+    fn rule_inputs_have_size_limits() {
+        for (mut schema, rules, _) in schemas_with_rules() {
+            for rule in rules.iter().filter(|rule| !rule.path.is_empty()) {
+                let schema = schema_at(&mut schema, rule.path).unwrap();
                 if schema.type_.as_deref() == Some("string") && schema.enum_.is_none() {
-                    assert!(schema.max_length.is_some(), "{}", rule.at);
+                    assert!(schema.max_length.is_some(), "{}", rule.path);
                 }
                 if schema.additional_properties.is_some() {
-                    assert!(schema.max_properties.is_some(), "{}", rule.at);
+                    assert!(schema.max_properties.is_some(), "{}", rule.path);
                 }
                 if schema.items.is_some() {
-                    assert!(schema.max_items.is_some(), "{}", rule.at);
+                    assert!(schema.max_items.is_some(), "{}", rule.path);
                 }
             }
         }

@@ -6,7 +6,7 @@ use std::fmt;
 use serde::Serialize;
 
 use crate::{
-    CrashPoint, Phase, PrimaryAfterwards, RestartOrder, Scenario, Target, TransitionKind,
+    CrashPoint, DrillTarget, ExpectedPrimary, RestartOrder, RunPhase, Scenario, TransitionKind,
     TransitionStep, Verdict,
 };
 
@@ -22,11 +22,11 @@ macro_rules! display_serialized_name {
 
 display_serialized_name!(
     CrashPoint,
-    Phase,
-    PrimaryAfterwards,
+    RunPhase,
+    ExpectedPrimary,
     RestartOrder,
     Scenario,
-    Target,
+    DrillTarget,
     TransitionKind,
     TransitionStep,
     Verdict

@@ -121,7 +121,7 @@ pub struct RunTemplate {
     pub cluster: String,
     /// With Manual, a run waits for its spec.approved.
     #[serde(default)]
-    pub approval: Approval,
+    pub approval: ApprovalMode,
     /// How long the cluster must be Healthy and writable before each drill (s, m or h).
     #[serde(default = "default_steady_for")]
     pub steady_for: String,
@@ -143,7 +143,7 @@ fn default_writes_unavailable_for() -> String {
 
 /// Whether a run needs approval.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum Approval {
+pub enum ApprovalMode {
     /// The run starts without approval.
     #[default]
     Automatic,
@@ -161,7 +161,7 @@ pub struct Drill {
     pub scenario: Scenario,
     /// Target instance, Primary by default. Not for RestartEveryServer or operator faults. CutReplication always targets the primary.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub target: Option<Target>,
+    pub target: Option<DrillTarget>,
     /// Restart order for RestartEveryServer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub order: Option<RestartOrder>,
@@ -218,7 +218,7 @@ pub enum Scenario {
 
 /// The instance that a drill targets.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum Target {
+pub enum DrillTarget {
     /// The current primary.
     #[default]
     Primary,
@@ -254,7 +254,7 @@ pub enum CrashPoint {
 pub struct Hypothesis {
     /// Whether the primary should change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub primary: Option<PrimaryAfterwards>,
+    pub primary: Option<ExpectedPrimary>,
     /// Maximum continuous write downtime, such as 30s.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub writes_unavailable_at_most: Option<String>,
@@ -265,7 +265,7 @@ pub struct Hypothesis {
 
 /// Whether a drill is expected to change the primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum PrimaryAfterwards {
+pub enum ExpectedPrimary {
     /// Another instance is promoted.
     Changes,
     /// The primary does not change.
@@ -343,6 +343,6 @@ impl GameDayRunSpec {
     /// Whether the run still needs manual approval.
     #[must_use]
     pub fn waits_for_approval(&self) -> bool {
-        self.run.approval == Approval::Manual && !self.approved
+        self.run.approval == ApprovalMode::Manual && !self.approved
     }
 }

@@ -1,28 +1,28 @@
 //! CEL validation rules for GameDay and GameDayRun. The controller checks separately, before each
 //! fault, that fault injection is allowed.
 
-use crate::rules::{Bound, Rule, rule};
+use crate::rules::{CelRule, SizeLimit, rule};
 
 /// Size limits for both kinds.
-pub(crate) const BOUNDS: &[Bound] = &[
-    Bound::Length("spec.run.cluster", 40),
-    Bound::Length("spec.run.steadyFor", 8),
-    Bound::Length("spec.run.abortAfterWritesUnavailableFor", 8),
-    Bound::Items("spec.run.drills", 20),
-    Bound::Length("spec.run.drills.*.name", 40),
-    Bound::Length("spec.run.drills.*.lasts", 8),
-    Bound::Length("spec.run.drills.*.hypothesis.writesUnavailableAtMost", 8),
-    Bound::Length("spec.run.drills.*.hypothesis.recoveredWithin", 8),
+pub(crate) const SHARED_SIZE_LIMITS: &[SizeLimit] = &[
+    SizeLimit::Length("spec.run.cluster", 40),
+    SizeLimit::Length("spec.run.steadyFor", 8),
+    SizeLimit::Length("spec.run.abortAfterWritesUnavailableFor", 8),
+    SizeLimit::Items("spec.run.drills", 20),
+    SizeLimit::Length("spec.run.drills.*.name", 40),
+    SizeLimit::Length("spec.run.drills.*.lasts", 8),
+    SizeLimit::Length("spec.run.drills.*.hypothesis.writesUnavailableAtMost", 8),
+    SizeLimit::Length("spec.run.drills.*.hypothesis.recoveredWithin", 8),
 ];
 
 /// Additional size limits for GameDay.
-pub(crate) const BOUNDS_OF_DAYS: &[Bound] = &[
-    Bound::Length("spec.schedule", 128),
-    Bound::Length("spec.timeZone", 64),
-    Bound::Length("spec.window", 8),
+pub(crate) const GAME_DAY_SIZE_LIMITS: &[SizeLimit] = &[
+    SizeLimit::Length("spec.schedule", 128),
+    SizeLimit::Length("spec.timeZone", 64),
+    SizeLimit::Length("spec.window", 8),
 ];
 
-pub(crate) fn of_days() -> Vec<Rule> {
+pub(crate) fn for_game_day() -> Vec<CelRule> {
     let mut rules = vec![
         rule(
             "",
@@ -42,7 +42,7 @@ pub(crate) fn of_days() -> Vec<Rule> {
         ),
         rule(
             "spec.window",
-            PERIOD,
+            IS_DURATION,
             "must be a duration in s, m, h or d, such as 2h",
         ),
         rule(
@@ -52,11 +52,11 @@ pub(crate) fn of_days() -> Vec<Rule> {
              previous one",
         ),
     ];
-    rules.extend(template());
+    rules.extend(template_rules());
     rules
 }
 
-pub(crate) fn of_runs() -> Vec<Rule> {
+pub(crate) fn for_run() -> Vec<CelRule> {
     let mut rules = vec![
         rule(
             "spec",
@@ -69,21 +69,22 @@ pub(crate) fn of_runs() -> Vec<Rule> {
             "a run cannot resume after it is stopped; create a new GameDayRun",
         ),
     ];
-    rules.extend(template());
+    rules.extend(template_rules());
     rules
 }
 
-const PERIOD: &str = "self.matches(r'^[0-9]{1,5}[smhd]$')";
+const IS_DURATION: &str = "self.matches(r'^[0-9]{1,5}[smhd]$')";
 /// CEL's `duration()` has no unit for days.
-const MINUTES: &str = "self.matches(r'^[0-9]{1,5}[smh]$') && duration(self) > duration('0s')";
+const IS_POSITIVE_DURATION: &str =
+    "self.matches(r'^[0-9]{1,5}[smh]$') && duration(self) > duration('0s')";
 
-fn template() -> Vec<Rule> {
+fn template_rules() -> Vec<CelRule> {
     let steady = "must be a positive duration in s, m or h, such as 1m";
     let mut rules = vec![
-        rule("spec.run.steadyFor", MINUTES, steady),
+        rule("spec.run.steadyFor", IS_POSITIVE_DURATION, steady),
         rule(
             "spec.run.abortAfterWritesUnavailableFor",
-            MINUTES,
+            IS_POSITIVE_DURATION,
             "must be a positive duration in s, m or h, such as 5m",
         ),
         rule(
@@ -98,16 +99,16 @@ fn template() -> Vec<Rule> {
             "must consist of lowercase letters, digits and hyphens, such as kill-primary",
         ),
     ];
-    rules.extend(drill());
+    rules.extend(drill_rules());
     rules
 }
 
 /// Scenarios whose fault has a duration.
-const LASTING: &str = "self.scenario in ['FreezeMysqld', 'SlowMysqld', 'FillVolume', 'SilenceAgent', 'CutReplication', 'ChangeSettings', 'FailApi', 'SlowApi', 'ConflictApi']";
-const OF_OPERATOR: &str =
+const HAS_DURATION: &str = "self.scenario in ['FreezeMysqld', 'SlowMysqld', 'FillVolume', 'SilenceAgent', 'CutReplication', 'ChangeSettings', 'FailApi', 'SlowApi', 'ConflictApi']";
+const TARGETS_OPERATOR: &str =
     "self.scenario in ['FailApi', 'SlowApi', 'ConflictApi', 'CrashOperator', 'LoseLease']";
 
-fn drill() -> [Rule; 13] {
+fn drill_rules() -> [CelRule; 13] {
     [
         rule(
             "spec.run.drills.*",
@@ -126,7 +127,7 @@ fn drill() -> [Rule; 13] {
         ),
         rule(
             "spec.run.drills.*",
-            &format!("!({OF_OPERATOR}) || !has(self.target)"),
+            &format!("!({TARGETS_OPERATOR}) || !has(self.target)"),
             "remove target: this scenario targets the operator while it recreates a replica Pod",
         ),
         rule(
@@ -136,12 +137,12 @@ fn drill() -> [Rule; 13] {
         ),
         rule(
             "spec.run.drills.*",
-            &format!("!({LASTING}) || has(self.lasts)"),
+            &format!("!({HAS_DURATION}) || has(self.lasts)"),
             "this scenario requires a duration, such as lasts: 90s",
         ),
         rule(
             "spec.run.drills.*",
-            &format!("{LASTING} || !has(self.lasts)"),
+            &format!("{HAS_DURATION} || !has(self.lasts)"),
             "remove lasts: this scenario has no duration",
         ),
         rule(
@@ -153,7 +154,7 @@ fn drill() -> [Rule; 13] {
         rule(
             "spec.run.drills.*",
             &format!(
-                "!({OF_OPERATOR}) || !has(self.lasts) || !self.lasts.matches(r'^[0-9]{{1,4}}[sm]$') || duration(self.lasts) <= duration('2m')"
+                "!({TARGETS_OPERATOR}) || !has(self.lasts) || !self.lasts.matches(r'^[0-9]{{1,4}}[sm]$') || duration(self.lasts) <= duration('2m')"
             ),
             "lasts must be at most 2m, because an operator fault affects every cluster",
         ),
@@ -169,12 +170,12 @@ fn drill() -> [Rule; 13] {
         ),
         rule(
             "spec.run.drills.*.hypothesis.writesUnavailableAtMost",
-            MINUTES,
+            IS_POSITIVE_DURATION,
             "must be a positive duration in s, m or h, such as 30s",
         ),
         rule(
             "spec.run.drills.*.hypothesis.recoveredWithin",
-            MINUTES,
+            IS_POSITIVE_DURATION,
             "must be a positive duration in s, m or h, such as 5m",
         ),
     ]

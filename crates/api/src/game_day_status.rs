@@ -50,7 +50,7 @@ pub struct LastRun {
 pub struct GameDayRunStatus {
     /// Current phase.
     #[serde(default)]
-    pub phase: Phase,
+    pub phase: RunPhase,
     /// Status message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
@@ -75,7 +75,7 @@ pub struct GameDayRunStatus {
     pub drills: Vec<DrillRecord>,
     /// Write statistics for the run, once verified.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub writes: Option<Writes>,
+    pub writes: Option<WriteStatistics>,
     /// Results of the checks common to all runs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
@@ -87,7 +87,7 @@ pub struct GameDayRunStatus {
 
 /// The phase of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum Phase {
+pub enum RunPhase {
     /// Not reconciled yet.
     #[default]
     Unseen,
@@ -159,7 +159,7 @@ pub struct DrillRecord {
     pub primary_after: Option<String>,
     /// Write statistics for the drill.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub writes: Option<Writes>,
+    pub writes: Option<WriteStatistics>,
     /// Result, once finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verdict: Option<Verdict>,
@@ -189,7 +189,7 @@ pub struct FaultRecord {
 /// Statistics of the test workload's writes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Writes {
+pub struct WriteStatistics {
     /// Attempted writes.
     pub attempted: u64,
     /// Writes that returned success.

@@ -4,7 +4,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::spec::Acknowledge;
+use crate::spec::DurabilityLevel;
 
 /// The replication topology on which failover decisions are based.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -20,13 +20,13 @@ pub struct HaRecord {
     /// Replica acknowledgements required per commit.
     pub k: u32,
     /// Minimum durability level in effect.
-    pub acknowledge: Acknowledge,
+    pub acknowledge: DurabilityLevel,
     /// Durability level being rolled out, until all semi-sync replicas confirm it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub enforce: Option<Acknowledge>,
+    pub enforce: Option<DurabilityLevel>,
     /// Semi-sync replicas: the only ones allowed to acknowledge.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub ackers: Vec<Acker>,
+    pub ackers: Vec<SemiSyncReplicaRecord>,
     /// GTID set that every future primary must contain.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub watermark: String,
@@ -35,7 +35,7 @@ pub struct HaRecord {
     pub transition: Option<TransitionRecord>,
     /// Former primaries that may have transactions their successor lacks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub deposed: Vec<DeposedRecord>,
+    pub deposed: Vec<FormerPrimaryRecord>,
     /// Instance that is initializing the cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bootstrap: Option<BootstrapRecord>,
@@ -44,7 +44,7 @@ pub struct HaRecord {
     pub volumes: Vec<VolumeRecord>,
     /// PVCs pending deletion.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub given_up: Vec<GivenUpRecord>,
+    pub given_up: Vec<PendingDeletionRecord>,
     /// Recent completed or rejected switchover requests, oldest first. Prevents repeating them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub handled_requests: Vec<String>,
@@ -75,7 +75,7 @@ pub struct PrimaryRecord {
 /// A semi-sync replica.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Acker {
+pub struct SemiSyncReplicaRecord {
     /// Instance ordinal.
     pub ordinal: u32,
     /// MySQL server_uuid.
@@ -134,7 +134,7 @@ pub enum TransitionStep {
 /// A former primary.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct DeposedRecord {
+pub struct FormerPrimaryRecord {
     /// MySQL server_uuid.
     pub uuid: String,
     /// Epoch in which it was primary.
@@ -174,7 +174,7 @@ pub struct VolumeRecord {
 /// A PVC pending deletion: its instance was removed and the primary has all its transactions, or it was replaced and its retention has expired.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct GivenUpRecord {
+pub struct PendingDeletionRecord {
     /// Instance ordinal.
     pub ordinal: u32,
     /// Volume generation.

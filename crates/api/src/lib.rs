@@ -6,41 +6,42 @@
 
 mod crd;
 mod display;
-mod forced;
+mod duration;
 mod game_day;
 mod game_day_rules;
 mod game_day_status;
 mod ha;
-mod period;
+mod managed_settings;
 mod pod_template;
 mod rules;
 mod spec;
 mod status;
 
 pub use crd::{crd, game_day_crds};
-pub use forced::{FORCED_SETTINGS, Forced, forced};
+pub use duration::parse_duration_seconds;
 pub use game_day::{
-    Approval, CrashPoint, Drill, GameDay, GameDayRun, GameDayRunSpec, GameDaySpec, HistoryLimit,
-    Hypothesis, PrimaryAfterwards, RestartOrder, RunTemplate, Scenario, Target,
+    ApprovalMode, CrashPoint, Drill, DrillTarget, ExpectedPrimary, GameDay, GameDayRun,
+    GameDayRunSpec, GameDaySpec, HistoryLimit, Hypothesis, RestartOrder, RunTemplate, Scenario,
 };
 pub use game_day_status::{
-    DrillRecord, FaultRecord, Finding, GameDayRunStatus, GameDayStatus, Invariant, LastRun, Phase,
-    Verdict, Writes,
+    DrillRecord, FaultRecord, Finding, GameDayRunStatus, GameDayStatus, Invariant, LastRun,
+    RunPhase, Verdict, WriteStatistics,
 };
 pub use ha::{
-    Acker, BootstrapRecord, DeposedRecord, GivenUpRecord, HaRecord, PrimaryRecord, TransitionKind,
-    TransitionRecord, TransitionStep, VolumeRecord,
+    BootstrapRecord, FormerPrimaryRecord, HaRecord, PendingDeletionRecord, PrimaryRecord,
+    SemiSyncReplicaRecord, TransitionKind, TransitionRecord, TransitionStep, VolumeRecord,
 };
-pub use period::period_seconds;
+pub use managed_settings::{MANAGED_SETTINGS, ManagedSetting, managed_setting};
 pub use pod_template::PodTemplate;
 pub use spec::{
-    Acknowledge, Adopt, Deletion, Durability, Failover, GameDays, MySQLCluster, MySQLClusterSpec,
-    OnScaleDown, Policy, Reads, Rebuild, RebuildPolicy, Resources, ServiceTemplate, ServiceType,
-    Storage, WhenShort,
+    AdoptionSpec, ContainerResources, DeletionPolicy, DeletionSpec, DurabilityLevel,
+    DurabilitySpec, FailoverSpec, GameDayLimits, InsufficientReplicasPolicy, MySQLCluster,
+    MySQLClusterSpec, ReadPolicy, RebuildPolicy, RebuildSpec, ScaleDownPolicy, ServiceTemplate,
+    ServiceType, StorageSpec,
 };
 pub use status::{
-    Archive, Archives, Change, InstanceStatus, MySQLClusterStatus, RetainedVolume, Role,
-    is_wanted_false,
+    InstanceStatus, MySQLClusterStatus, PrimaryChangeStatus, RetainedVolume, Role,
+    RollbackArchiveStatus, RollbackArchiveSummary, has_negative_polarity,
 };
 
 /// The API group.

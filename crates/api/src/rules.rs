@@ -3,21 +3,21 @@
 //! The API server estimates a rule's cost from the size of its input, so every string or map that a
 //! rule reads needs an entry in [`SIZE_LIMITS`].
 
-use crate::forced::{FORCED_SETTINGS, Forced};
+use crate::managed_settings::{MANAGED_SETTINGS, ManagedSetting};
 
 /// A CRD validation rule.
-pub(crate) struct Rule {
+pub(crate) struct CelRule {
     /// Dot-separated schema path.
-    pub(crate) at: &'static str,
+    pub(crate) path: &'static str,
     /// CEL expression that is true for valid values.
     pub(crate) cel: String,
     /// Error message for invalid values.
     pub(crate) message: String,
 }
 
-pub(crate) fn rule(at: &'static str, cel: &str, message: &'static str) -> Rule {
-    Rule {
-        at,
+pub(crate) fn rule(path: &'static str, cel: &str, message: &'static str) -> CelRule {
+    CelRule {
+        path,
         cel: cel.to_owned(),
         message: message.to_owned(),
     }
@@ -25,7 +25,7 @@ pub(crate) fn rule(at: &'static str, cel: &str, message: &'static str) -> Rule {
 
 /// A size limit at a schema path. `*` selects map values or list items.
 #[derive(Clone, Copy)]
-pub(crate) enum Bound {
+pub(crate) enum SizeLimit {
     /// Maximum number of map keys.
     Properties(&'static str, i64),
     /// Maximum string length.
@@ -34,41 +34,41 @@ pub(crate) enum Bound {
     Items(&'static str, i64),
 }
 
-pub(crate) const BOUNDS: &[Bound] = &[
-    Bound::Length("spec.image", 512),
-    Bound::Length("spec.storage.size", 32),
-    Bound::Length("spec.storage.storageClassName", 253),
-    Bound::Properties("spec.config", 64),
-    Bound::Length("spec.config.*", 1024),
-    Bound::Properties("spec.resources.requests", 16),
-    Bound::Length("spec.resources.requests.*", 32),
-    Bound::Properties("spec.resources.limits", 16),
-    Bound::Length("spec.resources.limits.*", 32),
-    Bound::Properties("spec.podTemplate.labels", 32),
-    Bound::Length("spec.podTemplate.labels.*", 63),
-    Bound::Properties("spec.podTemplate.annotations", 32),
-    Bound::Length("spec.podTemplate.annotations.*", 8192),
-    Bound::Properties("spec.podTemplate.nodeSelector", 32),
-    Bound::Length("spec.podTemplate.nodeSelector.*", 63),
-    Bound::Length("spec.podTemplate.priorityClassName", 253),
-    Bound::Length("spec.podTemplate.runtimeClassName", 253),
-    Bound::Properties("spec.primaryService.labels", 32),
-    Bound::Length("spec.primaryService.labels.*", 63),
-    Bound::Properties("spec.primaryService.annotations", 32),
-    Bound::Length("spec.primaryService.annotations.*", 8192),
-    Bound::Properties("spec.replicaService.labels", 32),
-    Bound::Length("spec.replicaService.labels.*", 63),
-    Bound::Properties("spec.replicaService.annotations", 32),
-    Bound::Length("spec.replicaService.annotations.*", 8192),
-    Bound::Length("spec.adopt.clusterUid", 63),
-    Bound::Length("spec.rebuild.keepOldVolumeFor", 16),
-    Bound::Length("spec.rebuild.keepArchiveFor", 16),
+pub(crate) const SIZE_LIMITS: &[SizeLimit] = &[
+    SizeLimit::Length("spec.image", 512),
+    SizeLimit::Length("spec.storage.size", 32),
+    SizeLimit::Length("spec.storage.storageClassName", 253),
+    SizeLimit::Properties("spec.config", 64),
+    SizeLimit::Length("spec.config.*", 1024),
+    SizeLimit::Properties("spec.resources.requests", 16),
+    SizeLimit::Length("spec.resources.requests.*", 32),
+    SizeLimit::Properties("spec.resources.limits", 16),
+    SizeLimit::Length("spec.resources.limits.*", 32),
+    SizeLimit::Properties("spec.podTemplate.labels", 32),
+    SizeLimit::Length("spec.podTemplate.labels.*", 63),
+    SizeLimit::Properties("spec.podTemplate.annotations", 32),
+    SizeLimit::Length("spec.podTemplate.annotations.*", 8192),
+    SizeLimit::Properties("spec.podTemplate.nodeSelector", 32),
+    SizeLimit::Length("spec.podTemplate.nodeSelector.*", 63),
+    SizeLimit::Length("spec.podTemplate.priorityClassName", 253),
+    SizeLimit::Length("spec.podTemplate.runtimeClassName", 253),
+    SizeLimit::Properties("spec.primaryService.labels", 32),
+    SizeLimit::Length("spec.primaryService.labels.*", 63),
+    SizeLimit::Properties("spec.primaryService.annotations", 32),
+    SizeLimit::Length("spec.primaryService.annotations.*", 8192),
+    SizeLimit::Properties("spec.replicaService.labels", 32),
+    SizeLimit::Length("spec.replicaService.labels.*", 63),
+    SizeLimit::Properties("spec.replicaService.annotations", 32),
+    SizeLimit::Length("spec.replicaService.annotations.*", 8192),
+    SizeLimit::Length("spec.adopt.clusterUid", 63),
+    SizeLimit::Length("spec.rebuild.keepOldVolumeFor", 16),
+    SizeLimit::Length("spec.rebuild.keepArchiveFor", 16),
 ];
 
 /// Returns all rules, in the order of the spec fields.
-pub(crate) fn all() -> Vec<Rule> {
+pub(crate) fn all() -> Vec<CelRule> {
     let mut rules = vec![
-        name(),
+        name_rule(),
         rule(
             "spec.replicas",
             "self >= 1 && self <= 9",
@@ -87,24 +87,24 @@ pub(crate) fn all() -> Vec<Rule> {
         r"self.matches(r'^\S+$')",
         "must be a MySQL 8.4 or 9.7 image, such as mysql:9.7",
     ));
-    rules.extend(storage());
-    rules.extend(resources());
-    rules.extend(config());
-    rules.extend(FORCED_SETTINGS.iter().map(forced_setting));
-    rules.extend(pod_template());
-    rules.extend(service(
+    rules.extend(storage_rules());
+    rules.extend(resource_rules());
+    rules.extend(config_rules());
+    rules.extend(MANAGED_SETTINGS.iter().map(managed_setting_rule));
+    rules.extend(pod_template_rules());
+    rules.extend(service_rules(
         "spec.primaryService.labels",
         "spec.primaryService.annotations",
     ));
-    rules.extend(service(
+    rules.extend(service_rules(
         "spec.replicaService.labels",
         "spec.replicaService.annotations",
     ));
-    rules.extend(behaviour());
+    rules.extend(policy_rules());
     rules
 }
 
-fn name() -> Rule {
+fn name_rule() -> CelRule {
     rule(
         "",
         "size(self.metadata.name) <= 40 && self.metadata.name.matches(r'^[a-z]([a-z0-9-]*[a-z0-9])?$')",
@@ -115,7 +115,7 @@ fn name() -> Rule {
 
 /// The size may decrease, so that a user can revert an expansion that Kubernetes rejected. Existing
 /// volumes do not shrink.
-fn storage() -> [Rule; 2] {
+fn storage_rules() -> [CelRule; 2] {
     [
         rule(
             "spec.storage.size",
@@ -131,7 +131,7 @@ fn storage() -> [Rule; 2] {
     ]
 }
 
-fn resources() -> [Rule; 3] {
+fn resource_rules() -> [CelRule; 3] {
     let quantities = "self.all(name, isQuantity(string(self[name])))";
     [
         rule(
@@ -153,13 +153,13 @@ fn resources() -> [Rule; 3] {
 }
 
 /// Matches mysqld option names, including structured and component variables.
-const SETTING: &str = "^[A-Za-z][A-Za-z0-9_.-]{0,127}$";
+const OPTION_NAME_PATTERN: &str = "^[A-Za-z][A-Za-z0-9_.-]{0,127}$";
 
-fn config() -> [Rule; 2] {
+fn config_rules() -> [CelRule; 2] {
     [
         rule(
             "spec.config",
-            &format!("self.all(key, key.matches(r'{SETTING}'))"),
+            &format!("self.all(key, key.matches(r'{OPTION_NAME_PATTERN}'))"),
             "keys must be mysqld option names (letters, digits, '_', '-', '.'), such as \
              max_connections",
         ),
@@ -173,26 +173,38 @@ fn config() -> [Rule; 2] {
 
 /// Each setting has its own rule. A single rule that names the offending key in a message
 /// expression exceeds the API server's CEL cost budget.
-fn forced_setting(row: &Forced) -> Rule {
-    let pattern = row.pattern();
-    let Forced { name, reason } = row;
-    Rule {
-        at: "spec.config",
+fn managed_setting_rule(setting: &ManagedSetting) -> CelRule {
+    let pattern = setting.pattern();
+    let ManagedSetting { name, reason } = setting;
+    CelRule {
+        path: "spec.config",
         cel: format!("self.all(key, !key.lowerAscii().replace('-', '_').matches(r'{pattern}'))"),
         message: format!("remove {name}: managed by Katazuke {reason}"),
     }
 }
 
-fn pod_template() -> Vec<Rule> {
+fn pod_template_rules() -> Vec<CelRule> {
     let mut rules = vec![
-        rule("spec.podTemplate.labels", LABELS, LABELS_SENTENCE),
-        rule("spec.podTemplate.labels", LABELS_FREE, LABELS_FREE_SENTENCE),
+        rule(
+            "spec.podTemplate.labels",
+            VALID_LABELS,
+            VALID_LABELS_MESSAGE,
+        ),
+        rule(
+            "spec.podTemplate.labels",
+            UNRESERVED_LABELS,
+            UNRESERVED_LABELS_MESSAGE,
+        ),
         rule(
             "spec.podTemplate.annotations",
-            ANNOTATIONS,
-            ANNOTATIONS_SENTENCE,
+            VALID_ANNOTATIONS,
+            VALID_ANNOTATIONS_MESSAGE,
         ),
-        rule("spec.podTemplate.nodeSelector", LABELS, LABELS_SENTENCE),
+        rule(
+            "spec.podTemplate.nodeSelector",
+            VALID_LABELS,
+            VALID_LABELS_MESSAGE,
+        ),
     ];
     rules.push(rule(
         "spec.podTemplate.runAsUser",
@@ -207,24 +219,24 @@ fn pod_template() -> Vec<Rule> {
     rules
 }
 
-const LABELS: &str = "self.all(key, !format.qualifiedName().validate(key).hasValue() && !format.labelValue().validate(self[key]).hasValue())";
-const LABELS_SENTENCE: &str = "must be valid Kubernetes labels, such as team: payments";
-const LABELS_FREE: &str = "self.all(key, !key.startsWith('mysql.katazuke.dev/') && !key.startsWith('app.kubernetes.io/'))";
-const LABELS_FREE_SENTENCE: &str =
+const VALID_LABELS: &str = "self.all(key, !format.qualifiedName().validate(key).hasValue() && !format.labelValue().validate(self[key]).hasValue())";
+const VALID_LABELS_MESSAGE: &str = "must be valid Kubernetes labels, such as team: payments";
+const UNRESERVED_LABELS: &str = "self.all(key, !key.startsWith('mysql.katazuke.dev/') && !key.startsWith('app.kubernetes.io/'))";
+const UNRESERVED_LABELS_MESSAGE: &str =
     "must not use the reserved prefixes mysql.katazuke.dev/ and app.kubernetes.io/";
-const ANNOTATIONS: &str = "self.all(key, !format.qualifiedName().validate(key.lowerAscii()).hasValue() && !key.startsWith('mysql.katazuke.dev/'))";
-const ANNOTATIONS_SENTENCE: &str = "must have valid annotation keys, such as example.com/owner, without the reserved prefix \
+const VALID_ANNOTATIONS: &str = "self.all(key, !format.qualifiedName().validate(key.lowerAscii()).hasValue() && !key.startsWith('mysql.katazuke.dev/'))";
+const VALID_ANNOTATIONS_MESSAGE: &str = "must have valid annotation keys, such as example.com/owner, without the reserved prefix \
      mysql.katazuke.dev/";
 
-fn service(labels: &'static str, annotations: &'static str) -> [Rule; 3] {
+fn service_rules(labels: &'static str, annotations: &'static str) -> [CelRule; 3] {
     [
-        rule(labels, LABELS, LABELS_SENTENCE),
-        rule(labels, LABELS_FREE, LABELS_FREE_SENTENCE),
-        rule(annotations, ANNOTATIONS, ANNOTATIONS_SENTENCE),
+        rule(labels, VALID_LABELS, VALID_LABELS_MESSAGE),
+        rule(labels, UNRESERVED_LABELS, UNRESERVED_LABELS_MESSAGE),
+        rule(annotations, VALID_ANNOTATIONS, VALID_ANNOTATIONS_MESSAGE),
     ]
 }
 
-fn behaviour() -> [Rule; 6] {
+fn policy_rules() -> [CelRule; 6] {
     let period = "self.matches(r'^[0-9]{1,5}[smhd]$')";
     [
         rule(

@@ -5,7 +5,7 @@
     reason = "two printer columns may have the same type or priority"
 )]
 
-use crate::period::period_seconds;
+use crate::duration::parse_duration_seconds;
 use crate::pod_template::PodTemplate;
 use crate::status::MySQLClusterStatus;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
@@ -80,10 +80,10 @@ pub struct MySQLClusterSpec {
     /// MySQL 8.4 or 9.7 image with the clone and semi-sync plugins, such as mysql:9.7. Changes trigger a rolling restart, primary last.
     pub image: String,
     /// Data volume of each instance.
-    pub storage: Storage,
+    pub storage: StorageSpec,
     /// CPU and memory of each mysqld container. Unlimited by default.
     #[serde(default)]
-    pub resources: Resources,
+    pub resources: ContainerResources,
     /// Options for the [mysqld] section of my.cnf, such as max_connections: "500". Options managed by Katazuke are rejected. Changes take effect through a rolling restart, with the primary last, after a switchover.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub config: BTreeMap<String, String>,
@@ -98,25 +98,25 @@ pub struct MySQLClusterSpec {
     pub replica_service: ServiceTemplate,
     /// Durability guarantee of a commit.
     #[serde(default)]
-    pub durability: Durability,
+    pub durability: DurabilitySpec,
     /// PVC retention and deletion protection.
     #[serde(default)]
-    pub deletion: Deletion,
+    pub deletion: DeletionSpec,
     /// Reuses and takes ownership of the PVCs of a deleted cluster with the same name and namespace. The last recorded primary resumes. A missing or foreign PVC blocks adoption and is named in status.why. Can only be set at creation, and removed later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub adopt: Option<Adopt>,
+    pub adopt: Option<AdoptionSpec>,
     /// Re-cloning of instances whose data is unusable.
     #[serde(default)]
-    pub rebuild: Rebuild,
+    pub rebuild: RebuildSpec,
     /// Read policy while a restarted or promoted primary waits for enough replicas to receive its transactions. Available: allow reads after 30 seconds (condition Available is False, reason ReadsOnly); rows read may be lost if the primary fails. Strict: keep waiting. Writes always wait.
     #[serde(default)]
-    pub reads: Reads,
+    pub reads: ReadPolicy,
     /// Primary failure detection.
     #[serde(default)]
-    pub failover: Failover,
+    pub failover: FailoverSpec,
     /// Allows game days to inject faults. The operator and namespace must also allow them (docs/game-days.md).
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub game_days: Option<GameDays>,
+    pub game_days: Option<GameDayLimits>,
     /// Shuts down all instances cleanly and keeps their data.
     #[serde(default)]
     pub offline: bool,
@@ -132,7 +132,7 @@ const fn default_replicas() -> i32 {
 /// The volume of each instance.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Storage {
+pub struct StorageSpec {
     /// Volume size, such as 20Gi. Expansion requires StorageClass support and skips unused PVCs. Larger PVCs do not shrink and are reported in the condition Reconciled.
     pub size: Quantity,
     /// StorageClass, which must honor fsync. Immutable. If unset, each new PVC uses the current default class.
@@ -143,7 +143,7 @@ pub struct Storage {
 /// CPU and memory of a container.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Resources {
+pub struct ContainerResources {
     /// Resource requests, such as memory: 2Gi.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub requests: BTreeMap<String, Quantity>,
@@ -182,18 +182,18 @@ pub enum ServiceType {
 /// The durability guarantee of a commit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Durability {
+pub struct DurabilitySpec {
     /// When a replica acknowledges a transaction. Received: commits survive any process crash or the loss of one node. Fsynced: they also survive power loss on all nodes combined with loss of the primary's disk, but writes are several times slower. Changes need no restart.
     #[serde(default)]
-    pub acknowledge: Acknowledge,
+    pub acknowledge: DurabilityLevel,
     /// Policy when too few replicas can acknowledge. Block: commits wait. Continue: after 10 seconds, waiting commits proceed without a replica copy and can be lost with the primary. Until enough replicas return, automatic failover is off and the condition Durable is False (Unprotected).
     #[serde(default)]
-    pub when_short: WhenShort,
+    pub when_short: InsufficientReplicasPolicy,
 }
 
 /// What a replica must have done before it acknowledges.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum Acknowledge {
+pub enum DurabilityLevel {
     /// Received the transaction.
     #[default]
     Received,
@@ -203,7 +203,7 @@ pub enum Acknowledge {
 
 /// What to do when too few replicas can acknowledge.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum WhenShort {
+pub enum InsufficientReplicasPolicy {
     /// Commits wait.
     #[default]
     Block,
@@ -214,29 +214,29 @@ pub enum WhenShort {
 /// PVC retention and deletion protection.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Deletion {
+pub struct DeletionSpec {
     /// Whether PVCs are deleted with this resource. Retained PVCs can be reused with spec.adopt.
     #[serde(default)]
-    pub policy: Policy,
+    pub policy: DeletionPolicy,
     /// Makes the API server reject deletion of this resource and its used or retained PVCs. Deleting the namespace still removes Pods, Secrets and Services; to prevent that, label it mysql.katazuke.dev/protected=true (docs/deletion.md).
     #[serde(default)]
     pub protection: bool,
     /// Policy for a removed instance's PVC. Retain: list it in status.retainedVolumes and reuse it on scale-up if possible. Delete: delete it, including saved rolled-back transactions, if the primary is confirmed to have all its transactions; otherwise retain it. Previously retained PVCs are unaffected.
     #[serde(default)]
-    pub on_scale_down: OnScaleDown,
+    pub on_scale_down: ScaleDownPolicy,
 }
 
 /// The deleted cluster whose PVCs are reused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Adopt {
+pub struct AdoptionSpec {
     /// UID of the deleted cluster, from the PVC label mysql.katazuke.dev/cluster-uid.
     pub cluster_uid: String,
 }
 
 /// What happens to the volumes of a deleted cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum Policy {
+pub enum DeletionPolicy {
     /// The PVCs are retained.
     #[default]
     Retain,
@@ -246,7 +246,7 @@ pub enum Policy {
 
 /// What happens to the volume of a removed instance.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum OnScaleDown {
+pub enum ScaleDownPolicy {
     /// The PVC is retained.
     #[default]
     Retain,
@@ -257,7 +257,7 @@ pub enum OnScaleDown {
 /// Re-cloning policy and retention periods.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Rebuild {
+pub struct RebuildSpec {
     /// Auto: re-clone an instance when no acknowledged write can be lost. Manual: wait for approval. Binary log truncation is automatic under both, because it saves the rolled-back transactions and keeps all other data.
     #[serde(default)]
     pub policy: RebuildPolicy,
@@ -269,13 +269,14 @@ pub struct Rebuild {
     pub keep_archive_for: String,
 }
 
-impl Rebuild {
+impl RebuildSpec {
     /// Returns the retention of a replaced PVC, or `None` (forever) if either period is zero or
     /// invalid. It is at least `keep_archive_for`, because the PVC may hold the only copy of
     /// rolled-back transactions.
-    pub fn old_volume_kept_for_seconds(&self) -> Option<u64> {
+    pub fn replaced_pvc_retention_seconds(&self) -> Option<u64> {
         let periods = [&self.keep_old_volume_for, &self.keep_archive_for];
-        let [volume, archive] = periods.map(|text| period_seconds(text).filter(|it| *it > 0));
+        let [volume, archive] =
+            periods.map(|text| parse_duration_seconds(text).filter(|it| *it > 0));
         Some(volume?.max(archive?))
     }
 }
@@ -288,7 +289,7 @@ fn default_keep_archive_for() -> String {
     "30d".to_owned()
 }
 
-impl Default for Rebuild {
+impl Default for RebuildSpec {
     fn default() -> Self {
         Self {
             policy: RebuildPolicy::Auto,
@@ -310,7 +311,7 @@ pub enum RebuildPolicy {
 
 /// The read policy of a primary that is waiting for semi-sync replicas.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum Reads {
+pub enum ReadPolicy {
     /// Allow reads after 30 seconds.
     #[default]
     Available,
@@ -321,7 +322,7 @@ pub enum Reads {
 /// Primary failure detection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Failover {
+pub struct FailoverSpec {
     /// Seconds without replication traffic before the primary is suspected to have failed: 1 to 300. An observed mysqld exit skips this timeout.
     #[serde(default = "default_silence_seconds")]
     pub silence_seconds: i32,
@@ -331,7 +332,7 @@ const fn default_silence_seconds() -> i32 {
     5
 }
 
-impl Default for Failover {
+impl Default for FailoverSpec {
     fn default() -> Self {
         Self {
             silence_seconds: default_silence_seconds(),
@@ -342,7 +343,7 @@ impl Default for Failover {
 /// Limits on fault injection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct GameDays {
+pub struct GameDayLimits {
     /// Maximum blast radius. 1: one replica. 2: also the primary. 3: several instances, or the operator if its configuration allows.
     pub blast_class_max: i32,
 }

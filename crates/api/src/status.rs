@@ -44,10 +44,10 @@ pub struct MySQLClusterStatus {
     pub instances: Vec<InstanceStatus>,
     /// Last planned change of primary.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub last_switchover: Option<Change>,
+    pub last_switchover: Option<PrimaryChangeStatus>,
     /// Last unplanned change of primary.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub last_failover: Option<Change>,
+    pub last_failover: Option<PrimaryChangeStatus>,
     /// Unused PVCs that are retained.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
@@ -76,7 +76,7 @@ pub struct InstanceStatus {
     pub errant_gtids: Option<String>,
     /// Rolled-back transactions saved on the volume, as last reported.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub archives: Option<Archives>,
+    pub archives: Option<RollbackArchiveSummary>,
     /// Any problem and the action required.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
@@ -85,7 +85,7 @@ pub struct InstanceStatus {
 /// The rolled-back transactions saved on an instance's volume.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Archives {
+pub struct RollbackArchiveSummary {
     /// Number of archives.
     pub count: u32,
     /// Total size.
@@ -93,13 +93,13 @@ pub struct Archives {
     /// Up to five archives, newest first. List all with kubectl katazuke rolled-back list.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
-    pub newest: Vec<Archive>,
+    pub newest: Vec<RollbackArchiveStatus>,
 }
 
 /// A saved set of rolled-back transactions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Archive {
+pub struct RollbackArchiveStatus {
     /// Directory name on the volume.
     pub name: String,
     /// Creation time by the instance's clock, if known.
@@ -125,7 +125,7 @@ pub enum Role {
 /// A completed failover or switchover.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Change {
+pub struct PrimaryChangeStatus {
     /// When the new primary became writable.
     pub at: Time,
     /// Old primary.
@@ -156,6 +156,6 @@ pub struct RetainedVolume {
 }
 
 /// Whether this condition type is False in normal operation.
-pub fn is_wanted_false(kind: &str) -> bool {
+pub fn has_negative_polarity(kind: &str) -> bool {
     matches!(kind, "FieldConflict" | "Paused" | "ReconcileUnstable")
 }

@@ -7,7 +7,7 @@ mod table;
 
 use api::MySQLCluster;
 use serde_json::Value;
-use table::{Case, complaints, without_nulls};
+use table::{Case, validation_errors, without_nulls};
 
 fn cases() -> Vec<Case> {
     table::cases("specs")
@@ -18,24 +18,24 @@ fn schema() -> Value {
 }
 
 #[test]
-fn a_good_spec_is_accepted_and_a_bad_one_is_told_what_to_write() {
-    table::all_as_expected(&schema(), &cases());
+fn validation_matches_case_headers() {
+    table::assert_cases(&schema(), &cases());
 }
 
 #[test]
-fn every_rule_refuses_something_in_the_table() {
-    let mut unseen = table::never_said(&schema(), &cases());
+fn every_rule_has_a_rejected_case() {
+    let mut uncovered = table::uncovered_messages(&schema(), &cases());
     // Skip the rules generated for each managed setting.
-    unseen.retain(|message| !message.starts_with("remove "));
-    assert_eq!(unseen, Vec::<String>::new());
+    uncovered.retain(|message| !message.starts_with("remove "));
+    assert_eq!(uncovered, Vec::<String>::new());
 }
 
 #[test]
-fn the_rules_and_the_function_agree_on_what_is_forced() {
+fn cel_and_rust_agree_on_managed_settings() {
     let schema = schema();
     let mut forced = 0;
     for case in cases() {
-        let refused = complaints(&schema, &case)
+        let refused = validation_errors(&schema, &case)
             .iter()
             .any(|text| text.contains(": remove "));
         let config = case.documents.last().unwrap()["spec"]["config"]
@@ -44,7 +44,7 @@ fn the_rules_and_the_function_agree_on_what_is_forced() {
         let found = config
             .iter()
             .flat_map(|map| map.keys())
-            .any(|key| api::forced(key).is_some());
+            .any(|key| api::managed_setting(key).is_some());
         assert_eq!(
             refused,
             found && !case.file.starts_with("key-with-"),
@@ -58,7 +58,7 @@ fn the_rules_and_the_function_agree_on_what_is_forced() {
 
 /// Includes invalid specs, which an older version may have admitted.
 #[test]
-fn every_spec_in_the_table_can_be_read() {
+fn every_case_deserializes() {
     for case in cases() {
         for document in case.documents.iter().map(without_nulls) {
             serde_json::from_value::<MySQLCluster>(document).expect(&case.file);
@@ -67,12 +67,12 @@ fn every_spec_in_the_table_can_be_read() {
 }
 
 #[test]
-fn the_defaults_of_the_schema_are_those_of_the_types() {
-    let least = cases()
+fn schema_defaults_match_serde_defaults() {
+    let minimal = cases()
         .into_iter()
         .find(|case| case.file == "least.yaml")
         .unwrap();
-    let read: MySQLCluster = serde_json::from_value(least.documents[0].clone()).unwrap();
+    let read: MySQLCluster = serde_json::from_value(minimal.documents[0].clone()).unwrap();
     let written = serde_json::to_value(&read.spec).unwrap();
     let properties = schema()["properties"]["spec"]["properties"].clone();
     for (name, property) in properties.as_object().unwrap() {

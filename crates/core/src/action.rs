@@ -3,34 +3,34 @@
 
 use gtid::{GtidSet, Uuid};
 
-use crate::disposal::Deletable;
 use crate::observed::Role;
 use crate::record::{Ordinal, Record};
+use crate::storage::retention::Deletable;
 
 /// One side effect.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Action {
     /// Replace the HA record by compare-and-swap (R1).
-    Record(Box<Record>),
+    WriteRecord(Box<Record>),
     /// Send a command to an agent. It carries the HA record's version (R2).
-    Order {
+    SendCommand {
         /// The target instance.
         to: Ordinal,
         /// The expected server UUID; `None` if the instance has no data yet.
         uuid: Option<Uuid>,
         /// The command to run.
-        directive: Directive,
+        command: AgentCommand,
     },
     /// Set or remove the role label of a Pod.
-    Role {
+    SetRoleLabel {
         /// The instance to label.
-        of: Ordinal,
+        ordinal: Ordinal,
         /// `None` removes it.
         role: Option<Role>,
     },
     /// Route the primary Service to the labeled Pod with a fallback EndpointSlice, because the
     /// EndpointSlice controller is late.
-    LeadWriters {
+    SetFallbackEndpoint {
         /// The primary; `None` removes the fallback.
         to: Option<Ordinal>,
     },
@@ -48,10 +48,10 @@ pub enum Action {
         /// The expected Pod UID.
         uid: String,
         /// Reason, for the event.
-        why: String,
+        reason: String,
     },
     /// Annotate a PVC as retained, with its GTIDs, the time and the reason.
-    KeepVolume {
+    RetainPvc {
         /// The instance that used the PVC.
         ordinal: Ordinal,
         /// The volume generation.
@@ -61,10 +61,10 @@ pub enum Action {
         /// The GTIDs on the volume, if known.
         gtids: Option<GtidSet>,
         /// The reason for retaining the PVC.
-        why: String,
+        reason: String,
     },
     /// Remove the retention annotations from a PVC that is in use again.
-    UseVolume {
+    ReusePvc {
         /// The instance that uses the PVC.
         ordinal: Ordinal,
         /// The volume generation.
@@ -73,14 +73,14 @@ pub enum Action {
         uid: String,
     },
     /// Delete a PVC, with UID and `resourceVersion` preconditions.
-    DeleteVolume(Deletable),
+    DeletePvc(Deletable),
 }
 
 /// A command for an agent. Its wire form is `wire::Command`.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Directive {
+pub enum AgentCommand {
     /// Initialize a data directory on an empty volume.
-    Initialise,
+    Initialize,
     /// Clone a donor onto an empty volume.
     Clone {
         /// The instance to clone from.
@@ -186,35 +186,35 @@ pub enum Directive {
     },
 }
 
-impl Directive {
+impl AgentCommand {
     /// The stable name used in logs, events, metrics and rejections.
     pub fn name(&self) -> &'static str {
         match self {
-            Directive::Initialise => "Initialise",
-            Directive::Clone { .. } => "Clone",
-            Directive::Boot => "Boot",
-            Directive::Resume => "Resume",
-            Directive::RenewUuid => "RenewUuid",
-            Directive::Follow { .. } => "Follow",
-            Directive::Admit { .. } => "Admit",
-            Directive::Fence => "Fence",
-            Directive::FenceSelf => "FenceSelf",
-            Directive::CatchUp => "CatchUp",
-            Directive::Promote { .. } => "Promote",
-            Directive::SemiSync { .. } => "SemiSync",
-            Directive::Open { .. } => "Open",
-            Directive::ServeReads => "ServeReads",
-            Directive::OpenReads => "OpenReads",
-            Directive::CloseReads => "CloseReads",
-            Directive::Freeze { .. } => "Freeze",
-            Directive::Stop => "Stop",
-            Directive::Trim { .. } => "Trim",
-            Directive::Discard { .. } => "Discard",
-            Directive::DiscardRelayLogs { .. } => "DiscardRelayLogs",
-            Directive::DropArchive { .. } => "DropArchive",
-            Directive::EnsureApp => "EnsureApp",
-            Directive::Enforce => "Enforce",
-            Directive::PutBack { .. } => "PutBack",
+            AgentCommand::Initialize => "Initialise",
+            AgentCommand::Clone { .. } => "Clone",
+            AgentCommand::Boot => "Boot",
+            AgentCommand::Resume => "Resume",
+            AgentCommand::RenewUuid => "RenewUuid",
+            AgentCommand::Follow { .. } => "Follow",
+            AgentCommand::Admit { .. } => "Admit",
+            AgentCommand::Fence => "Fence",
+            AgentCommand::FenceSelf => "FenceSelf",
+            AgentCommand::CatchUp => "CatchUp",
+            AgentCommand::Promote { .. } => "Promote",
+            AgentCommand::SemiSync { .. } => "SemiSync",
+            AgentCommand::Open { .. } => "Open",
+            AgentCommand::ServeReads => "ServeReads",
+            AgentCommand::OpenReads => "OpenReads",
+            AgentCommand::CloseReads => "CloseReads",
+            AgentCommand::Freeze { .. } => "Freeze",
+            AgentCommand::Stop => "Stop",
+            AgentCommand::Trim { .. } => "Trim",
+            AgentCommand::Discard { .. } => "Discard",
+            AgentCommand::DiscardRelayLogs { .. } => "DiscardRelayLogs",
+            AgentCommand::DropArchive { .. } => "DropArchive",
+            AgentCommand::EnsureApp => "EnsureApp",
+            AgentCommand::Enforce => "Enforce",
+            AgentCommand::PutBack { .. } => "PutBack",
         }
     }
 }

@@ -3,23 +3,25 @@
 
 use gtid::GtidSet;
 
-use crate::by_hand;
-use crate::flush::{commits_hang, slow};
-use crate::last_use;
 use crate::message::Render;
-use crate::observed::{Access, Drift, Observed, PutOff, Role, WhenShort};
+use crate::observed::{
+    ClientAccess, DeferredChanges, Observed, ReplicaShortagePolicy, Role, SettingDrift,
+};
 use crate::plan::verified_role;
-use crate::primary::{PrimaryView, provable, view};
 use crate::reason::{
     ConditionDetail, ExternalChange, PrimaryFailure, PrimaryReason, StorageReason,
 };
 use crate::record::Ordinal;
-use crate::route;
-use crate::semisync::{heard, k_wanted, may_be_enough};
+use crate::replication::primary_health::{PrimaryState, check_failover_possible, classify_primary};
+use crate::replication::replica_state::{ReplicaState, classify_replica};
+use crate::replication::routing;
+use crate::replication::semisync::{desired_acks, may_have_enough_ackers, responsive_ackers};
+use crate::replication::unlogged_gtids;
+use crate::requests::manual_fence;
+use crate::situation::degraded_reasons::{lag_reason, replica_problem};
 use crate::situation::{Judgement, Situation};
-use crate::standing::{Standing, standing};
-use crate::steady::{lacks, lags};
-use crate::unsent;
+use crate::storage::fsync_latency::{fsync_stalls_commits, slow_volume_reason};
+use crate::storage::terminating_pvc;
 
 /// A Kubernetes condition, without times.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,7 +38,7 @@ pub struct Condition {
 
 impl Condition {
     /// The status as Kubernetes spells it.
-    pub fn status_word(&self) -> &'static str {
+    pub fn status_str(&self) -> &'static str {
         match self.status {
             Some(true) => "True",
             Some(false) => "False",
@@ -66,11 +68,11 @@ pub struct InstanceReport {
 /// All conditions, always the same kinds in the same order.
 pub fn conditions(observed: &Observed, judgement: &Judgement) -> Vec<Condition> {
     vec![
-        ready(observed, judgement),
-        available(observed, judgement),
-        healthy(judgement),
-        durable(observed),
-        failover_possible(observed),
+        ready_condition(observed, judgement),
+        available_condition(observed, judgement),
+        healthy_condition(judgement),
+        durable_condition(observed),
+        failover_possible_condition(observed),
     ]
 }
 
@@ -90,181 +92,192 @@ fn condition(
 
 /// Returns `Unknown` if the primary is unreachable or the HA record is stale, because the servers
 /// may still be serving.
-fn unknown(kind: &'static str, judgement: &Judgement) -> Option<Condition> {
+fn unknown_if_unobserved(kind: &'static str, judgement: &Judgement) -> Option<Condition> {
     let is_unknown = matches!(
         judgement.situation,
         Situation::PrimaryUnclear | Situation::StatusBehind
     );
-    is_unknown.then(|| nobody_knows(kind, judgement))
+    is_unknown.then(|| unknown_condition(kind, judgement))
 }
 
-fn nobody_knows(kind: &'static str, judgement: &Judgement) -> Condition {
+fn unknown_condition(kind: &'static str, judgement: &Judgement) -> Condition {
     Condition {
         kind,
         status: None,
-        reason: judgement.situation.word(),
+        reason: judgement.situation.as_str(),
         message: judgement.why.clone(),
     }
 }
 
 fn serves_writes(observed: &Observed) -> bool {
     observed.primary_server().is_some_and(|server| {
-        server.access == Access::Writes
+        server.access == ClientAccess::Writes
             && !server.stalled
-            && !server.drift.iter().any(Drift::closes)
-    }) && may_be_enough(observed, heard(observed).len())
-        && !commits_hang(observed)
+            && !server.drift.iter().any(SettingDrift::blocks_writes)
+    }) && may_have_enough_ackers(observed, responsive_ackers(observed).len())
+        && !fsync_stalls_commits(observed)
 }
 
 /// Whether a writable primary may be failing clients: its volume is nearly full, or the Service
 /// does not route to it.
-fn serves_perhaps(observed: &Observed) -> bool {
+fn is_availability_uncertain(observed: &Observed) -> bool {
     let primary = observed.record.primary_ordinal();
-    primary.is_some_and(|primary| observed.is_full(primary)) || route::is_astray_for_long(observed)
+    primary.is_some_and(|primary| observed.is_disk_full(primary))
+        || routing::is_misrouted_without_fallback(observed)
 }
 
 /// Whether the primary serves reads before k replicas hold all its data (section 9).
-fn lets_readers_through(observed: &Observed) -> bool {
+fn serves_reads_only(observed: &Observed) -> bool {
     observed
         .primary_server()
-        .is_some_and(|server| server.access == Access::Reads && server.replication.is_none())
+        .is_some_and(|server| server.access == ClientAccess::Reads && server.replication.is_none())
 }
 
 /// `Ready` follows kstatus: the spec has been applied. Losing a replica later affects only
 /// `Healthy`.
-fn ready(observed: &Observed, judgement: &Judgement) -> Condition {
-    if let Some(unknown) = unknown("Ready", judgement) {
+fn ready_condition(observed: &Observed, judgement: &Judgement) -> Condition {
+    if let Some(unknown) = unknown_if_unobserved("Ready", judgement) {
         return unknown;
     }
-    let recorded = ordinals(observed)
-        .filter(|ordinal| is_or_was_in(observed, *ordinal))
+    let recorded = desired_ordinals(observed)
+        .filter(|ordinal| has_joined(observed, *ordinal))
         .count();
-    let wanted = observed.spec.replicas as usize;
+    let desired = observed.spec.replicas as usize;
     let outdated = observed
         .instances
         .values()
         .any(|instance| instance.pod.present().is_some_and(|pod| pod.outdated));
-    let k = k_wanted(observed.spec.replicas);
-    if !serves_writes(observed) || serves_perhaps(observed) {
+    let k = desired_acks(observed.spec.replicas);
+    if !serves_writes(observed) || is_availability_uncertain(observed) {
         return condition("Ready", false, "NotServing", judgement.why.clone());
     }
-    if recorded < wanted || observed.record.k != k {
-        let why = format!(
+    if recorded < desired || observed.record.k != k {
+        let reason = format!(
             "{} {}",
             ConditionDetail::Joined(recorded).render(observed),
             judgement.why
         );
-        return condition("Ready", false, "InstancesJoining", why);
+        return condition("Ready", false, "InstancesJoining", reason);
     }
-    let is_put_off = observed.put_off != PutOff::default();
-    match outdated || is_put_off || restarts_last(observed) {
+    let is_deferred = observed.deferred != DeferredChanges::default();
+    match outdated || is_deferred || is_rollout_restart_pending(observed) {
         true => condition("Ready", false, ROLLING_OUT, judgement.why.clone()),
         false => condition(
             "Ready",
             true,
             "Serving",
-            ConditionDetail::Joined(wanted).render(observed),
+            ConditionDetail::Joined(desired).render(observed),
         ),
     }
 }
 
 /// Whether a rollout is still waiting for a restarted mysqld to respond.
-fn restarts_last(observed: &Observed) -> bool {
-    let is_away = |of| observed.server(of).is_none() && !by_hand::is_out(observed, of);
-    observed.is_rolling_out && ordinals(observed).any(is_away)
+fn is_rollout_restart_pending(observed: &Observed) -> bool {
+    let is_unavailable =
+        |ordinal| observed.server(ordinal).is_none() && !manual_fence::is_active(observed, ordinal);
+    observed.is_rolling_out && desired_ordinals(observed).any(is_unavailable)
 }
 
-fn ordinals(observed: &Observed) -> impl Iterator<Item = Ordinal> + use<> {
+fn desired_ordinals(observed: &Observed) -> impl Iterator<Item = Ordinal> + use<> {
     (0..observed.spec.replicas).map(Ordinal)
 }
 
 /// Whether the instance is a member, or was one until it became unreachable or was manually fenced.
-fn is_or_was_in(observed: &Observed, ordinal: Ordinal) -> bool {
+fn has_joined(observed: &Observed, ordinal: Ordinal) -> bool {
     let record = &observed.record;
     let recorded = record.acker(ordinal).is_some() || record.primary_ordinal() == Some(ordinal);
     let served = observed
         .instances
         .get(&ordinal)
-        .and_then(|instance| instance.claim.present())
-        .is_some_and(|claim| claim.served);
-    let is_away = observed.agent(ordinal).is_none() || by_hand::is_out(observed, ordinal);
-    recorded || (served && is_away)
+        .and_then(|instance| instance.pvc.present())
+        .is_some_and(|pvc| pvc.served);
+    let is_unavailable =
+        observed.agent(ordinal).is_none() || manual_fence::is_active(observed, ordinal);
+    recorded || (served && is_unavailable)
 }
 
-fn available(observed: &Observed, judgement: &Judgement) -> Condition {
-    if let Some(unknown) = unknown("Available", judgement) {
+fn available_condition(observed: &Observed, judgement: &Judgement) -> Condition {
+    if let Some(unknown) = unknown_if_unobserved("Available", judgement) {
         return unknown;
     }
     match serves_writes(observed) {
-        true if serves_perhaps(observed) => nobody_knows("Available", judgement),
+        true if is_availability_uncertain(observed) => unknown_condition("Available", judgement),
         true => condition(
             "Available",
             true,
             "PrimaryServes",
             ConditionDetail::Writable.render(observed),
         ),
-        false if lets_readers_through(observed) => {
+        false if serves_reads_only(observed) => {
             condition("Available", false, "ReadsOnly", judgement.why.clone())
         }
         false => condition(
             "Available",
             false,
-            judgement.situation.word(),
+            judgement.situation.as_str(),
             judgement.why.clone(),
         ),
     }
 }
 
-fn healthy(judgement: &Judgement) -> Condition {
+fn healthy_condition(judgement: &Judgement) -> Condition {
     let healthy = judgement.situation == Situation::Healthy;
     condition(
         "Healthy",
         healthy,
-        judgement.situation.word(),
+        judgement.situation.as_str(),
         judgement.why.clone(),
     )
 }
 
-fn durable(observed: &Observed) -> Condition {
-    let (k, wanted) = (observed.record.k, k_wanted(observed.spec.replicas));
+fn durable_condition(observed: &Observed) -> Condition {
+    let (k, desired) = (observed.record.k, desired_acks(observed.spec.replicas));
     // Durability depends only on the primary and the semi-sync replicas.
-    let counts = |of: Ordinal| {
-        observed.record.primary_ordinal() == Some(of) || observed.record.acker(of).is_some()
+    let counts = |ordinal: Ordinal| {
+        observed.record.primary_ordinal() == Some(ordinal)
+            || observed.record.acker(ordinal).is_some()
     };
-    if let Some((of, drift)) = observed
-        .drifts()
-        .find(|(of, drift)| counts(*of) && !drift.closes())
+    if let Some((ordinal, drift)) = observed
+        .drifted_settings()
+        .find(|(ordinal, drift)| counts(*ordinal) && !drift.blocks_writes())
     {
         return condition(
             "Durable",
             false,
             "DurabilityDegraded",
-            ExternalChange::Setting(of, drift.clone()).render(observed),
+            ExternalChange::Setting(ordinal, drift.clone()).render(observed),
         );
     }
-    if let Some(why) = observed
-        .lacks_rows(counts)
-        .or_else(|| observed.acknowledges_alone())
-        .or_else(|| unsent::sentence(observed))
+    if let Some(reason) = observed
+        .filtered_replica_reason(counts)
+        .or_else(|| observed.weakened_semi_sync_reason())
+        .or_else(|| unlogged_gtids::unlogged_gtids_reason(observed))
     {
-        return condition("Durable", false, "DurabilityDegraded", why.render(observed));
-    }
-    if let Some(why) = last_use::sentence(observed) {
-        return condition("Durable", false, "VolumeBeingDeleted", why);
-    }
-    match (k >= wanted, wanted) {
-        (false, _) if k == 0 && observed.spec.when_short == WhenShort::Continue => condition(
+        return condition(
             "Durable",
             false,
-            "Unprotected",
-            ConditionDetail::Unprotected.render(observed),
-        ),
+            "DurabilityDegraded",
+            reason.render(observed),
+        );
+    }
+    if let Some(reason) = terminating_pvc::terminating_pvc_reason(observed) {
+        return condition("Durable", false, "VolumeBeingDeleted", reason);
+    }
+    match (k >= desired, desired) {
+        (false, _) if k == 0 && observed.spec.when_short == ReplicaShortagePolicy::Continue => {
+            condition(
+                "Durable",
+                false,
+                "Unprotected",
+                ConditionDetail::Unprotected.render(observed),
+            )
+        }
         (false, _) => condition(
             "Durable",
             false,
             "TooFewAcknowledgements",
             ConditionDetail::TooFewCopies {
-                desired: wanted + 1,
+                desired: desired + 1,
             }
             .render(observed),
         ),
@@ -283,7 +296,7 @@ fn durable(observed: &Observed) -> Condition {
     }
 }
 
-fn failover_possible(observed: &Observed) -> Condition {
+fn failover_possible_condition(observed: &Observed) -> Condition {
     if observed.spec.replicas == 1 {
         return condition(
             "FailoverPossible",
@@ -292,7 +305,7 @@ fn failover_possible(observed: &Observed) -> Condition {
             ConditionDetail::NoReplica.render(observed),
         );
     }
-    match provable(observed) {
+    match check_failover_possible(observed) {
         Ok(()) => condition(
             "FailoverPossible",
             true,
@@ -309,29 +322,33 @@ fn failover_possible(observed: &Observed) -> Condition {
 }
 
 /// One report per instance, ordered by ordinal.
-pub fn instances(observed: &Observed) -> Vec<InstanceReport> {
+pub fn instance_reports(observed: &Observed) -> Vec<InstanceReport> {
     observed
         .instances
         .keys()
-        .map(|ordinal| report(observed, *ordinal))
+        .map(|ordinal| instance_report(observed, *ordinal))
         .collect()
 }
 
-fn report(observed: &Observed, ordinal: Ordinal) -> InstanceReport {
+fn instance_report(observed: &Observed, ordinal: Ordinal) -> InstanceReport {
     let role = verified_role(observed, ordinal);
-    let slow_volume = || slow(observed, ordinal).map(|reason| reason.render(observed));
+    let slow_volume =
+        || slow_volume_reason(observed, ordinal).map(|reason| reason.render(observed));
     if let Some(primary) = observed
         .record
         .primary
         .as_ref()
         .filter(|primary| primary.ordinal == ordinal)
     {
-        let (situation, message) = match (view(observed, primary), observed.is_full(ordinal)) {
-            (PrimaryView::Answers, true) => (
+        let (situation, message) = match (
+            classify_primary(observed, primary),
+            observed.is_disk_full(ordinal),
+        ) {
+            (PrimaryState::Responding, true) => (
                 "DiskFull",
                 StorageReason::PrimaryFull(ordinal).render(observed),
             ),
-            (seen, _) => primary_line(observed, &seen, role),
+            (primary_state, _) => primary_status(observed, &primary_state, role),
         };
         let message = match message.is_empty() {
             true => slow_volume().unwrap_or_default(),
@@ -345,109 +362,113 @@ fn report(observed: &Observed, ordinal: Ordinal) -> InstanceReport {
             message,
         };
     }
-    let standing = standing(observed, ordinal);
+    let state = classify_replica(observed, ordinal);
     InstanceReport {
         ordinal,
         role,
-        situation: word(&standing),
-        errant: errant(&standing),
-        message: lacks(observed, ordinal)
+        situation: replica_situation(&state),
+        errant: errant_gtids(&state),
+        message: replica_problem(observed, ordinal)
             .map(|reasons| reasons.render(observed))
-            .or_else(|| lags(observed, ordinal).map(|reason| reason.render(observed)))
+            .or_else(|| lag_reason(observed, ordinal).map(|reason| reason.render(observed)))
             .or_else(slow_volume)
             .unwrap_or_default(),
     }
 }
 
-fn errant(standing: &Standing) -> Option<GtidSet> {
-    match standing {
-        Standing::ErrantInRelayLogs(errant)
-        | Standing::ErrantUnproven { errant, .. }
-        | Standing::ToTrim { errant, .. }
-        | Standing::ToDiscard { errant, .. } => Some(errant.clone()),
+fn errant_gtids(state: &ReplicaState) -> Option<GtidSet> {
+    match state {
+        ReplicaState::ErrantInRelayLogs(errant)
+        | ReplicaState::ErrantUnproven { errant, .. }
+        | ReplicaState::NeedsTruncation { errant, .. }
+        | ReplicaState::NeedsReclone { errant, .. } => Some(errant.clone()),
         // The comparison with the primary has not finished.
-        Standing::NoPod
-        | Standing::PodTrouble(_)
-        | Standing::Unreachable(_)
-        | Standing::ApplierStopped(_)
-        | Standing::RelayLogsDamaged(_)
-        | Standing::LacksRows(_)
-        | Standing::Busy(_)
-        | Standing::VolumeUnreadable(_)
-        | Standing::ToBoot
-        | Standing::StartFails(_)
-        | Standing::ToStop
-        | Standing::Fenced(_)
-        | Standing::ToKill
-        | Standing::TakesWrites(_)
-        | Standing::ToDetach
-        | Standing::ToFollow
-        | Standing::Full(_) => None,
-        Standing::ToClone
-        | Standing::BeyondBinlogs(_)
-        | Standing::CatchingUp
-        | Standing::Admissible
-        | Standing::Reincarnated
-        | Standing::ToAdmit
-        | Standing::StillReached
-        | Standing::ToServe
-        | Standing::Acker => Some(GtidSet::default()),
+        ReplicaState::NoPod
+        | ReplicaState::PodTrouble(_)
+        | ReplicaState::Unreachable(_)
+        | ReplicaState::ApplierStopped(_)
+        | ReplicaState::RelayLogsDamaged(_)
+        | ReplicaState::LacksRows(_)
+        | ReplicaState::Busy(_)
+        | ReplicaState::VolumeUnreadable(_)
+        | ReplicaState::NeedsStart
+        | ReplicaState::StartFails(_)
+        | ReplicaState::NeedsStop
+        | ReplicaState::Fenced(_)
+        | ReplicaState::NeedsKill
+        | ReplicaState::TakesWrites(_)
+        | ReplicaState::NeedsDetach
+        | ReplicaState::NeedsAttach
+        | ReplicaState::DiskFull(_) => None,
+        ReplicaState::NeedsClone
+        | ReplicaState::BeyondBinlogs(_)
+        | ReplicaState::CatchingUp
+        | ReplicaState::Admissible
+        | ReplicaState::Reincarnated
+        | ReplicaState::NeedsAcksEnabled
+        | ReplicaState::Draining
+        | ReplicaState::NeedsReadsEnabled
+        | ReplicaState::Acker => Some(GtidSet::default()),
     }
 }
 
-fn primary_line(
+fn primary_status(
     observed: &Observed,
-    view: &PrimaryView,
+    state: &PrimaryState,
     role: Option<Role>,
 ) -> (&'static str, String) {
-    match view {
-        PrimaryView::Answers if role == Some(Role::Primary) => ("Primary", String::new()),
-        PrimaryView::Answers => (
+    match state {
+        PrimaryState::Responding if role == Some(Role::Primary) => ("Primary", String::new()),
+        PrimaryState::Responding => (
             "PrimaryClosed",
             ConditionDetail::PrimaryNotServing.render(observed),
         ),
-        PrimaryView::Starting => ("Starting", PrimaryReason::Starting.render(observed)),
-        PrimaryView::Down { .. } => ("Gated", ConditionDetail::PrimaryStopped.render(observed)),
-        PrimaryView::Stuck { .. } => ("Stuck", PrimaryFailure::Unresponsive.render(observed)),
-        PrimaryView::Silent { why, .. } => (
+        PrimaryState::Starting => ("Starting", PrimaryReason::Starting.render(observed)),
+        PrimaryState::Down { .. } => ("Gated", ConditionDetail::PrimaryStopped.render(observed)),
+        PrimaryState::Unresponsive { .. } => {
+            ("Stuck", PrimaryFailure::Unresponsive.render(observed))
+        }
+        PrimaryState::Unreachable { reason, .. } => (
             "Unreachable",
-            PrimaryFailure::Unreachable(why.clone()).render(observed),
+            PrimaryFailure::Unreachable(reason.clone()).render(observed),
         ),
-        PrimaryView::DataGone => (
+        PrimaryState::DataGone => (
             "DataGone",
             ConditionDetail::PrimaryDataLost.render(observed),
         ),
     }
 }
 
-fn word(standing: &Standing) -> &'static str {
-    match standing {
-        Standing::NoPod => "NoPod",
-        Standing::PodTrouble(_) => "PodTrouble",
-        Standing::Unreachable(_) => "Unreachable",
-        Standing::ApplierStopped(_) => "ApplierStopped",
-        Standing::RelayLogsDamaged(_) => "RelayLogsDamaged",
-        Standing::LacksRows(_) => "LacksRows",
-        Standing::Busy(_) => "Busy",
-        Standing::VolumeUnreadable(_) => "VolumeUnreadable",
-        Standing::ToClone => "Empty",
-        Standing::ToBoot => "Gated",
-        Standing::StartFails(_) => "StartFails",
-        Standing::ToStop => "Leaving",
-        Standing::Fenced(_) => "Fenced",
-        Standing::ToKill => "OldPrimaryAlive",
-        Standing::TakesWrites(_) => "TakesWrites",
-        Standing::ToDetach | Standing::ToFollow => "Detached",
-        Standing::BeyondBinlogs(_) => "BeyondBinlogs",
-        Standing::ErrantInRelayLogs(_) | Standing::ToTrim { .. } | Standing::ToDiscard { .. } => {
-            "Errant"
-        }
-        Standing::ErrantUnproven { .. } => "ErrantUnproven",
-        Standing::Full(_) => "DiskFull",
-        Standing::CatchingUp => "CatchingUp",
-        Standing::Admissible => "Replica",
-        Standing::Reincarnated => "Reincarnated",
-        Standing::ToAdmit | Standing::StillReached | Standing::ToServe => "Joining",
-        Standing::Acker => "Acker",
+fn replica_situation(state: &ReplicaState) -> &'static str {
+    match state {
+        ReplicaState::NoPod => "NoPod",
+        ReplicaState::PodTrouble(_) => "PodTrouble",
+        ReplicaState::Unreachable(_) => "Unreachable",
+        ReplicaState::ApplierStopped(_) => "ApplierStopped",
+        ReplicaState::RelayLogsDamaged(_) => "RelayLogsDamaged",
+        ReplicaState::LacksRows(_) => "LacksRows",
+        ReplicaState::Busy(_) => "Busy",
+        ReplicaState::VolumeUnreadable(_) => "VolumeUnreadable",
+        ReplicaState::NeedsClone => "Empty",
+        ReplicaState::NeedsStart => "Gated",
+        ReplicaState::StartFails(_) => "StartFails",
+        ReplicaState::NeedsStop => "Leaving",
+        ReplicaState::Fenced(_) => "Fenced",
+        ReplicaState::NeedsKill => "OldPrimaryAlive",
+        ReplicaState::TakesWrites(_) => "TakesWrites",
+        ReplicaState::NeedsDetach | ReplicaState::NeedsAttach => "Detached",
+        ReplicaState::BeyondBinlogs(_) => "BeyondBinlogs",
+        ReplicaState::ErrantInRelayLogs(_)
+        | ReplicaState::NeedsTruncation { .. }
+        | ReplicaState::NeedsReclone { .. } => "Errant",
+        ReplicaState::ErrantUnproven { .. } => "ErrantUnproven",
+        ReplicaState::DiskFull(_) => "DiskFull",
+        ReplicaState::CatchingUp => "CatchingUp",
+        ReplicaState::Admissible => "Replica",
+        ReplicaState::Reincarnated => "Reincarnated",
+        ReplicaState::NeedsAcksEnabled
+        | ReplicaState::Draining
+        | ReplicaState::NeedsReadsEnabled => "Joining",
+        ReplicaState::Acker => "Acker",
     }
 }

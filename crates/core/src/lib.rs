@@ -14,40 +14,23 @@
 //! docs/mysql-facts.md.
 
 pub mod action;
-mod adoption;
-pub mod alone;
-pub mod annotations;
-pub mod by_hand;
+pub mod autonomous;
 pub mod conditions;
-pub mod consent;
-mod disposal;
-pub mod election;
-pub mod flush;
-pub mod last_use;
-mod loss;
 mod message;
 pub mod notation;
 pub mod observed;
-mod older_copy;
 pub mod plan;
-pub mod primary;
 pub mod reason;
 pub mod record;
-mod renewal;
-pub mod request;
-pub mod room;
-pub mod route;
-pub mod semisync;
+pub mod replication;
+pub mod requests;
 pub mod situation;
-pub mod standing;
-mod steady;
-mod trim;
-mod unsent;
+pub mod storage;
 pub mod waits;
 
-pub use action::{Action, Directive};
-pub use disposal::{Deletable, kept_for_seconds};
+pub use action::{Action, AgentCommand};
 pub use observed::{Instance, Observed, Seen};
-pub use plan::{Plan, plan, waits_to_leave};
+pub use plan::{Plan, pending_scale_down_reason, plan};
 pub use record::{Member, Ordinal, Record};
 pub use situation::{Judgement, Situation, judge};
+pub use storage::retention::{Deletable, retention_seconds};

@@ -12,16 +12,16 @@
 //! A single hex digit abbreviates the UUID that repeats it. Omitted values default to a steady
 //! state: the Pod is running and the agent's report is at the record's version.
 
+mod cluster;
 mod disk;
-mod memory;
 mod parse;
-mod picture;
 mod print;
+mod print_agent;
+mod print_snapshot;
 mod server;
-mod told;
-mod wishes;
-mod words;
+mod stored_record;
+mod tokens;
 
-pub use parse::{ParseError, observed};
-pub use picture::picture;
-pub use print::{plan, set};
+pub use parse::{ParseError, parse_snapshot};
+pub use print::{format_gtids, format_plan};
+pub use print_snapshot::format_snapshot;

@@ -1,36 +1,39 @@
 //! The snapshot of a cluster that one pass decides on. Times are already converted to durations, so
 //! no clock is needed. A failed observation is [`Seen::Unknown`], not absent.
 
+mod desired;
 mod drift;
-mod left;
-mod memory;
+mod manual_changes;
+mod membership;
 mod names;
-mod needed;
 mod role;
 mod server;
-mod stuck;
-mod tampering;
-mod wanted;
+mod stored_record;
+mod unresponsive;
+mod unused_pvc;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use gtid::{GtidSet, Uuid};
 
-use crate::consent::Consent;
-use crate::flush::Flush;
 use crate::reason::PromotionBlocker;
 use crate::record::{Ordinal, Record};
-use crate::room::Room;
-use crate::route::Route;
+use crate::replication::routing::PrimaryEndpoints;
+use crate::requests::approval::Approval;
+use crate::storage::disk_space::DiskSpace;
+use crate::storage::fsync_latency::FsyncLatency;
 
-pub use drift::Drift;
-pub use left::{Keeping, KeptBecause, LeftVolume};
-pub use memory::Memory;
-pub use role::Role;
-pub use server::{Access, Position, Receiver, RelayLog, Replication, Server};
-pub use wanted::{
-    ByHand, Mode, OnScaleDown, PutOff, Reads, Rebuild, Request, Spec, Waits, WhenShort,
+pub use desired::{
+    DeferredChanges, ManualFences, OperatingMode, ReadPolicy, RebuildPolicy, ReplicaShortagePolicy,
+    ScaleDownPolicy, Spec, SwitchoverRequest, WaitDurations,
 };
+pub use drift::SettingDrift;
+pub use role::Role;
+pub use server::{
+    BinlogCoordinates, ClientAccess, ReceiverState, RelayLogDurability, Replication, Server,
+};
+pub use stored_record::StoredRecord;
+pub use unused_pvc::{RetentionMark, RetentionReason, UnusedPvc};
 
 /// The result of an observation. No destructive action may be based on `Unknown`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,16 +43,16 @@ pub enum Seen<T> {
     /// The object is confirmed not to exist.
     Absent,
     /// The object could not be observed.
-    Unknown(Silence),
+    Unknown(ObservationFailure),
 }
 
 /// How long and why an observation has been failing.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Silence {
+pub struct ObservationFailure {
     /// The time since the last response.
     pub milliseconds: u64,
     /// The error of the last attempt.
-    pub why: String,
+    pub reason: String,
 }
 
 impl<T> Seen<T> {
@@ -77,29 +80,29 @@ pub struct Observed {
     /// The validated spec, without deferred changes.
     pub spec: Spec,
     /// Spec changes that are deferred because of a terminating PVC.
-    pub put_off: PutOff,
+    pub deferred: DeferredChanges,
     /// `status.ha`, read live.
     pub record: Record,
     /// Every instance that is desired or exists.
     pub instances: BTreeMap<Ordinal, Instance>,
     /// Volumes that no instance uses.
-    pub left: Seen<Vec<LeftVolume>>,
+    pub unused_pvcs: Seen<Vec<UnusedPvc>>,
     /// The switchover requested by annotation.
-    pub request: Option<Request>,
+    pub request: Option<SwitchoverRequest>,
     /// The value of the switchover annotation, if it is invalid.
-    pub strange_request: Option<String>,
+    pub invalid_request: Option<String>,
     /// The status says that a changed spec is being rolled out.
     pub is_rolling_out: bool,
     /// The approval annotations.
-    pub consents: Vec<Consent>,
+    pub approvals: Vec<Approval>,
     /// The manually fenced instances.
-    pub by_hand: ByHand,
+    pub manual_fences: ManualFences,
     /// Unrecognized annotation keys, without the `mysql.katazuke.dev/` prefix.
     pub unknown_annotations: Vec<String>,
     /// The endpoints of the primary Service, if known.
-    pub writers_led_to: Option<Route>,
+    pub primary_endpoints: Option<PrimaryEndpoints>,
     /// How long each timed condition has held.
-    pub waits: Waits,
+    pub waits: WaitDurations,
 }
 
 /// One instance.
@@ -108,18 +111,18 @@ pub struct Instance {
     /// Its Pod.
     pub pod: Seen<Pod>,
     /// The PVC of the current volume generation.
-    pub claim: Seen<Claim>,
+    pub pvc: Seen<Pvc>,
     /// The state reported by the agent.
     pub agent: Seen<Agent>,
     /// The last command that the agent rejected at the current record version.
-    pub refusal: Option<Refusal>,
+    pub rejection: Option<RejectedCommand>,
 }
 
 /// A rejected command. It is kept only in memory, so a restarted operator retries it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Refusal {
+pub struct RejectedCommand {
     /// The command's name.
-    pub act: String,
+    pub command: String,
     /// The record version that the command carried.
     pub version: u64,
     /// The agent's error message.
@@ -134,21 +137,21 @@ pub struct Pod {
     /// The Pod is terminating.
     pub deleting: bool,
     /// All containers have terminated permanently, or the node is declared out of service.
-    pub ended: bool,
+    pub terminated: bool,
     /// The current role label.
     pub role: Option<Role>,
     /// The Pod was created from an outdated spec.
     pub outdated: bool,
     /// The kubelet's or scheduler's message about why the Pod is not running.
-    pub trouble: Option<String>,
+    pub problem: Option<String>,
     /// The reason for that message, such as `ImagePullBackOff` or `Unschedulable`.
-    pub trouble_reason: Option<String>,
+    pub problem_reason: Option<String>,
 }
 
 /// The state of a PersistentVolumeClaim.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
-pub struct Claim {
+pub struct Pvc {
     /// The PVC's UID.
     pub uid: String,
     /// The volume generation.
@@ -156,7 +159,7 @@ pub struct Claim {
     /// The instance has served clients from this volume before.
     pub served: bool,
     /// The PVC is annotated as retained after a scale-down or rebuild.
-    pub kept: bool,
+    pub retained: bool,
     /// The PVC has any retention mark, including one left by a deleted cluster.
     pub marked: bool,
     /// The PVC is terminating and disappears with the last Pod that uses it.
@@ -185,26 +188,26 @@ pub struct Agent {
     /// The error of the last background job.
     pub job_failure: Option<String>,
     /// How long this state has been unchanged.
-    pub settled_milliseconds: u64,
+    pub unchanged_milliseconds: u64,
     /// The time since mysqld last responded on the agent's persistent connection.
-    pub unanswered_milliseconds: u64,
+    pub unresponsive_milliseconds: u64,
     /// The time since the receiver last got data or a heartbeat; `None` without a source.
     pub source_silent_milliseconds: Option<u64>,
     /// The free space on the volume.
-    pub room: Room,
+    pub disk_space: DiskSpace,
     /// The volume's fsync latency; `None` means unmeasured, not fast.
-    pub flush: Option<Flush>,
+    pub fsync_latency: Option<FsyncLatency>,
     /// The rolled-back transactions saved on the volume.
-    pub archives: Vec<Archive>,
+    pub archives: Vec<RollbackArchive>,
     /// When and under which version the agent enabled writes without an operator (section 12).
-    pub resumed_alone: Option<String>,
+    pub resumed_autonomously: Option<String>,
     /// The agent's stored copy of the HA record.
-    pub memory: Memory,
+    pub stored_record: StoredRecord,
 }
 
 /// A directory of saved rolled-back transactions.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Archive {
+pub struct RollbackArchive {
     /// The directory name.
     pub name: String,
     /// The saved transactions.
@@ -221,18 +224,18 @@ pub enum Volume {
     /// No data.
     Empty,
     /// An incomplete initialization.
-    PartialInitialise,
+    PartialInitialize,
     /// An incomplete clone, or a rollback that must continue with a clone.
     PartialClone,
     /// A complete data directory.
-    Data(OnDisk),
+    Data(DataDirState),
     /// Unreadable, with the error.
     Unreadable(String),
 }
 
 /// The state of a data directory, read before mysqld starts.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OnDisk {
+pub struct DataDirState {
     /// The server UUID from `auto.cnf`.
     pub uuid: Option<Uuid>,
     /// The GTIDs in the binlogs.
@@ -240,14 +243,14 @@ pub struct OnDisk {
     /// The GTIDs in the relay logs.
     pub relay: GtidSet,
     /// The last two binlog files, oldest first.
-    pub tail: Vec<Tail>,
+    pub last_binlogs: Vec<BinlogSummary>,
     /// The marker of an unfinished rollback.
-    pub undo: Option<Undo>,
+    pub rollback: Option<RollbackMarker>,
 }
 
 /// The durable marker of a rollback in progress, written once it is proven safe or approved.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Undo {
+pub struct RollbackMarker {
     /// The server whose transactions are rolled back.
     pub uuid: Uuid,
     /// The epoch of the `deposed` entry that justified the rollback.
@@ -255,23 +258,23 @@ pub struct Undo {
     /// The GTIDs to retain.
     pub kept: GtidSet,
     /// The rollback method.
-    pub how: Undoing,
+    pub method: RollbackMethod,
     /// The reason why binlog truncation was abandoned; empty if it was not.
-    pub why: String,
+    pub reason: String,
 }
 
 /// How errant transactions are rolled back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Undoing {
+pub enum RollbackMethod {
     /// Truncate the binlog and keep the remaining data.
-    Trim,
+    Truncate,
     /// Delete all data and re-clone.
-    Discard,
+    Reclone,
 }
 
 /// One of the last binlog files.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Tail {
+pub struct BinlogSummary {
     /// Its GTIDs.
     pub gtids: GtidSet,
     /// The same GTIDs in file order, one interval each; empty if the agent does not report it.
@@ -290,7 +293,7 @@ pub struct Tail {
 )]
 pub enum Mysqld {
     /// Stopped at the start gate.
-    Gated {
+    Stopped {
         /// Consecutive starts in which mysqld exited before responding.
         failed_starts: u32,
         /// The last ERROR line in the mysqld log.
@@ -311,15 +314,15 @@ impl Agent {
     pub fn server(&self) -> Option<&Server> {
         match &self.mysqld {
             Mysqld::Running(server) => Some(server),
-            Mysqld::Gated { .. } | Mysqld::Starting => None,
+            Mysqld::Stopped { .. } | Mysqld::Starting => None,
         }
     }
 
     /// The data directory, only while mysqld is stopped and cannot change it.
-    pub fn gated_data(&self) -> Option<&OnDisk> {
+    pub fn stopped_data_dir(&self) -> Option<&DataDirState> {
         match (&self.mysqld, &self.volume) {
-            (Mysqld::Gated { .. }, Volume::Data(data)) => Some(data),
-            (Mysqld::Gated { .. } | Mysqld::Starting | Mysqld::Running(_), _) => None,
+            (Mysqld::Stopped { .. }, Volume::Data(data)) => Some(data),
+            (Mysqld::Stopped { .. } | Mysqld::Starting | Mysqld::Running(_), _) => None,
         }
     }
 
@@ -328,14 +331,15 @@ impl Agent {
         if let Some(server) = self.server() {
             return Some(server.received());
         }
-        self.gated_data().map(|data| data.binlog.union(&data.relay))
+        self.stopped_data_dir()
+            .map(|data| data.binlog.union(&data.relay))
     }
 
     /// The server UUID, from mysqld or the data directory.
     pub fn uuid(&self) -> Option<Uuid> {
         self.server()
             .map(|server| server.uuid)
-            .or_else(|| self.gated_data().and_then(|data| data.uuid))
+            .or_else(|| self.stopped_data_dir().and_then(|data| data.uuid))
     }
 
     /// Whether the volume is empty, unreadable or has another server's data. A starting mysqld is
@@ -343,34 +347,34 @@ impl Agent {
     pub(crate) fn lacks_data_of(&self, uuid: Uuid) -> bool {
         match self.mysqld {
             Mysqld::Starting => false,
-            Mysqld::Gated { .. } | Mysqld::Running(_) => self.uuid() != Some(uuid),
+            Mysqld::Stopped { .. } | Mysqld::Running(_) => self.uuid() != Some(uuid),
         }
     }
 
     /// The startup error, if mysqld has repeatedly failed to start.
     pub(crate) fn start_failure(&self) -> Option<PromotionBlocker> {
         match &self.mysqld {
-            Mysqld::Gated {
+            Mysqld::Stopped {
                 failed_starts,
                 message,
             } if *failed_starts >= FAILED_STARTS_MAX => {
                 Some(PromotionBlocker::StartFailed(message.clone()))
             }
-            Mysqld::Gated { .. } | Mysqld::Starting | Mysqld::Running(_) => None,
+            Mysqld::Stopped { .. } | Mysqld::Starting | Mysqld::Running(_) => None,
         }
     }
 
     /// A startup or applier error that prevents promotion until it is fixed.
-    pub(crate) fn hindrance(&self) -> Option<PromotionBlocker> {
+    pub(crate) fn promotion_blocker(&self) -> Option<PromotionBlocker> {
         self.start_failure()
-            .or_else(|| self.server().and_then(Server::hindrance))
+            .or_else(|| self.server().and_then(Server::blocking_applier_error))
     }
 
     /// The server UUID to put in commands. During a rollback, this is the marker's UUID until the
     /// server has a new one.
-    pub fn addressee(&self) -> Option<Uuid> {
-        let undone = || Some(self.gated_data()?.undo.as_ref()?.uuid);
-        self.uuid().or_else(undone)
+    pub fn command_uuid(&self) -> Option<Uuid> {
+        let rollback_uuid = || Some(self.stopped_data_dir()?.rollback.as_ref()?.uuid);
+        self.uuid().or_else(rollback_uuid)
     }
 }
 
@@ -383,9 +387,9 @@ impl Observed {
     }
 
     /// Whether the instance's agent reports a full volume.
-    pub fn is_full(&self, ordinal: Ordinal) -> bool {
+    pub fn is_disk_full(&self, ordinal: Ordinal) -> bool {
         self.agent(ordinal)
-            .is_some_and(|agent| agent.room == Room::Full)
+            .is_some_and(|agent| agent.disk_space == DiskSpace::Full)
     }
 
     /// The running server of an instance.

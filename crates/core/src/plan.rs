@@ -1,44 +1,45 @@
 //! Chooses one safe step per pass for each situation. An unobserved object is not treated as
 //! absent, and an election requires the `Fenced` proof.
 
-mod accept;
 mod adopt;
-mod archive;
 mod bootstrap;
+mod durability;
 mod failover;
+mod forced_promotion;
 mod join;
-mod leave;
-mod level;
 mod pods;
 mod primary;
 mod reconfigure;
 mod roles;
+mod rollback_retention;
+mod scale_down;
 mod settings;
 mod switchover;
 mod volumes;
 
-use crate::action::{Action, Directive};
-use crate::consent;
-use crate::last_use;
-use crate::observed::{Mode, Observed};
+use crate::action::{Action, AgentCommand};
+use crate::observed::{Observed, OperatingMode};
 use crate::record::{Ordinal, Record};
+use crate::requests::approval;
 use crate::situation::{Judgement, Situation};
+use crate::storage::terminating_pvc;
 
-pub(crate) use join::comes;
-pub(crate) use leave::first_that_leaves;
-pub use leave::waits_to_leave;
-pub(crate) use level::lacks as level_lacks;
-pub(crate) use pods::others_are_well;
+pub(crate) use durability::pending_level_reason as level_lacks;
+pub(crate) use join::is_acker_or_rejoining;
+pub(crate) use pods::other_replicas_healthy;
 pub(crate) use reconfigure::{
-    GONE_MILLISECONDS, is_worth_nothing, kept_because, waits_for as removal_waits_for,
+    REMOVAL_TIMEOUT_MILLISECONDS, is_unusable_for_failover, removal_blocker,
+    removal_wait_reason as removal_waits_for,
 };
-pub(crate) use roles::{first_wrong as wrongly_labelled, verified as verified_role};
-pub use switchover::wanted_because;
+pub(crate) use roles::{first_mislabeled as wrongly_labelled, verified_role};
+pub use scale_down::pending_scale_down_reason;
+pub(crate) use scale_down::surplus_instance_reason;
+pub use switchover::switchover_cause;
 pub(crate) use switchover::{
-    freezes_in_vain, hands_over_when_full, hindrance as switchover_hindrance, is_frozen,
-    waits_for as switchover_waits_for,
+    is_primary_frozen, needs_disk_full_switchover, primary_with_failed_freeze,
+    switchover_blocker as switchover_hindrance, switchover_wait_reason as switchover_waits_for,
 };
-pub(crate) use volumes::is_being_deleted;
+pub(crate) use volumes::pending_deletion_reason;
 
 /// What to do in this pass.
 #[derive(Debug, Clone, PartialEq)]
@@ -57,11 +58,13 @@ pub enum Plan {
 /// Returns the next safe step. Pod deletions that would destroy needed data on a terminating PVC
 /// are filtered out.
 pub fn plan(observed: &Observed, judgement: &Judgement) -> Plan {
-    let ends_use = |action: &Action| matches!(action, Action::DeletePod { ordinal, .. } if last_use::is_held(observed, *ordinal));
-    match next(observed, judgement) {
-        Plan::Do(actions) if actions.iter().all(ends_use) => Plan::Wait(judgement.why.clone()),
+    let deletes_protected_pod = |action: &Action| matches!(action, Action::DeletePod { ordinal, .. } if terminating_pvc::is_pod_protected(observed, *ordinal));
+    match plan_for_situation(observed, judgement) {
+        Plan::Do(actions) if actions.iter().all(deletes_protected_pod) => {
+            Plan::Wait(judgement.why.clone())
+        }
         Plan::Do(mut actions) => {
-            actions.retain(|action| !ends_use(action));
+            actions.retain(|action| !deletes_protected_pod(action));
             Plan::Do(actions)
         }
         plan @ (Plan::Settled | Plan::Wait(_) | Plan::NeedsHuman(_)) => plan,
@@ -69,11 +72,11 @@ pub fn plan(observed: &Observed, judgement: &Judgement) -> Plan {
 }
 
 /// Dispatches to the planner for the situation.
-fn next(observed: &Observed, judgement: &Judgement) -> Plan {
+fn plan_for_situation(observed: &Observed, judgement: &Judgement) -> Plan {
     let next = match judgement.situation {
         Situation::Deleting | Situation::Paused => return Plan::Wait(judgement.why.clone()),
-        Situation::StatusBehind => return behind(observed, judgement),
-        Situation::Offline => pods::offline(observed),
+        Situation::StatusBehind => return plan_stale_record(observed, judgement),
+        Situation::Offline => pods::plan_offline(observed),
         Situation::Bootstrapping => bootstrap::plan(observed),
         Situation::FailingOver => failover::plan(observed),
         Situation::SwitchingOver => switchover::plan(observed),
@@ -83,33 +86,35 @@ fn next(observed: &Observed, judgement: &Judgement) -> Plan {
         | Situation::Diverged
         | Situation::AckedDataMissing
         | Situation::AckedDataUncertain
-        | Situation::ApplierBroken => failover::blocked(observed, judgement.situation),
-        Situation::PrimaryUnclear => Steps::default(),
+        | Situation::ApplierBroken => failover::plan_blocked(observed, judgement.situation),
+        Situation::PrimaryUnclear => PlanBuilder::default(),
         Situation::Resuming => primary::resume(observed),
         Situation::Opening
         | Situation::DiskFull
         | Situation::WritesWaiting
         | Situation::Unprotected
         | Situation::Degraded
-        | Situation::Healthy => serving(observed),
+        | Situation::Healthy => plan_running_primary(observed),
     };
-    let mut steps = Steps::default();
+    let mut steps = PlanBuilder::default();
     // This must be recorded before any step that relies on the epoch's acknowledgements.
-    steps.record(primary::note_not_strict(observed));
+    steps.set_record(primary::record_not_strict(observed));
     steps.extend(next);
     if judgement.situation != Situation::Offline {
-        steps.extend(pods::revivals(observed));
+        steps.extend(pods::replace_unrecoverable(observed));
     }
     let mut actions = steps.finish();
     if judgement.situation != Situation::Offline {
-        actions.extend(pods::missing(observed));
+        actions.extend(pods::create_missing(observed));
     }
-    actions.extend(roles::changes(observed));
-    actions.extend(crate::route::lead(observed));
+    actions.extend(roles::label_changes(observed));
+    actions.extend(crate::replication::routing::plan_fallback_endpoint(
+        observed,
+    ));
     if actions.is_empty() && judgement.situation == Situation::Healthy {
-        let mut old = archive::expired(observed);
-        old.record(volumes::expired(observed));
-        actions.extend(old.finish());
+        let mut expired = rollback_retention::delete_expired(observed);
+        expired.set_record(volumes::schedule_expired_deletion(observed));
+        actions.extend(expired.finish());
     }
     match (actions.is_empty(), judgement.situation) {
         (false, _) => Plan::Do(actions),
@@ -144,102 +149,104 @@ fn next(observed: &Observed, judgement: &Judgement) -> Plan {
 
 /// With a stale HA record, only writes an approved reconstruction or creates Pods so that the
 /// agents can report (R4).
-fn behind(observed: &Observed, judgement: &Judgement) -> Plan {
-    if let Some(adopted) = consent::adopted(observed) {
-        return Plan::Do(vec![Action::Record(Box::new(adopted.record(observed)))]);
+fn plan_stale_record(observed: &Observed, judgement: &Judgement) -> Plan {
+    if let Some(adopted) = approval::approved_adoption(observed) {
+        return Plan::Do(vec![Action::WriteRecord(Box::new(
+            adopted.to_record(observed),
+        ))]);
     }
-    let to_be_heard = pods::to_be_heard(observed);
-    match to_be_heard.is_empty() || observed.spec.mode != Mode::Run {
-        false => Plan::Do(to_be_heard),
+    let pod_actions = pods::create_on_existing_volumes(observed);
+    match pod_actions.is_empty() || observed.spec.mode != OperatingMode::Run {
+        false => Plan::Do(pod_actions),
         true => Plan::NeedsHuman(judgement.why.clone()),
     }
 }
 
 /// Plans for a running primary: enables writes, attaches replicas and applies the spec. The first
 /// record change wins, and commands wait for it.
-fn serving(observed: &Observed) -> Steps {
-    let mut steps = Steps::default();
-    steps.record(
-        primary::lower_k(observed)
+fn plan_running_primary(observed: &Observed) -> PlanBuilder {
+    let mut steps = PlanBuilder::default();
+    steps.set_record(
+        primary::fall_back_to_async(observed)
             .or_else(|| reconfigure::finish(observed))
-            .or_else(|| adopt::proven(observed))
+            .or_else(|| adopt::mark_verified(observed))
             .or_else(|| switchover::begin(observed))
-            .or_else(|| leave::lower_k(observed))
+            .or_else(|| scale_down::lower_required_acks(observed))
             .or_else(|| reconfigure::begin(observed))
-            .or_else(|| level::change(observed))
-            .or_else(|| join::admit(observed))
-            .or_else(|| primary::raise_k(observed))
+            .or_else(|| durability::change_level(observed))
+            .or_else(|| join::admit_replica(observed))
+            .or_else(|| primary::raise_required_acks(observed))
             .or_else(|| primary::renew_epoch(observed))
-            .or_else(|| leave::take_over_marks(observed))
-            .or_else(|| volumes::give_up(observed))
-            .or_else(|| volumes::forget(observed))
-            .or_else(|| join::close_deposed(observed))
-            .or_else(|| join::given_up(observed))
-            .or_else(|| consent::done(observed)),
+            .or_else(|| scale_down::preserve_not_strict_marks(observed))
+            .or_else(|| volumes::schedule_deletion(observed))
+            .or_else(|| volumes::prune_pending_deletions(observed))
+            .or_else(|| join::clear_former_primaries(observed))
+            .or_else(|| join::record_approved_rebuild(observed))
+            .or_else(|| approval::record_completed_discard(observed)),
     );
-    steps.extend(leave::plan(observed));
-    steps.extend(leave::hold(observed));
+    steps.extend(scale_down::plan(observed));
+    steps.extend(scale_down::stop_fenced_instances(observed));
     steps.extend(volumes::plan(observed));
-    steps.extend(primary::serve(observed));
-    steps.extend(join::others(observed));
-    steps.extend(settings::put_back(observed));
-    steps.extend(pods::restarts(observed));
+    steps.extend(primary::maintain_primary(observed));
+    steps.extend(join::plan_replicas(observed));
+    steps.extend(settings::revert_drift(observed));
+    steps.extend(pods::rolling_restart(observed));
     steps
 }
 
 /// Collects the actions of one pass.
 #[derive(Debug, Default)]
-struct Steps {
+struct PlanBuilder {
     record: Option<Record>,
-    others: Vec<Action>,
+    actions: Vec<Action>,
 }
 
-impl Steps {
-    fn record(&mut self, record: Option<Record>) {
+impl PlanBuilder {
+    fn set_record(&mut self, record: Option<Record>) {
         if self.record.is_none() {
             self.record = record;
         }
     }
 
-    fn order(&mut self, observed: &Observed, to: Ordinal, directive: Directive) {
+    fn send(&mut self, observed: &Observed, to: Ordinal, command: AgentCommand) {
         let uuid = observed
             .agent(to)
-            .and_then(crate::observed::Agent::addressee);
-        self.others.push(Action::Order {
-            to,
-            uuid,
-            directive,
-        });
+            .and_then(crate::observed::Agent::command_uuid);
+        self.actions.push(Action::SendCommand { to, uuid, command });
     }
 
     /// A Pod is deleted once, for the first reason that is found.
     fn push(&mut self, action: Action) {
-        let twice = matches!(&action, Action::DeletePod { ordinal, .. } if self.deletes(*ordinal));
-        if !twice {
-            self.others.push(action);
+        let is_duplicate =
+            matches!(&action, Action::DeletePod { ordinal, .. } if self.deletes_pod(*ordinal));
+        if !is_duplicate {
+            self.actions.push(action);
         }
     }
 
-    fn deletes(&self, of: Ordinal) -> bool {
-        self.others
+    fn deletes_pod(&self, of: Ordinal) -> bool {
+        self.actions
             .iter()
             .any(|action| matches!(action, Action::DeletePod { ordinal, .. } if *ordinal == of))
     }
 
-    fn extend(&mut self, more: Steps) {
-        self.record(more.record);
-        for action in more.others {
+    fn extend(&mut self, other: PlanBuilder) {
+        self.set_record(other.record);
+        for action in other.actions {
             self.push(action);
         }
     }
 
     /// Drops the commands if the record changes, because they need a committed version (R2).
     fn finish(self) -> Vec<Action> {
-        let Steps { record, mut others } = self;
+        let PlanBuilder {
+            record,
+            mut actions,
+        } = self;
         if let Some(record) = record {
-            others.retain(|action| !matches!(action, Action::Order { .. }));
-            others.insert(0, Action::Record(Box::new(record)));
+            actions.retain(|action| !matches!(action, Action::SendCommand { .. }));
+            actions.insert(0, Action::WriteRecord(Box::new(record)));
         }
-        others
+        actions
     }
 }

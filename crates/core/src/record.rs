@@ -20,7 +20,7 @@ impl std::fmt::Display for Ordinal {
 
 /// The durability level: what a replica's acknowledgement guarantees (section 3).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Acknowledge {
+pub enum DurabilityLevel {
     /// The relay log was written. This holds until the incarnation changes.
     #[default]
     Received,
@@ -28,7 +28,7 @@ pub enum Acknowledge {
     Fsynced,
 }
 
-impl Acknowledge {
+impl DurabilityLevel {
     /// The value of `spec.durability.acknowledge`.
     pub fn name(self) -> &'static str {
         match self {
@@ -52,21 +52,23 @@ pub struct Member {
 
 impl Member {
     /// Whether the given incarnation still has everything that the recorded one acknowledged.
-    pub fn is_as_good_in(&self, incarnation: &str, acknowledge: Acknowledge) -> bool {
+    pub fn retains_acked_data(&self, incarnation: &str, acknowledge: DurabilityLevel) -> bool {
         match acknowledge {
-            Acknowledge::Received => self.incarnation == incarnation,
-            Acknowledge::Fsynced => losses(&self.incarnation) == losses(incarnation),
+            DurabilityLevel::Received => self.incarnation == incarnation,
+            DurabilityLevel::Fsynced => {
+                loss_counter(&self.incarnation) == loss_counter(incarnation)
+            }
         }
     }
 }
 
-fn losses(incarnation: &str) -> Option<&str> {
+fn loss_counter(incarnation: &str) -> Option<&str> {
     Some(incarnation.split_once('+')?.1)
 }
 
 /// The kind of a transition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Kind {
+pub enum TransitionType {
     /// An unplanned change of primary (section 6).
     Failover,
     /// A planned change of primary (section 7).
@@ -75,7 +77,7 @@ pub enum Kind {
     Reconfigure,
 }
 
-impl Kind {
+impl TransitionType {
     /// The value of the `transition` metric label.
     pub fn name(self) -> &'static str {
         match self {
@@ -88,7 +90,7 @@ impl Kind {
 
 /// The current step of a transition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Step {
+pub enum TransitionPhase {
     /// The members are being fenced and a candidate elected (fo-1 to fo-4).
     Fencing,
     /// The primary is being made read-only (so-2, so-3).
@@ -99,7 +101,7 @@ pub enum Step {
     Removing,
 }
 
-impl Step {
+impl TransitionPhase {
     /// The value of the `step` metric label.
     pub fn name(self) -> &'static str {
         match self {
@@ -117,9 +119,9 @@ pub struct Transition {
     /// The ID in commands, events and logs. A requested switchover uses the request's ID.
     pub id: String,
     /// The kind of change.
-    pub kind: Kind,
+    pub kind: TransitionType,
     /// The current step.
-    pub step: Step,
+    pub step: TransitionPhase,
     /// The version that started this step. Reports from older versions do not count.
     pub since: u64,
     /// The old primary.
@@ -132,7 +134,7 @@ pub struct Transition {
 
 /// A former primary that may have transactions its successor lacks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Deposed {
+pub struct FormerPrimary {
     /// The server UUID, which cannot be elected while this entry exists.
     pub uuid: Uuid,
     /// The epoch in which the server was primary.
@@ -159,7 +161,7 @@ pub struct Bootstrap {
 
 /// The volume generation of an instance that was rebuilt; 0 where none is listed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Generation {
+pub struct VolumeGeneration {
     /// The instance.
     pub ordinal: Ordinal,
     /// Number in `data-<cluster>-<ordinal>-<generation>`.
@@ -168,7 +170,7 @@ pub struct Generation {
 
 /// A PVC pending deletion, after a scale-down or at the end of its retention period.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GivenUp {
+pub struct PendingPvcDeletion {
     /// The instance that used the PVC.
     pub instance: Ordinal,
     /// The volume generation.
@@ -189,10 +191,10 @@ pub struct Record {
     /// Acknowledgements that a commit waits for.
     pub k: u32,
     /// The durability level that is guaranteed.
-    pub acknowledge: Acknowledge,
+    pub acknowledge: DurabilityLevel,
     /// The durability level sent to the servers. It is never weaker than `acknowledge`, which
     /// follows once every member reports it (R3).
-    pub enforce: Acknowledge,
+    pub enforce: DurabilityLevel,
     /// The semi-sync replicas (K). Only they may acknowledge.
     pub ackers: Vec<Member>,
     /// Contains every write acknowledged before the last change of primary.
@@ -200,13 +202,13 @@ pub struct Record {
     /// The topology change in progress.
     pub transition: Option<Transition>,
     /// Former primaries, until verified.
-    pub deposed: Vec<Deposed>,
+    pub deposed: Vec<FormerPrimary>,
     /// The initialization in progress.
     pub bootstrap: Option<Bootstrap>,
     /// The volume generations of rebuilt instances.
-    pub generations: Vec<Generation>,
+    pub generations: Vec<VolumeGeneration>,
     /// The PVCs pending deletion.
-    pub given_up: Vec<GivenUp>,
+    pub given_up: Vec<PendingPvcDeletion>,
     /// The latest completed or aborted switchover requests, oldest first. Reapplying one of these
     /// annotations has no effect.
     pub handled_requests: Vec<String>,
@@ -221,22 +223,25 @@ pub struct Record {
 }
 
 /// Extracts the request ID from an entry of `handled_requests`.
-pub fn id_of(handled: &str) -> &str {
+pub fn request_id(handled: &str) -> &str {
     handled.split(' ').next().unwrap_or_default()
 }
 
 impl Record {
     /// Whether the recorded primary is being promoted.
-    pub fn opens_primary(&self) -> bool {
-        matches!(self.step(), Some(Step::Promoting))
+    pub fn is_promoting(&self) -> bool {
+        matches!(self.step(), Some(TransitionPhase::Promoting))
     }
 
     /// Whether a failover or switchover is replacing the recorded primary.
-    pub fn leaves_primary(&self) -> bool {
-        matches!(self.step(), Some(Step::Fencing | Step::Demoting))
+    pub fn is_replacing_primary(&self) -> bool {
+        matches!(
+            self.step(),
+            Some(TransitionPhase::Fencing | TransitionPhase::Demoting)
+        )
     }
 
-    fn step(&self) -> Option<Step> {
+    fn step(&self) -> Option<TransitionPhase> {
         self.transition.as_ref().map(|transition| transition.step)
     }
 
@@ -252,9 +257,9 @@ impl Record {
 
     /// The handled requests with this one appended.
     #[must_use]
-    pub fn handled_with(&self, request: &str) -> Vec<String> {
+    pub fn handled_requests_with(&self, request: &str) -> Vec<String> {
         let mut handled = self.handled_requests.clone();
-        handled.retain(|other| id_of(other) != id_of(request));
+        handled.retain(|other| request_id(other) != request_id(request));
         handled.push(request.to_owned());
         handled.split_off(handled.len().saturating_sub(REQUESTS_MAX))
     }
@@ -265,7 +270,7 @@ impl Record {
     }
 
     /// Whether this member is being removed from K rather than replaced (R5).
-    pub fn leaves(&self, ordinal: Ordinal) -> bool {
+    pub fn is_removing(&self, ordinal: Ordinal) -> bool {
         self.transition.as_ref().is_some_and(|transition| {
             transition.out.contains(&ordinal) && transition.to != Some(ordinal)
         })
@@ -277,18 +282,18 @@ impl Record {
     }
 
     /// The latest `deposed` entry for a server UUID.
-    pub fn deposed(&self, uuid: Uuid) -> Option<&Deposed> {
+    pub fn former_primary(&self, uuid: Uuid) -> Option<&FormerPrimary> {
         self.deposed
             .iter()
-            .filter(|deposed| deposed.uuid == uuid)
-            .max_by_key(|deposed| deposed.epoch)
+            .filter(|former| former.uuid == uuid)
+            .max_by_key(|former| former.epoch)
     }
 
     /// The pending deletion of the PVC with this UID, if any.
-    pub fn given_up(&self, volume: &str) -> Option<&GivenUp> {
+    pub fn pending_deletion(&self, volume: &str) -> Option<&PendingPvcDeletion> {
         self.given_up
             .iter()
-            .find(|given_up| given_up.volume == volume)
+            .find(|pending_deletion| pending_deletion.volume == volume)
     }
 
     /// The volume generation of an instance.

@@ -1,32 +1,35 @@
 //! Classifies a cluster snapshot into a [`Situation`], checking in priority order. Pod readiness is
 //! not used as evidence.
 
-mod behind;
+pub(crate) mod degraded_reasons;
 mod serving;
+mod stale_record;
 
-use crate::adoption::takes_over;
-use crate::annotations;
-use crate::by_hand;
-use crate::consent::{to_accept, to_choose};
-use crate::election::{Election, elect};
-use crate::flush;
-use crate::last_use;
-use crate::loss::uncertain;
 use crate::message::Render;
-use crate::observed::{Mode, Mysqld, Observed, Seen};
-use crate::primary::{
-    PrimaryView, Suspicion, adopted_unproven, answered_without, not_heard_yet, provable, resumable,
-    suspicion, view,
-};
+use crate::observed::{Mysqld, Observed, OperatingMode, Seen};
 use crate::reason::{
     ContactFailure, DataLossReason, FailedStarts, FailoverReason, InstanceReason, LifecycleReason,
     PrimaryReason, Reason, SwitchoverReason,
 };
-use crate::record::{Member, Step, Transition};
-use crate::renewal::renewal;
-use crate::semisync::{Fenced, Unfenced, as_good_as_members, attached, others};
-use crate::standing::{Standing, standing, trouble_of};
-use crate::steady;
+use crate::record::{Member, Transition, TransitionPhase};
+use crate::replication::data_loss::acked_data_uncertain;
+use crate::replication::election::{Election, elect};
+use crate::replication::primary_health::{
+    FailureVerdict, PrimaryState, briefly_unreachable_candidate, check_failover_possible,
+    check_restart_in_place, classify_primary, detect_failure, unreplicated_commits_reason,
+    unverified_adoption_reason,
+};
+use crate::replication::replica_state::{ReplicaState, classify_replica, pod_problem};
+use crate::replication::semisync::{
+    Fenced, FencingShortfall, attached_ackers, electable_non_members, replica_ordinals,
+};
+use crate::replication::uuid_renewal::uuid_renewal_step;
+use crate::requests::adoption::is_adopting_volumes;
+use crate::requests::annotations;
+use crate::requests::approval::{suggest_accept_loss, suggest_choose};
+use crate::requests::manual_fence;
+use crate::storage::fsync_latency;
+use crate::storage::terminating_pvc;
 
 /// The phase of a cluster. The first that applies wins. The names appear in the status, events,
 /// metrics and docs.
@@ -109,15 +112,15 @@ impl Diagnosis {
 /// Classifies the cluster. The message also covers manual fences, slow volumes, terminating PVCs
 /// and rejected annotations.
 pub fn judge(observed: &Observed) -> Judgement {
-    let diagnosis = first(observed);
+    let diagnosis = first_matching_situation(observed);
     let situation = diagnosis.situation;
     let is_stopped = matches!(situation, Situation::Deleting | Situation::Offline);
     // A slow volume can explain a delay in any situation.
-    let slow = flush::sentences(observed).filter(|_| !is_stopped);
+    let slow = fsync_latency::slow_volume_reasons(observed).filter(|_| !is_stopped);
     let terminating =
-        last_use::terminating_reason(observed).filter(|_| situation != Situation::Deleting);
+        terminating_pvc::terminating_reason(observed).filter(|_| situation != Situation::Deleting);
     let diagnosis = diagnosis
-        .with(by_hand::sentences(observed, situation))
+        .with(manual_fence::fence_reasons(observed, situation))
         .with(slow)
         .with(terminating)
         .with(annotations::annotation_problems(observed, situation));
@@ -129,46 +132,48 @@ pub fn judge(observed: &Observed) -> Judgement {
 
 /// Whether `reason` is among the reasons for the cluster's situation.
 pub(crate) fn reports_reason(observed: &Observed, reason: &Reason) -> bool {
-    first(observed).reasons.contains(reason)
+    first_matching_situation(observed).reasons.contains(reason)
 }
 
 /// The order of the checks is the priority.
-fn first(observed: &Observed) -> Diagnosis {
+fn first_matching_situation(observed: &Observed) -> Diagnosis {
     let checks: [fn(&Observed) -> Option<Diagnosis>; 6] = [
-        mode_deleting,
-        behind::status_behind,
-        mode_held,
-        bootstrapping,
-        transition,
-        lost_primary,
+        judge_deleting,
+        stale_record::judge_stale_record,
+        judge_paused_or_offline,
+        judge_bootstrap,
+        judge_transition,
+        judge_primary_failure,
     ];
     checks
         .iter()
         .find_map(|check| check(observed))
-        .unwrap_or_else(|| serving::serving(observed))
+        .unwrap_or_else(|| serving::judge_running_primary(observed))
 }
 
-fn mode_deleting(observed: &Observed) -> Option<Diagnosis> {
-    (observed.spec.mode == Mode::Deleting)
+fn judge_deleting(observed: &Observed) -> Option<Diagnosis> {
+    (observed.spec.mode == OperatingMode::Deleting)
         .then(|| Diagnosis::new(Situation::Deleting, LifecycleReason::Deleting))
 }
 
-fn mode_held(observed: &Observed) -> Option<Diagnosis> {
+fn judge_paused_or_offline(observed: &Observed) -> Option<Diagnosis> {
     match observed.spec.mode {
-        Mode::Paused => {
+        OperatingMode::Paused => {
             // Also report the situation that would apply without the pause.
             let mut running = observed.clone();
-            running.spec.mode = Mode::Run;
-            let would_be = first(&running);
-            let summary = LifecycleReason::Paused(would_be.situation);
-            Some(Diagnosis::new(Situation::Paused, summary).with(would_be.reasons))
+            running.spec.mode = OperatingMode::Run;
+            let unpaused = first_matching_situation(&running);
+            let summary = LifecycleReason::Paused(unpaused.situation);
+            Some(Diagnosis::new(Situation::Paused, summary).with(unpaused.reasons))
         }
-        Mode::Offline => Some(Diagnosis::new(Situation::Offline, LifecycleReason::Offline)),
-        Mode::Run | Mode::Deleting => None,
+        OperatingMode::Offline => {
+            Some(Diagnosis::new(Situation::Offline, LifecycleReason::Offline))
+        }
+        OperatingMode::Run | OperatingMode::Deleting => None,
     }
 }
 
-fn bootstrapping(observed: &Observed) -> Option<Diagnosis> {
+fn judge_bootstrap(observed: &Observed) -> Option<Diagnosis> {
     if observed.record.primary.is_some() {
         return None;
     }
@@ -176,22 +181,24 @@ fn bootstrapping(observed: &Observed) -> Option<Diagnosis> {
     let diagnosis = match &observed.record.bootstrap {
         Some(bootstrap) => {
             Diagnosis::new(situation, LifecycleReason::Initializing(bootstrap.instance))
-                .with(steady::job_failure(observed, bootstrap.instance))
+                .with(degraded_reasons::job_failure(observed, bootstrap.instance))
         }
-        None if takes_over(observed) => Diagnosis::new(situation, behind::taking_over(observed)),
+        None if is_adopting_volumes(observed) => {
+            Diagnosis::new(situation, stale_record::adoption_wait_reason(observed))
+        }
         None => Diagnosis::new(situation, LifecycleReason::AwaitingEmptyVolumes),
     };
-    Some(diagnosis.with(troubles(observed)))
+    Some(diagnosis.with(pod_problems(observed)))
 }
 
 /// Returns the problems that keep instances from becoming semi-sync replicas until a user acts.
-fn hindrances(observed: &Observed) -> Vec<InstanceReason> {
-    let mut reasons = troubles(observed);
-    for ordinal in others(observed) {
-        let state = standing(observed, ordinal);
+fn join_blockers(observed: &Observed) -> Vec<InstanceReason> {
+    let mut reasons = pod_problems(observed);
+    for ordinal in replica_ordinals(observed) {
+        let state = classify_replica(observed, ordinal);
         if matches!(
             state,
-            Standing::ErrantUnproven { .. } | Standing::VolumeUnreadable(_)
+            ReplicaState::ErrantUnproven { .. } | ReplicaState::VolumeUnreadable(_)
         ) {
             reasons.push(InstanceReason::State(ordinal, state));
         }
@@ -200,35 +207,37 @@ fn hindrances(observed: &Observed) -> Vec<InstanceReason> {
 }
 
 /// Returns the failures that Kubernetes reports for Pods that are not running.
-fn troubles(observed: &Observed) -> Vec<InstanceReason> {
+fn pod_problems(observed: &Observed) -> Vec<InstanceReason> {
     observed
         .instances
         .iter()
         .filter_map(|(ordinal, instance)| {
-            let state = Standing::PodTrouble(trouble_of(instance.pod.present()?)?);
+            let state = ReplicaState::PodTrouble(pod_problem(instance.pod.present()?)?);
             Some(InstanceReason::State(*ordinal, state))
         })
         .collect()
 }
 
-fn transition(observed: &Observed) -> Option<Diagnosis> {
+fn judge_transition(observed: &Observed) -> Option<Diagnosis> {
     let transition = observed.record.transition.as_ref()?;
     match transition.step {
-        Step::Fencing => Some(fencing(observed, transition)),
-        Step::Demoting => Some(demoting(observed, transition)),
-        Step::Promoting => promoting(observed),
+        TransitionPhase::Fencing => Some(judge_fencing(observed, transition)),
+        TransitionPhase::Demoting => Some(judge_demoting(observed, transition)),
+        TransitionPhase::Promoting => judge_promoting(observed),
         // A membership change (R5) does not determine the situation.
-        Step::Removing => None,
+        TransitionPhase::Removing => None,
     }
 }
 
-fn fencing(observed: &Observed, transition: &Transition) -> Diagnosis {
-    if let Some(why) = answered_without(observed).or_else(|| adopted_unproven(observed)) {
-        return judge_blocked(observed, [why]);
+fn judge_fencing(observed: &Observed, transition: &Transition) -> Diagnosis {
+    if let Some(reason) =
+        unreplicated_commits_reason(observed).or_else(|| unverified_adoption_reason(observed))
+    {
+        return judge_blocked(observed, [reason]);
     }
     let fenced = match Fenced::proven_by(observed, transition.since) {
         Ok(fenced) => fenced,
-        Err(unfenced) => return unproven(observed, unfenced),
+        Err(shortfall) => return judge_missing_quorum(observed, shortfall),
     };
     match elect(observed, &fenced) {
         Election::Elected(candidate) => Diagnosis::new(
@@ -238,24 +247,24 @@ fn fencing(observed: &Observed, transition: &Transition) -> Diagnosis {
         Election::Applying(ordinal) => {
             Diagnosis::new(Situation::FailingOver, FailoverReason::Applying(ordinal))
         }
-        Election::Boot(ordinal) => Diagnosis::new(
+        Election::NeedsStart(ordinal) => Diagnosis::new(
             Situation::FailingOver,
             FailoverReason::StartingCandidate(ordinal),
         ),
         Election::Diverged(sets) => {
             Diagnosis::new(Situation::Diverged, DataLossReason::Diverged(sets))
-                .with(to_choose(observed))
+                .with(suggest_choose(observed))
         }
         Election::AckedDataMissing(missing) => Diagnosis::new(
             Situation::AckedDataMissing,
             DataLossReason::MissingAcknowledged(missing),
         )
-        .with(to_accept(observed)),
+        .with(suggest_accept_loss(observed)),
         Election::ApplierBroken(errors) => Diagnosis::new(
             Situation::ApplierBroken,
             FailoverReason::ApplierBroken(errors),
         ),
-        Election::Nobody => judge_blocked(observed, [FailoverReason::OnlyFormerPrimaries]),
+        Election::NoCandidate => judge_blocked(observed, [FailoverReason::OnlyFormerPrimaries]),
     }
 }
 
@@ -265,42 +274,42 @@ fn judge_blocked(
 ) -> Diagnosis {
     Diagnosis::new(Situation::Blocked, FailoverReason::Blocked)
         .with(causes)
-        .with(to_accept(observed))
+        .with(suggest_accept_loss(observed))
 }
 
 fn judge_uncertain_data(observed: &Observed) -> Option<Diagnosis> {
     let diagnosis = Diagnosis {
         situation: Situation::AckedDataUncertain,
-        reasons: uncertain(observed)?,
+        reasons: acked_data_uncertain(observed)?,
     };
-    Some(diagnosis.with(to_accept(observed)))
+    Some(diagnosis.with(suggest_accept_loss(observed)))
 }
 
-fn unproven(observed: &Observed, unfenced: Unfenced) -> Diagnosis {
+fn judge_missing_quorum(observed: &Observed, shortfall: FencingShortfall) -> Diagnosis {
     let progress = FailoverReason::FencingIncomplete {
-        required: unfenced.needed,
-        fenced: unfenced.fenced,
-        pending: unfenced.missing,
+        required: shortfall.needed,
+        fenced: shortfall.fenced,
+        pending: shortfall.missing,
     };
-    let asked = observed
+    let reachable = observed
         .record
         .ackers
         .iter()
         .filter(|m| observed.agent(m.ordinal).is_some())
         .count()
-        + as_good_as_members(observed).len();
+        + electable_non_members(observed).len();
     if let Some(diagnosis) = judge_uncertain_data(observed) {
         return diagnosis;
     }
-    let can_come =
-        unfenced.needed.is_some_and(|needed| asked >= needed) && provable(observed).is_ok();
-    match can_come {
+    let quorum_possible = shortfall.needed.is_some_and(|needed| reachable >= needed)
+        && check_failover_possible(observed).is_ok();
+    match quorum_possible {
         true => Diagnosis::new(Situation::FailingOver, FailoverReason::Fencing).with([progress]),
         false => judge_blocked(observed, [progress]),
     }
 }
 
-fn demoting(observed: &Observed, transition: &Transition) -> Diagnosis {
+fn judge_demoting(observed: &Observed, transition: &Transition) -> Diagnosis {
     let summary = SwitchoverReason::InProgress {
         id: transition.id.clone(),
         from: transition.from,
@@ -310,47 +319,53 @@ fn demoting(observed: &Observed, transition: &Transition) -> Diagnosis {
         .with(crate::plan::switchover_waits_for(observed))
 }
 
-fn promoting(observed: &Observed) -> Option<Diagnosis> {
+fn judge_promoting(observed: &Observed) -> Option<Diagnosis> {
     let primary = observed.record.primary.as_ref()?;
-    if renewal(observed).is_some() {
+    if uuid_renewal_step(observed).is_some() {
         return Some(Diagnosis::new(
             Situation::Promoting,
             FailoverReason::RenewingUuid,
         ));
     }
-    match view(observed, primary) {
-        PrimaryView::Answers | PrimaryView::Starting => {
-            let connected = attached(observed).len();
+    match classify_primary(observed, primary) {
+        PrimaryState::Responding | PrimaryState::Starting => {
+            let connected = attached_ackers(observed).len();
             let summary = FailoverReason::Promoting { connected };
-            Some(Diagnosis::new(Situation::Promoting, summary).with(hindrances(observed)))
+            Some(Diagnosis::new(Situation::Promoting, summary).with(join_blockers(observed)))
         }
         // The new primary has failed too, so normal failure detection applies.
-        PrimaryView::Down { .. }
-        | PrimaryView::Stuck { .. }
-        | PrimaryView::Silent { .. }
-        | PrimaryView::DataGone => None,
+        PrimaryState::Down { .. }
+        | PrimaryState::Unresponsive { .. }
+        | PrimaryState::Unreachable { .. }
+        | PrimaryState::DataGone => None,
     }
 }
 
-fn lost_primary(observed: &Observed) -> Option<Diagnosis> {
+fn judge_primary_failure(observed: &Observed) -> Option<Diagnosis> {
     let primary = observed.record.primary.as_ref()?;
-    let lost = match suspicion(observed, primary) {
-        Suspicion::None => return starting(observed, primary),
-        Suspicion::Unclear(why) => {
-            return Some(Diagnosis::new(Situation::PrimaryUnclear, why).with(troubles(observed)));
+    let lost = match detect_failure(observed, primary) {
+        FailureVerdict::None => return judge_starting(observed, primary),
+        FailureVerdict::Unconfirmed(reason) => {
+            return Some(
+                Diagnosis::new(Situation::PrimaryUnclear, reason).with(pod_problems(observed)),
+            );
         }
-        Suspicion::Lost(why) => why,
+        FailureVerdict::Confirmed(reason) => reason,
     };
-    if let Some(why) = nobody_answers(observed) {
-        return Some(Diagnosis::new(Situation::PrimaryUnclear, why).with(troubles(observed)));
+    if let Some(reason) = all_agents_unreachable(observed) {
+        return Some(
+            Diagnosis::new(Situation::PrimaryUnclear, reason).with(pod_problems(observed)),
+        );
     }
-    let clean = view(observed, primary) == PrimaryView::Down { clean: true };
-    let provable = provable(observed);
-    if let (false, Err(_), Some(ordinal)) = (clean, &provable, not_heard_yet(observed)) {
+    let clean = classify_primary(observed, primary) == PrimaryState::Down { clean: true };
+    let provable = check_failover_possible(observed);
+    if let (false, Err(_), Some(ordinal)) =
+        (clean, &provable, briefly_unreachable_candidate(observed))
+    {
         let waiting = PrimaryReason::AwaitingReplica(ordinal);
         return Some(Diagnosis::new(Situation::PrimaryUnclear, lost).with([waiting]));
     }
-    let resumable = resumable(observed, primary);
+    let resumable = check_restart_in_place(observed, primary);
     if provable.is_err()
         && resumable.is_err()
         && let Some(diagnosis) = judge_uncertain_data(observed)
@@ -360,7 +375,7 @@ fn lost_primary(observed: &Observed) -> Option<Diagnosis> {
     Some(match (clean, provable, resumable) {
         (true, _, Ok(())) => {
             Diagnosis::new(Situation::Resuming, PrimaryReason::ResumingAfterShutdown)
-                .with(start_trouble(observed, primary))
+                .with(failed_start_details(observed, primary))
         }
         (false, Ok(()), _) => {
             Diagnosis::new(Situation::FailingOver, lost).with([FailoverReason::Starting])
@@ -368,51 +383,51 @@ fn lost_primary(observed: &Observed) -> Option<Diagnosis> {
         (false, Err(blocker), Ok(())) => {
             Diagnosis::new(Situation::Resuming, PrimaryReason::ResumingWithoutFailover)
                 .with([blocker])
-                .with(start_trouble(observed, primary))
+                .with(failed_start_details(observed, primary))
         }
         (_, failover, Err(blocker)) => Diagnosis::new(Situation::Blocked, FailoverReason::Blocked)
             .with([lost])
             .with(failover.err())
             .with([PrimaryReason::CannotResume(blocker)])
-            .with(troubles(observed))
-            .with(to_accept(observed)),
+            .with(pod_problems(observed))
+            .with(suggest_accept_loss(observed)),
     })
 }
 
 /// Reports that no agent responds. They may all be starting, or the operator may be partitioned, so
 /// the primary's state is unknown.
-fn nobody_answers(observed: &Observed) -> Option<PrimaryReason> {
-    let mut silent = Vec::new();
+fn all_agents_unreachable(observed: &Observed) -> Option<PrimaryReason> {
+    let mut unreachable = Vec::new();
     for (ordinal, instance) in &observed.instances {
         match &instance.agent {
             Seen::Present(_) => return None,
-            Seen::Unknown(silence) => {
-                silent.push((*ordinal, ContactFailure::Error(silence.why.clone())));
+            Seen::Unknown(failure) => {
+                unreachable.push((*ordinal, ContactFailure::Error(failure.reason.clone())));
             }
-            Seen::Absent => silent.push((*ordinal, ContactFailure::NoPod)),
+            Seen::Absent => unreachable.push((*ordinal, ContactFailure::NoPod)),
         }
     }
-    Some(PrimaryReason::AllUnreachable(silent))
+    Some(PrimaryReason::AllUnreachable(unreachable))
 }
 
-fn starting(observed: &Observed, primary: &Member) -> Option<Diagnosis> {
-    (view(observed, primary) == PrimaryView::Starting)
+fn judge_starting(observed: &Observed, primary: &Member) -> Option<Diagnosis> {
+    (classify_primary(observed, primary) == PrimaryState::Starting)
         .then(|| Diagnosis::new(Situation::Resuming, PrimaryReason::Starting))
 }
 
 /// Returns the failed starts of the member's mysqld, if any.
-fn start_trouble(observed: &Observed, member: &Member) -> Option<InstanceReason> {
+fn failed_start_details(observed: &Observed, member: &Member) -> Option<InstanceReason> {
     match &observed.agent(member.ordinal)?.mysqld {
-        Mysqld::Gated {
+        Mysqld::Stopped {
             failed_starts,
             message,
         } if *failed_starts > 0 => {
-            let state = Standing::StartFails(FailedStarts {
+            let state = ReplicaState::StartFails(FailedStarts {
                 attempts: *failed_starts,
                 error: message.clone(),
             });
             Some(InstanceReason::State(member.ordinal, state))
         }
-        Mysqld::Gated { .. } | Mysqld::Starting | Mysqld::Running(_) => None,
+        Mysqld::Stopped { .. } | Mysqld::Starting | Mysqld::Running(_) => None,
     }
 }

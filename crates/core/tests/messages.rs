@@ -5,7 +5,8 @@
 
 use std::path::Path;
 
-use katazuke_core::{Observed, annotations, conditions, judge, notation, waits_to_leave};
+use katazuke_core::requests::annotations;
+use katazuke_core::{Observed, conditions, judge, notation, pending_scale_down_reason};
 
 const SUMMARY_CHARS_MAX: usize = 120;
 
@@ -24,7 +25,7 @@ fn scenarios() -> impl Iterator<Item = Observed> {
     std::fs::read_dir(directory).unwrap().map(|entry| {
         let text = std::fs::read_to_string(entry.unwrap().path()).unwrap();
         let (input, _) = text.split_once("\n---\n").unwrap();
-        notation::observed(input).unwrap()
+        notation::parse_snapshot(input).unwrap()
     })
 }
 
@@ -34,11 +35,11 @@ fn all_messages() -> Vec<String> {
         let judgement = judge(&observed);
         let cluster = conditions::conditions(&observed, &judgement);
         messages.extend(cluster.into_iter().map(|condition| condition.message));
-        let reports = conditions::instances(&observed);
+        let reports = conditions::instance_reports(&observed);
         messages.extend(reports.into_iter().map(|report| report.message));
-        let ignored = annotations::refused(&observed, judgement.situation);
-        messages.extend(ignored.into_iter().map(|annotation| annotation.why));
-        messages.extend(waits_to_leave(&observed, &judgement));
+        let ignored = annotations::rejected_annotations(&observed, judgement.situation);
+        messages.extend(ignored.into_iter().map(|annotation| annotation.reason));
+        messages.extend(pending_scale_down_reason(&observed, &judgement));
         messages.push(judgement.why);
     }
     messages.retain(|message| !message.is_empty());
@@ -103,8 +104,12 @@ fn commands_are_enclosed_in_backticks() {
 fn status_quotes_ignored_annotations_verbatim() {
     for observed in scenarios() {
         let judgement = judge(&observed);
-        for annotation in annotations::refused(&observed, judgement.situation) {
-            assert!(judgement.why.contains(&annotation.why), "{}", judgement.why);
+        for annotation in annotations::rejected_annotations(&observed, judgement.situation) {
+            assert!(
+                judgement.why.contains(&annotation.reason),
+                "{}",
+                judgement.why
+            );
         }
     }
 }

@@ -12,9 +12,9 @@ use std::path::{Path, PathBuf};
 
 use katazuke_core::{judge, notation, plan};
 
-const LINE: &str = "\n---\n";
+const SEPARATOR: &str = "\n---\n";
 
-fn files() -> Vec<PathBuf> {
+fn scenario_files() -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scenarios");
     let mut files: Vec<PathBuf> = std::fs::read_dir(&folder)
         .unwrap()
@@ -25,26 +25,27 @@ fn files() -> Vec<PathBuf> {
 }
 
 fn outcome(given: &str) -> String {
-    let observed = notation::observed(given).unwrap_or_else(|error| panic!("{error}\n{given}"));
+    let observed =
+        notation::parse_snapshot(given).unwrap_or_else(|error| panic!("{error}\n{given}"));
     let judgement = judge(&observed);
     let plan = plan(&observed, &judgement);
     format!(
         "{}: {}\n{}",
-        judgement.situation.word(),
+        judgement.situation.as_str(),
         judgement.why,
-        notation::plan("shop", &plan)
+        notation::format_plan("shop", &plan)
     )
 }
 
 #[test]
-fn every_scenario_is_judged_and_planned_as_its_file_says() {
-    let files = files();
+fn scenarios_match_expected_situation_and_plan() {
+    let files = scenario_files();
     assert!(
         files.len() >= 30,
         "only {} scenario files were found",
         files.len()
     );
-    let mut wrong = String::new();
+    let mut mismatches = String::new();
     for file in files {
         let text = std::fs::read_to_string(&file).unwrap();
         let name = file.file_name().unwrap().to_string_lossy().into_owned();
@@ -52,34 +53,34 @@ fn every_scenario_is_judged_and_planned_as_its_file_says() {
             text.starts_with("# "),
             "{name} must start with a comment that describes the scenario"
         );
-        let (given, expected) = text.split_once(LINE).unwrap_or((text.trim_end(), ""));
+        let (given, expected) = text.split_once(SEPARATOR).unwrap_or((text.trim_end(), ""));
         let found = outcome(given);
         if std::env::var_os("KATAZUKE_UPDATE_SCENARIOS").is_some() {
-            std::fs::write(&file, format!("{given}{LINE}{found}")).unwrap();
+            std::fs::write(&file, format!("{given}{SEPARATOR}{found}")).unwrap();
         } else if found != expected {
-            wrong = format!("{wrong}\n{name}: expected\n{expected}found\n{found}");
+            mismatches = format!("{mismatches}\n{name}: expected\n{expected}found\n{found}");
         }
     }
-    assert!(wrong.is_empty(), "{wrong}");
+    assert!(mismatches.is_empty(), "{mismatches}");
 }
 
 #[test]
-fn a_word_that_is_not_known_is_refused() {
+fn rejects_unknown_keyword() {
     let error =
-        notation::observed("spec: replicas=3\nshop-0: running=a exceuted=a:1-5").unwrap_err();
+        notation::parse_snapshot("spec: replicas=3\nshop-0: running=a exceuted=a:1-5").unwrap_err();
     assert_eq!(error.to_string(), "line 2: unknown keyword `exceuted`");
 }
 
 /// A printed snapshot must represent everything that the scenario specifies.
 #[test]
-fn every_scenario_that_is_printed_and_read_again_is_the_same() {
-    for file in files() {
+fn scenarios_round_trip_through_notation() {
+    for file in scenario_files() {
         let text = std::fs::read_to_string(&file).unwrap();
-        let (given, _) = text.split_once(LINE).unwrap();
-        let observed = notation::observed(given).unwrap();
-        let printed = notation::picture(&observed);
-        let again = notation::observed(&printed);
-        let again = again.unwrap_or_else(|error| panic!("{error}\n{printed}"));
-        assert_eq!(again, observed, "{}:\n{printed}", file.display());
+        let (given, _) = text.split_once(SEPARATOR).unwrap();
+        let observed = notation::parse_snapshot(given).unwrap();
+        let printed = notation::format_snapshot(&observed);
+        let reparsed = notation::parse_snapshot(&printed);
+        let reparsed = reparsed.unwrap_or_else(|error| panic!("{error}\n{printed}"));
+        assert_eq!(reparsed, observed, "{}:\n{printed}", file.display());
     }
 }

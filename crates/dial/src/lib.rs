@@ -27,7 +27,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 /// Covers the TCP, TLS and HTTP/2 handshakes. A Pod on a failed node does not respond at all.
-const CONNECT: Duration = Duration::from_secs(1);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Response size limit. Agent state is a few kilobytes unless a GTID set has many gaps.
 pub const BODY_BYTES_MAX: usize = 16 * 1024 * 1024;
 
@@ -36,12 +36,12 @@ pub const BODY_BYTES_MAX: usize = 16 * 1024 * 1024;
 pub enum DialError {
     /// A certificate, key or server name is invalid.
     #[error("failed to configure TLS: {0}")]
-    Prepare(String),
+    TlsConfig(String),
     /// The connection attempt timed out.
-    #[error("connection to {0} timed out after {n} ms", n = CONNECT.as_millis())]
+    #[error("connection to {0} timed out after {n} ms", n = CONNECT_TIMEOUT.as_millis())]
     Timeout(SocketAddr),
     /// The TCP or TLS handshake failed.
-    #[error("failed to connect to {address}: {n}", n = words(source))]
+    #[error("failed to connect to {address}: {n}", n = describe_connect_error(source))]
     Connect {
         /// The agent's address.
         address: SocketAddr,
@@ -61,12 +61,12 @@ pub enum DialError {
     },
     /// The body could not be read or does not match the wire format.
     #[error("invalid response from the agent: {0}")]
-    Answer(String),
+    InvalidResponse(String),
 }
 
 /// Rewords certificate validity errors. The rustls text includes the current time, which would
 /// change the cluster status on every pass, and suggests no action.
-fn words(error: &std::io::Error) -> String {
+fn describe_connect_error(error: &std::io::Error) -> String {
     let inner = error.get_ref().and_then(|inner| inner.downcast_ref());
     let Some(rustls::Error::InvalidCertificate(invalid)) = inner else {
         return error.to_string();
@@ -93,12 +93,12 @@ fn words(error: &std::io::Error) -> String {
 }
 
 /// A bidirectional byte stream to an agent.
-pub trait Carrier: AsyncRead + AsyncWrite + Send + Unpin {}
+pub trait Transport: AsyncRead + AsyncWrite + Send + Unpin {}
 
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Carrier for T {}
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Transport for T {}
 
 /// A connection attempt in progress.
-pub type Dialling = BoxFuture<'static, std::io::Result<Box<dyn Carrier>>>;
+pub type DialFuture = BoxFuture<'static, std::io::Result<Box<dyn Transport>>>;
 
 /// Opens transports to agents.
 pub trait Dialer: Send + Sync {
@@ -108,25 +108,25 @@ pub trait Dialer: Send + Sync {
         address: SocketAddr,
         name: ServerName<'static>,
         tls: Arc<ClientConfig>,
-    ) -> Dialling;
+    ) -> DialFuture;
 }
 
 /// Connects with TLS over TCP.
 #[derive(Debug, Clone, Copy)]
-pub struct Network;
+pub struct TcpTlsDialer;
 
-impl Dialer for Network {
+impl Dialer for TcpTlsDialer {
     fn dial(
         &self,
         address: SocketAddr,
         name: ServerName<'static>,
         tls: Arc<ClientConfig>,
-    ) -> Dialling {
+    ) -> DialFuture {
         Box::pin(async move {
             let tcp = TcpStream::connect(address).await?;
             tcp.set_nodelay(true)?;
             let stream = TlsConnector::from(tls).connect(name, tcp).await?;
-            Ok(Box::new(stream) as Box<dyn Carrier>)
+            Ok(Box::new(stream) as Box<dyn Transport>)
         })
     }
 }
@@ -137,15 +137,15 @@ pub struct Connection {
     sender: SendRequest<Full<Bytes>>,
     authority: String,
     /// Cancelled when the state stream ends, so that callers stop waiting for responses.
-    pub cut: CancellationToken,
+    pub closed: CancellationToken,
     _driver: Arc<AbortOnDropHandle<()>>,
 }
 
 /// PEM-encoded client credentials. Not `Debug`, because it contains a private key.
 #[derive(Clone, Copy)]
-pub struct Credentials<'a> {
+pub struct TlsCredentials<'a> {
     /// The CA certificate used to verify agents.
-    pub authority: &'a str,
+    pub ca: &'a str,
     /// The client certificate.
     pub certificate: &'a str,
     /// The client's private key.
@@ -153,30 +153,30 @@ pub struct Credentials<'a> {
 }
 
 /// Builds the mutual TLS client configuration for the agents of one cluster.
-pub fn tls(credentials: Credentials<'_>) -> Result<Arc<ClientConfig>, DialError> {
-    let Credentials {
-        authority,
+pub fn tls_client_config(credentials: TlsCredentials<'_>) -> Result<Arc<ClientConfig>, DialError> {
+    let TlsCredentials {
+        ca,
         certificate,
         key,
     } = credentials;
-    let prepare = |error: &dyn std::fmt::Display| DialError::Prepare(error.to_string());
+    let config_error = |error: &dyn std::fmt::Display| DialError::TlsConfig(error.to_string());
     let mut roots = RootCertStore::empty();
-    for trusted in CertificateDer::pem_slice_iter(authority.as_bytes()) {
+    for trusted in CertificateDer::pem_slice_iter(ca.as_bytes()) {
         roots
-            .add(trusted.map_err(|e| prepare(&e))?)
-            .map_err(|e| prepare(&e))?;
+            .add(trusted.map_err(|e| config_error(&e))?)
+            .map_err(|e| config_error(&e))?;
     }
     let chain = CertificateDer::pem_slice_iter(certificate.as_bytes())
         .collect::<Result<Vec<_>, _>>()
-        .map_err(|e| prepare(&e))?;
-    let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(|e| prepare(&e))?;
+        .map_err(|e| config_error(&e))?;
+    let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(|e| config_error(&e))?;
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let mut config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
-        .map_err(|e| prepare(&e))?
+        .map_err(|e| config_error(&e))?
         .with_root_certificates(roots)
         .with_client_auth_cert(chain, key)
-        .map_err(|e| prepare(&e))?;
+        .map_err(|e| config_error(&e))?;
     config.alpn_protocols = vec![b"h2".to_vec()];
     Ok(Arc::new(config))
 }
@@ -189,7 +189,7 @@ pub async fn connect(
     tls: Arc<ClientConfig>,
 ) -> Result<Connection, DialError> {
     let server = ServerName::try_from(name.to_owned())
-        .map_err(|error| DialError::Prepare(format!("{name}: {error}")))?;
+        .map_err(|error| DialError::TlsConfig(format!("{name}: {error}")))?;
     let connecting = async {
         let connect = |source| DialError::Connect { address, source };
         let stream = dialer.dial(address, server, tls).await.map_err(connect)?;
@@ -202,11 +202,11 @@ pub async fn connect(
         Ok(Connection {
             sender,
             authority: name.to_owned(),
-            cut: CancellationToken::new(),
+            closed: CancellationToken::new(),
             _driver: Arc::new(AbortOnDropHandle::new(driver)),
         })
     };
-    tokio::time::timeout(CONNECT, connecting)
+    tokio::time::timeout(CONNECT_TIMEOUT, connecting)
         .await
         .unwrap_or(Err(DialError::Timeout(address)))
 }
@@ -214,25 +214,26 @@ pub async fn connect(
 impl Connection {
     /// Sends a GET request and returns the streaming response body.
     pub async fn get(&self, path: &str) -> Result<Incoming, DialError> {
-        let answer = self.send(Method::GET, path, Bytes::new()).await?;
-        Ok(answer.into_body())
+        let response = self.send(Method::GET, path, Bytes::new()).await?;
+        Ok(response.into_body())
     }
 
     /// Sends a JSON request and decodes the response. The caller must apply a timeout.
-    pub async fn post<Q, A>(&self, path: &str, question: &Q) -> Result<A, DialError>
+    pub async fn post<Q, A>(&self, path: &str, request: &Q) -> Result<A, DialError>
     where
         Q: Serialize + Sync,
         A: DeserializeOwned,
     {
-        let answer = |error: &dyn std::fmt::Display| DialError::Answer(error.to_string());
-        let body = serde_json::to_vec(question).map_err(|e| answer(&e))?;
+        let invalid_response =
+            |error: &dyn std::fmt::Display| DialError::InvalidResponse(error.to_string());
+        let body = serde_json::to_vec(request).map_err(|e| invalid_response(&e))?;
         let response = self.send(Method::POST, path, body.into()).await?;
         let body = Limited::new(response.into_body(), BODY_BYTES_MAX)
             .collect()
             .await
-            .map_err(|e| answer(&e))?
+            .map_err(|e| invalid_response(&e))?
             .to_bytes();
-        serde_json::from_slice(&body).map_err(|e| answer(&e))
+        serde_json::from_slice(&body).map_err(|e| invalid_response(&e))
     }
 
     async fn send(
@@ -250,7 +251,7 @@ impl Connection {
             ))
             .header(header::CONTENT_TYPE, "application/json")
             .body(Full::new(body))
-            .map_err(|error| DialError::Prepare(error.to_string()))?;
+            .map_err(|error| DialError::TlsConfig(error.to_string()))?;
         let mut sender = self.sender.clone();
         sender.ready().await?;
         let response = sender.send_request(request).await?;
@@ -272,9 +273,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_certificate_that_has_ended_is_told_with_its_day_and_without_a_clock() {
+    fn expired_certificate_error_has_date_but_no_current_time() {
         let at = |seconds| UnixTime::since_unix_epoch(Duration::from_secs(seconds));
-        let told = |time| {
+        let message_at = |time| {
             let not_after = at(1_767_225_600);
             let expired = CertificateError::ExpiredContext {
                 time: at(time),
@@ -284,16 +285,16 @@ mod tests {
             let address = SocketAddr::from(([10, 0, 0, 1], 1));
             DialError::Connect { address, source }.to_string()
         };
-        let said = told(1_767_400_000);
+        let message = message_at(1_767_400_000);
         assert!(
-            said.starts_with(
+            message.starts_with(
                 "failed to connect to 10.0.0.1:1: the agent's certificate expired on \
                  2026-01-01;"
             ),
-            "{said}"
+            "{message}"
         );
-        assert_eq!(said, told(1_767_400_001));
+        assert_eq!(message, message_at(1_767_400_001));
         let reset = std::io::Error::other("reset");
-        assert_eq!(words(&reset), "reset");
+        assert_eq!(describe_connect_error(&reset), "reset");
     }
 }

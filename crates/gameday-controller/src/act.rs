@@ -9,104 +9,115 @@ use kube::core::Status;
 use kube::{Api, Resource, ResourceExt};
 use manifests::names;
 use serde_json::json;
-use verify::Account;
+use verify::MysqlCredentials;
 use wire::layout::TLS_CA;
-use wire::{FaultRequest, Outcome};
+use wire::{CommandOutcome, FaultRequest};
 
-use crate::agents::text;
+use crate::agents::secret_value;
 use crate::context::Context;
-use crate::error::{ActError, ApiError};
-use crate::events::{Happening, Reason};
-use crate::observe::{FINALIZER, World};
-use crate::operator;
+use crate::error::{ActionError, ApiError};
+use crate::events::{EventReason, GameDayEvent};
+use crate::observe::{FINALIZER, RunSnapshot};
+use crate::operator_faults;
 use crate::report;
-use crate::writers::Target;
+use crate::writers::WriterTarget;
 
 /// The field manager name in `managedFields`.
-pub(crate) const MANAGER: &str = "katazuke-gameday";
+pub(crate) const FIELD_MANAGER: &str = "katazuke-gameday";
 
 /// The resource that an action was planned for.
 #[derive(Clone, Copy)]
-pub(crate) enum Whose<'w> {
-    Day(&'w GameDay),
-    Run(&'w World),
+pub(crate) enum ActionTarget<'w> {
+    GameDay(&'w GameDay),
+    Run(&'w RunSnapshot),
 }
 
-impl<'w> Whose<'w> {
-    fn day(self, step: &'static str) -> Result<&'w GameDay, ActError> {
+impl<'w> ActionTarget<'w> {
+    fn require_game_day(self, step: &'static str) -> Result<&'w GameDay, ActionError> {
         match self {
-            Self::Day(day) => Ok(day),
-            Self::Run(_) => Err(ActError::Misplaced(step)),
+            Self::GameDay(day) => Ok(day),
+            Self::Run(_) => Err(ActionError::WrongResourceKind(step)),
         }
     }
 
-    fn run(self, step: &'static str) -> Result<&'w World, ActError> {
+    fn require_run(self, step: &'static str) -> Result<&'w RunSnapshot, ActionError> {
         match self {
-            Self::Run(world) => Ok(world),
-            Self::Day(_) => Err(ActError::Misplaced(step)),
+            Self::Run(snapshot) => Ok(snapshot),
+            Self::GameDay(_) => Err(ActionError::WrongResourceKind(step)),
         }
     }
 }
 
 /// Executes an action and returns the events to publish.
-pub(crate) async fn act(
+pub(crate) async fn execute_action(
     context: &Context,
-    whose: Whose<'_>,
+    target: ActionTarget<'_>,
     action: &Action,
-) -> Result<Vec<Happening>, ActError> {
+) -> Result<Vec<GameDayEvent>, ActionError> {
     context.term.check()?;
     match action {
         Action::CreateRun { name, spec } => {
-            create_run(context, whose.day("CreateRun")?, name, spec).await
+            create_run(context, target.require_game_day("CreateRun")?, name, spec).await
         }
         Action::DeleteRun { name, uid } => {
-            delete_run(context, whose.day("DeleteRun")?, name, uid).await
+            delete_run(context, target.require_game_day("DeleteRun")?, name, uid).await
         }
-        Action::RecordDay(status) => record_day(context, whose.day("RecordDay")?, status).await,
-        Action::Record(status) => record(context, whose.run("Record")?, status).await,
-        Action::Hold => hold(context, whose.run("Hold")?, Held::Yes).await,
-        Action::LetGo => let_go(context, whose.run("LetGo")?).await,
-        Action::StartWriter => start_writer(context, whose.run("StartWriter")?).await,
-        Action::Compare => compare(context, whose.run("Compare")?).await,
+        Action::UpdateGameDayStatus(status) => {
+            update_game_day_status(context, target.require_game_day("RecordDay")?, status).await
+        }
+        Action::UpdateRunStatus(status) => {
+            update_run_status(context, target.require_run("Record")?, status).await
+        }
+        Action::AddFinalizer => {
+            set_finalizer(
+                context,
+                target.require_run("Hold")?,
+                FinalizerState::Present,
+            )
+            .await
+        }
+        Action::Finalize => finalize_run(context, target.require_run("LetGo")?).await,
+        Action::StartWriter => start_writer(context, target.require_run("StartWriter")?).await,
+        Action::VerifyWrites => verify_writes(context, target.require_run("Compare")?).await,
         Action::DeletePod { instance, uid } => {
-            delete_pod(context, whose.run("DeletePod")?, instance, uid).await
+            delete_pod(context, target.require_run("DeletePod")?, instance, uid).await
         }
         Action::EvictPod { instance, uid } => {
-            evict_pod(context, whose.run("EvictPod")?, instance, uid).await
+            evict_pod(context, target.require_run("EvictPod")?, instance, uid).await
         }
-        Action::Inject {
+        Action::InjectFault {
             instance,
             injection,
         } => {
             let request = FaultRequest::Inject(injection.clone());
-            tell_agent(whose.run("Inject")?, instance, request).await
+            send_fault_request(target.require_run("Inject")?, instance, request).await
         }
-        Action::Undo { instance } => {
-            tell_agent(whose.run("Undo")?, instance, FaultRequest::Undo).await
+        Action::RevertFaults { instance } => {
+            send_fault_request(target.require_run("Undo")?, instance, FaultRequest::Undo).await
         }
-        Action::AskOperator(injection) => {
-            operator::ask(context, Some(injection)).await?;
+        Action::RequestOperatorFault(injection) => {
+            operator_faults::set_fault_request(context, Some(injection)).await?;
             Ok(Vec::new())
         }
         // If the ConfigMap was deleted, there is no request to withdraw.
-        Action::ReleaseOperator => {
-            unless_gone(operator::ask(context, None).await)?;
+        Action::WithdrawOperatorFault => {
+            ignore_missing_or_replaced(operator_faults::set_fault_request(context, None).await)?;
             Ok(Vec::new())
         }
     }
 }
 
-type Done = Result<Vec<Happening>, ActError>;
+type ActionResult = Result<Vec<GameDayEvent>, ActionError>;
 
 /// Request parameters with the controller's field manager.
-pub(crate) fn by_us() -> PostParams {
+pub(crate) fn post_params() -> PostParams {
     PostParams {
-        field_manager: Some(MANAGER.to_owned()),
+        field_manager: Some(FIELD_MANAGER.to_owned()),
         ..PostParams::default()
     }
 }
 
-fn of_uid(uid: &str) -> DeleteParams {
+fn uid_precondition(uid: &str) -> DeleteParams {
     DeleteParams::default().preconditions(Preconditions {
         uid: Some(uid.to_owned()),
         resource_version: None,
@@ -114,26 +125,31 @@ fn of_uid(uid: &str) -> DeleteParams {
 }
 
 /// Treats an object that was already deleted or replaced as success.
-fn unless_gone(deleted: Result<(), ApiError>) -> Result<(), ApiError> {
+fn ignore_missing_or_replaced(deleted: Result<(), ApiError>) -> Result<(), ApiError> {
     match deleted {
-        Err(error) if error.is_gone() || error.is_conflict() => Ok(()),
+        Err(error) if error.is_not_found() || error.is_conflict() => Ok(()),
         deleted => deleted,
     }
 }
 
-async fn create_run(context: &Context, day: &GameDay, name: &str, spec: &GameDayRunSpec) -> Done {
-    let runs: Api<GameDayRun> = in_namespace_of(context, day);
+async fn create_run(
+    context: &Context,
+    day: &GameDay,
+    name: &str,
+    spec: &GameDayRunSpec,
+) -> ActionResult {
+    let runs: Api<GameDayRun> = namespaced_api(context, day);
     let mut run = GameDayRun::new(name, spec.clone());
     run.metadata = ObjectMeta {
         name: Some(name.to_owned()),
         owner_references: day.controller_owner_ref(&()).map(|owner| vec![owner]),
         ..ObjectMeta::default()
     };
-    let created = runs.create(&by_us(), &run).await;
-    match created.map_err(ApiError::of("create", "GameDayRun", name)) {
+    let created = runs.create(&post_params(), &run).await;
+    match created.map_err(ApiError::wrap("create", "GameDayRun", name)) {
         Ok(_) => {
             let note = format!("Created scheduled run {name}.");
-            Ok(vec![Happening::new(Reason::RunCreated, note)])
+            Ok(vec![GameDayEvent::new(EventReason::RunCreated, note)])
         }
         // An earlier attempt created the run, but its response was lost.
         Err(error) if error.is_conflict() => Ok(Vec::new()),
@@ -141,46 +157,61 @@ async fn create_run(context: &Context, day: &GameDay, name: &str, spec: &GameDay
     }
 }
 
-async fn delete_run(context: &Context, day: &GameDay, name: &str, uid: &str) -> Done {
-    let runs: Api<GameDayRun> = in_namespace_of(context, day);
-    let deleted = runs.delete(name, &of_uid(uid)).await.map(drop);
-    unless_gone(deleted.map_err(ApiError::of("delete", "GameDayRun", name)))?;
+async fn delete_run(context: &Context, day: &GameDay, name: &str, uid: &str) -> ActionResult {
+    let runs: Api<GameDayRun> = namespaced_api(context, day);
+    let deleted = runs.delete(name, &uid_precondition(uid)).await.map(drop);
+    ignore_missing_or_replaced(deleted.map_err(ApiError::wrap("delete", "GameDayRun", name)))?;
     let note = format!("Deleted run {name} and its report to stay within spec.historyLimit.");
-    Ok(vec![Happening::new(Reason::RunDeleted, note)])
+    Ok(vec![GameDayEvent::new(EventReason::RunDeleted, note)])
 }
 
-async fn record_day(context: &Context, day: &GameDay, status: &GameDayStatus) -> Done {
-    let days: Api<GameDay> = in_namespace_of(context, day);
+async fn update_game_day_status(
+    context: &Context,
+    day: &GameDay,
+    status: &GameDayStatus,
+) -> ActionResult {
+    let days: Api<GameDay> = namespaced_api(context, day);
     let mut next = day.clone();
     next.status = Some(status.clone());
     let name = day.name_any();
-    let written = days.replace_status(&name, &by_us(), &next).await;
-    written.map_err(ApiError::of("update the status of", "GameDay", &name))?;
+    let written = days.replace_status(&name, &post_params(), &next).await;
+    written.map_err(ApiError::wrap("update the status of", "GameDay", &name))?;
     Ok(Vec::new())
 }
 
 /// Updates the status only if the observed resource version is still current.
-async fn record(context: &Context, world: &World, status: &GameDayRunStatus) -> Done {
-    let runs: Api<GameDayRun> = in_namespace_of(context, &world.run);
-    let mut next = world.run.clone();
+async fn update_run_status(
+    context: &Context,
+    snapshot: &RunSnapshot,
+    status: &GameDayRunStatus,
+) -> ActionResult {
+    let runs: Api<GameDayRun> = namespaced_api(context, &snapshot.run);
+    let mut next = snapshot.run.clone();
     next.status = Some(status.clone());
-    let name = world.run.name_any();
-    let written = runs.replace_status(&name, &by_us(), &next).await;
-    written.map_err(ApiError::of("update the status of", "GameDayRun", &name))?;
+    let name = snapshot.run.name_any();
+    let written = runs.replace_status(&name, &post_params(), &next).await;
+    written.map_err(ApiError::wrap("update the status of", "GameDayRun", &name))?;
     Ok(Vec::new())
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Held {
-    Yes,
-    No,
+enum FinalizerState {
+    Present,
+    Absent,
 }
 
-async fn hold(context: &Context, world: &World, held: Held) -> Done {
-    let run = &world.run;
-    let others = run.finalizers().iter().filter(|one| *one != FINALIZER);
+async fn set_finalizer(
+    context: &Context,
+    snapshot: &RunSnapshot,
+    desired: FinalizerState,
+) -> ActionResult {
+    let run = &snapshot.run;
+    let others = run
+        .finalizers()
+        .iter()
+        .filter(|finalizer| *finalizer != FINALIZER);
     let mut finalizers: Vec<&str> = others.map(String::as_str).collect();
-    if held == Held::Yes {
+    if desired == FinalizerState::Present {
         finalizers.push(FINALIZER);
     }
     let name = run.name_any();
@@ -189,13 +220,13 @@ async fn hold(context: &Context, world: &World, held: Held) -> Done {
         "resourceVersion": run.resource_version(),
         "finalizers": finalizers,
     }});
-    let runs: Api<GameDayRun> = in_namespace_of(context, run);
-    let by_us = PatchParams {
-        field_manager: Some(MANAGER.to_owned()),
+    let runs: Api<GameDayRun> = namespaced_api(context, run);
+    let params = PatchParams {
+        field_manager: Some(FIELD_MANAGER.to_owned()),
         ..PatchParams::default()
     };
-    let patched = runs.patch(&name, &by_us, &Patch::Merge(patch)).await;
-    patched.map_err(ApiError::of(
+    let patched = runs.patch(&name, &params, &Patch::Merge(patch)).await;
+    patched.map_err(ApiError::wrap(
         "update the finalizers of",
         "GameDayRun",
         &name,
@@ -205,54 +236,56 @@ async fn hold(context: &Context, world: &World, held: Held) -> Done {
 
 /// Stores the report, drops the test tables and removes the finalizer. A rejected report or a
 /// failed drop does not block the run; the next run drops any leftover tables.
-async fn let_go(context: &Context, world: &World) -> Done {
-    let mut news = Vec::new();
-    match report::keep(context, &world.run).await {
-        Err(error) if error.is_refused() => {
+async fn finalize_run(context: &Context, snapshot: &RunSnapshot) -> ActionResult {
+    let mut events = Vec::new();
+    match report::store_report(context, &snapshot.run).await {
+        Err(error) if error.is_permanent_rejection() => {
             let note = format!("The report is available only in the run's status: {error}");
-            news.push(Happening::new(Reason::ReportNotKept, note));
+            events.push(GameDayEvent::new(EventReason::ReportNotKept, note));
         }
-        kept => kept?,
+        stored => stored?,
     }
-    let uid = &world.seen.run.uid;
-    let target = target(context, world).await;
-    context.writers.forget(uid);
-    let left = match target {
-        Ok(target) => context.writers.remove_tables(target).await,
+    let uid = &snapshot.observed.run.uid;
+    let target = load_writer_target(context, snapshot).await;
+    context.writers.remove_writer(uid);
+    let dropped = match target {
+        Ok(target) => context.writers.drop_tables(target).await,
         // A missing Secret means that the cluster and its tables were deleted.
-        Err(ActError::Api(error)) if error.is_gone() => Ok(()),
+        Err(ActionError::Api(error)) if error.is_not_found() => Ok(()),
         Err(error) => Err(error.to_string()),
     };
-    hold(context, world, Held::No).await?;
-    if let Err(why) = left {
-        let cluster = &world.run.spec.run.cluster;
+    set_finalizer(context, snapshot, FinalizerState::Absent).await?;
+    if let Err(reason) = dropped {
+        let cluster = &snapshot.run.spec.run.cluster;
         let note = format!(
             "Failed to drop the katazuke_gameday_* tables in cluster {cluster}, so they remain \
-             until its next game day: {why}"
+             until its next game day: {reason}"
         );
-        news.push(Happening::new(Reason::TablesLeft, note));
+        events.push(GameDayEvent::new(EventReason::TablesLeft, note));
     }
-    Ok(news)
+    Ok(events)
 }
 
 /// Epochs start at 1. Returns `None` if the cluster is unreadable or has no HA record yet.
-fn epoch(world: &World) -> Option<u64> {
-    let cluster = world.seen.cluster.as_ref()?;
+fn cluster_epoch(snapshot: &RunSnapshot) -> Option<u64> {
+    let cluster = snapshot.observed.cluster.as_ref()?;
     (cluster.epoch > 0).then_some(cluster.epoch)
 }
 
-async fn start_writer(context: &Context, world: &World) -> Done {
-    let target = target(context, world).await?;
-    let epoch = epoch(world);
-    context.writers.start(&world.seen.run.uid, target, epoch);
+async fn start_writer(context: &Context, snapshot: &RunSnapshot) -> ActionResult {
+    let target = load_writer_target(context, snapshot).await?;
+    let epoch = cluster_epoch(snapshot);
+    context
+        .writers
+        .start(&snapshot.observed.run.uid, target, epoch);
     Ok(Vec::new())
 }
 
-async fn compare(context: &Context, world: &World) -> Done {
-    let uid = &world.seen.run.uid;
-    let target = match target(context, world).await {
+async fn verify_writes(context: &Context, snapshot: &RunSnapshot) -> ActionResult {
+    let uid = &snapshot.observed.run.uid;
+    let target = match load_writer_target(context, snapshot).await {
         Ok(target) => Some(target),
-        Err(ActError::Api(error)) if !error.is_gone() && !error.is_forbidden() => {
+        Err(ActionError::Api(error)) if !error.is_not_found() && !error.is_forbidden() => {
             return Err(error.into());
         }
         Err(error) => {
@@ -260,64 +293,78 @@ async fn compare(context: &Context, world: &World) -> Done {
             None
         }
     };
-    let epoch = epoch(world);
+    let epoch = cluster_epoch(snapshot);
     // The instance count of an unreadable cluster is unknown, so keep the previous target.
-    let now = target.as_ref().filter(|_| epoch.is_some());
-    if context.writers.compare(uid, epoch, now) {
+    let current_target = target.as_ref().filter(|_| epoch.is_some());
+    if context
+        .writers
+        .request_verification(uid, epoch, current_target)
+    {
         return Ok(Vec::new());
     }
     if let Some(target) = target {
-        context.writers.recall(uid, target);
+        context.writers.verify_stored_history(uid, target);
     } else {
         tracing::warn!(
             run = uid,
             "no credentials; discarding the write history unverified"
         );
-        context.writers.forget(uid);
+        context.writers.remove_writer(uid);
     }
     Ok(Vec::new())
 }
 
 /// Reads the test writer's connection settings. It connects as the application user.
-async fn target(context: &Context, world: &World) -> Result<Target, ActError> {
-    let cluster = &world.run.spec.run.cluster;
+async fn load_writer_target(
+    context: &Context,
+    snapshot: &RunSnapshot,
+) -> Result<WriterTarget, ActionError> {
+    let cluster = &snapshot.run.spec.run.cluster;
     let name = names::app_secret(cluster);
-    let secrets: Api<Secret> = in_namespace_of(context, &world.run);
+    let secrets: Api<Secret> = namespaced_api(context, &snapshot.run);
     let secret = secrets.get(&name).await;
-    let secret = secret.map_err(ApiError::of("read", "Secret", &name))?;
+    let secret = secret.map_err(ApiError::wrap("read", "Secret", &name))?;
     // A user-provided application Secret may have no CA certificate, or a different one.
-    let trust = names::game_day_secret(cluster);
-    let trusted = secrets.get_opt(&trust).await;
-    let trusted = trusted.map_err(ApiError::of("read", "Secret", &trust))?;
-    let part = |part: &'static str| match text(&secret, part) {
-        missing if missing.is_empty() => Err(ActError::Account {
+    let ca_secret_name = names::game_day_secret(cluster);
+    let ca_secret = secrets.get_opt(&ca_secret_name).await;
+    let ca_secret = ca_secret.map_err(ApiError::wrap("read", "Secret", &ca_secret_name))?;
+    let key = |key: &'static str| match secret_value(&secret, key) {
+        missing if missing.is_empty() => Err(ActionError::Account {
             secret: name.clone(),
-            part,
+            key,
         }),
         text => Ok(text),
     };
-    let instances = world.seen.cluster.as_ref();
+    let instances = snapshot.observed.cluster.as_ref();
     let instances = instances.map_or(0, |cluster| cluster.instances.len());
-    Ok(Target {
-        namespace: world.run.namespace().unwrap_or_default(),
+    Ok(WriterTarget {
+        namespace: snapshot.run.namespace().unwrap_or_default(),
         cluster: cluster.clone(),
         instances: u32::try_from(instances).unwrap_or_default(),
-        account: Account {
-            user: part("user")?,
-            password: part("password")?,
+        account: MysqlCredentials {
+            user: key("user")?,
+            password: key("password")?,
         },
-        database: part("database")?,
-        authority: match trusted {
-            Some(trusted) => text(&trusted, TLS_CA),
-            None => part(TLS_CA)?,
+        database: key("database")?,
+        ca_pem: match ca_secret {
+            Some(ca_secret) => secret_value(&ca_secret, TLS_CA),
+            None => key(TLS_CA)?,
         },
     })
 }
 
-async fn delete_pod(context: &Context, world: &World, instance: &str, uid: &str) -> Done {
-    let pods: Api<Pod> = in_namespace_of(context, &world.run);
-    let deleted = pods.delete(instance, &of_uid(uid)).await.map(drop);
-    unless_gone(deleted.map_err(ApiError::of("delete", "Pod", instance)))?;
+async fn delete_pod(
+    context: &Context,
+    snapshot: &RunSnapshot,
+    instance: &str,
+    uid: &str,
+) -> ActionResult {
+    let pods: Api<Pod> = namespaced_api(context, &snapshot.run);
+    let deleted = pods
+        .delete(instance, &uid_precondition(uid))
+        .await
+        .map(drop);
+    ignore_missing_or_replaced(deleted.map_err(ApiError::wrap("delete", "Pod", instance)))?;
     Ok(Vec::new())
 }
 
@@ -326,42 +373,51 @@ async fn delete_pod(context: &Context, world: &World, instance: &str, uid: &str)
 ///
 /// Avoids kube's `evict`: version 5 sends `delete_options` instead of `deleteOptions`, so the API
 /// server would ignore the UID precondition.
-async fn evict_pod(context: &Context, world: &World, instance: &str, uid: &str) -> Done {
-    let pods: Api<Pod> = in_namespace_of(context, &world.run);
+async fn evict_pod(
+    context: &Context,
+    snapshot: &RunSnapshot,
+    instance: &str,
+    uid: &str,
+) -> ActionResult {
+    let pods: Api<Pod> = namespaced_api(context, &snapshot.run);
     let eviction = json!({
         "apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": instance},
         "deleteOptions": {"preconditions": {"uid": uid}},
     });
-    let by_us = by_us();
-    let evicted = pods.create_subresource("eviction", instance, &by_us, &eviction);
+    let params = post_params();
+    let evicted = pods.create_subresource("eviction", instance, &params, &eviction);
     let evicted = evicted.await.map(|_: Status| ());
-    match evicted.map_err(ApiError::of("evict", "Pod", instance)) {
-        Err(error) if error.is_put_off() => Ok(vec![Happening::new(
-            Reason::FaultRefused,
+    match evicted.map_err(ApiError::wrap("evict", "Pod", instance)) {
+        Err(error) if error.is_too_many_requests() => Ok(vec![GameDayEvent::new(
+            EventReason::FaultRefused,
             format!("The eviction was rejected and will be retried: {error}"),
         )]),
         evicted => {
-            unless_gone(evicted)?;
+            ignore_missing_or_replaced(evicted)?;
             Ok(Vec::new())
         }
     }
 }
 
-async fn tell_agent(world: &World, instance: &str, request: FaultRequest) -> Done {
-    let told = world.agents.tell(instance, &request).await;
-    let reply = told.map_err(|source| ActError::Agent {
+async fn send_fault_request(
+    snapshot: &RunSnapshot,
+    instance: &str,
+    request: FaultRequest,
+) -> ActionResult {
+    let response = snapshot.agents.send_request(instance, &request).await;
+    let reply = response.map_err(|source| ActionError::Agent {
         instance: instance.to_owned(),
         source,
     })?;
-    let why = match reply.outcome {
-        Outcome::Done | Outcome::Started => return Ok(Vec::new()),
-        Outcome::Refused { message, .. } | Outcome::Failed { message } => message,
+    let reason = match reply.outcome {
+        CommandOutcome::Done | CommandOutcome::Started => return Ok(Vec::new()),
+        CommandOutcome::Refused { message, .. } | CommandOutcome::Failed { message } => message,
     };
-    let note = format!("The agent of {instance} failed to inject or revert a fault: {why}");
-    Ok(vec![Happening::new(Reason::FaultRefused, note)])
+    let note = format!("The agent of {instance} failed to inject or revert a fault: {reason}");
+    Ok(vec![GameDayEvent::new(EventReason::FaultRefused, note)])
 }
 
-fn in_namespace_of<K, O>(context: &Context, object: &O) -> Api<K>
+fn namespaced_api<K, O>(context: &Context, object: &O) -> Api<K>
 where
     K: Resource<Scope = k8s_openapi::NamespaceResourceScope, DynamicType = ()>,
     O: ResourceExt,

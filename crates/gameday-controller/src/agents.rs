@@ -6,9 +6,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use dial::{Credentials, DialError, Dialer};
+use dial::{DialError, Dialer, TlsCredentials};
 use futures::future::join_all;
-use gameday::observed::Agent;
+use gameday::observed::AgentFaultStatus;
 use k8s_openapi::api::core::v1::{Pod, Secret};
 use kube::ResourceExt;
 use rustls::ClientConfig;
@@ -16,17 +16,17 @@ use wire::layout::{AGENT_PORT, TLS_CA, TLS_CERT, TLS_KEY};
 use wire::{FaultReply, FaultRequest};
 
 /// A healthy agent responds immediately.
-const LOOK: Duration = Duration::from_secs(2);
+const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 /// Filling a large volume can be slow.
-const ACT: Duration = Duration::from_secs(20);
+const FAULT_REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A failed request to an agent.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum AskError {
+pub(crate) enum AgentRequestError {
     #[error("the cluster has no game day client certificate")]
-    Unarmed,
+    NoCertificate,
     #[error("the Pod has no IP address")]
-    Nowhere,
+    NoPodIp,
     /// The request may still have been executed.
     #[error("the request timed out after {} s", .0.as_secs())]
     Timeout(Duration),
@@ -36,14 +36,14 @@ pub(crate) enum AskError {
 
 /// Sends fault requests to the agents of one cluster.
 #[derive(Clone)]
-pub(crate) struct Agents {
+pub(crate) struct AgentFaultClient {
     dialer: Arc<dyn Dialer>,
     tls: Option<Arc<ClientConfig>>,
     /// The address and TLS server name of each instance.
-    places: BTreeMap<String, (SocketAddr, String)>,
+    endpoints: BTreeMap<String, (SocketAddr, String)>,
 }
 
-impl Agents {
+impl AgentFaultClient {
     /// Creates a client for the Pods that have an IP address.
     pub(crate) fn new(
         dialer: Arc<dyn Dialer>,
@@ -51,7 +51,7 @@ impl Agents {
         secret: Option<&Secret>,
         pods: &[Pod],
     ) -> Result<Self, DialError> {
-        let place = |pod: &Pod| {
+        let endpoint = |pod: &Pod| {
             let ip: IpAddr = pod.status.as_ref()?.pod_ip.as_ref()?.parse().ok()?;
             let (name, namespace) = (pod.name_any(), pod.namespace()?);
             let server = format!("{name}.{cluster}.{namespace}.svc");
@@ -59,63 +59,71 @@ impl Agents {
         };
         Ok(Self {
             dialer,
-            tls: secret.map(tls).transpose()?,
-            places: pods.iter().filter_map(place).collect(),
+            tls: secret.map(client_tls_config).transpose()?,
+            endpoints: pods.iter().filter_map(endpoint).collect(),
         })
     }
 
     /// Polls the instances concurrently. Any error marks the agent as unreachable.
-    pub(crate) async fn look(&self, instances: &[String]) -> Vec<Agent> {
-        let looks = instances.iter().map(|instance| async move {
-            match self.ask(instance, &FaultRequest::Look, LOOK).await {
-                Ok(reply) => Agent::Says(reply.faults),
+    pub(crate) async fn poll_faults(&self, instances: &[String]) -> Vec<AgentFaultStatus> {
+        let polls = instances.iter().map(|instance| async move {
+            match self
+                .send_with_timeout(instance, &FaultRequest::Look, POLL_TIMEOUT)
+                .await
+            {
+                Ok(reply) => AgentFaultStatus::Reachable(reply.faults),
                 Err(error) => {
                     tracing::debug!(instance, %error, "agent is unreachable");
-                    Agent::Silent
+                    AgentFaultStatus::Unreachable
                 }
             }
         });
-        join_all(looks).await
+        join_all(polls).await
     }
 
     /// Sends a request to inject or revert a fault.
-    pub(crate) async fn tell(
+    pub(crate) async fn send_request(
         &self,
         instance: &str,
         request: &FaultRequest,
-    ) -> Result<FaultReply, AskError> {
-        self.ask(instance, request, ACT).await
+    ) -> Result<FaultReply, AgentRequestError> {
+        self.send_with_timeout(instance, request, FAULT_REQUEST_TIMEOUT)
+            .await
     }
 
-    async fn ask(
+    async fn send_with_timeout(
         &self,
         instance: &str,
         request: &FaultRequest,
-        within: Duration,
-    ) -> Result<FaultReply, AskError> {
-        let tls = self.tls.clone().ok_or(AskError::Unarmed)?;
-        let (address, server) = self.places.get(instance).ok_or(AskError::Nowhere)?;
-        let asking = async {
+        limit: Duration,
+    ) -> Result<FaultReply, AgentRequestError> {
+        let tls = self.tls.clone().ok_or(AgentRequestError::NoCertificate)?;
+        let (address, server) = self
+            .endpoints
+            .get(instance)
+            .ok_or(AgentRequestError::NoPodIp)?;
+        let exchange = async {
             let connection = dial::connect(&*self.dialer, *address, server, tls).await?;
             connection.post(wire::PATH_FAULTS, request).await
         };
-        let answer = tokio::time::timeout(within, asking).await;
-        Ok(answer.map_err(|_| AskError::Timeout(within))??)
+        let response = tokio::time::timeout(limit, exchange).await;
+        Ok(response.map_err(|_| AgentRequestError::Timeout(limit))??)
     }
 }
 
-fn tls(secret: &Secret) -> Result<Arc<ClientConfig>, DialError> {
-    let [authority, certificate, key] = [TLS_CA, TLS_CERT, TLS_KEY].map(|part| text(secret, part));
-    dial::tls(Credentials {
-        authority: &authority,
+fn client_tls_config(secret: &Secret) -> Result<Arc<ClientConfig>, DialError> {
+    let [ca, certificate, key] =
+        [TLS_CA, TLS_CERT, TLS_KEY].map(|data_key| secret_value(secret, data_key));
+    dial::tls_client_config(TlsCredentials {
+        ca: &ca,
         certificate: &certificate,
         key: &key,
     })
 }
 
 /// Returns the value of a Secret key, or an empty string if it is missing.
-pub(crate) fn text(secret: &Secret, part: &str) -> String {
-    let data = secret.data.as_ref().and_then(|data| data.get(part));
+pub(crate) fn secret_value(secret: &Secret, data_key: &str) -> String {
+    let data = secret.data.as_ref().and_then(|data| data.get(data_key));
     data.map_or_else(String::new, |bytes| {
         String::from_utf8_lossy(&bytes.0).into_owned()
     })

@@ -2,49 +2,49 @@
 
 use serde_json::json;
 
-use crate::agents::AskError;
-use crate::error::{ActError, ApiError, ObserveError, PassError};
+use crate::agents::AgentRequestError;
+use crate::error::{ActionError, ApiError, ObserveError, ReconcileError};
 use crate::{act, observe, report, run, writers};
 
 #[test]
 fn names() {
     let current = json!({
-        "field-manager": act::MANAGER,
+        "field-manager": act::FIELD_MANAGER,
         "finalizer": observe::FINALIZER,
-        "switch-config-map": observe::SWITCH,
+        "switch-config-map": observe::KILL_SWITCH_CONFIG_MAP,
         "lease": run::LEASE,
-        "report-key": report::PAGE,
-        "history-suffix": writers::SUFFIX,
+        "report-key": report::REPORT_KEY,
+        "history-suffix": writers::HISTORY_FILE_SUFFIX,
     });
     compat::assert_document("kubernetes/gameday-names.yaml", &current);
 }
 
 #[test]
 fn error_labels() {
-    let api = || ApiError::of("read", "Pod", "shop-0")(kube::Error::TlsRequired);
-    let errors: [PassError; _] = [
+    let api = || ApiError::wrap("read", "Pod", "shop-0")(kube::Error::TlsRequired);
+    let errors: [ReconcileError; _] = [
         ObserveError::Api(api()).into(),
         ObserveError::Certificate {
             secret: String::new(),
-            source: dial::DialError::Prepare(String::new()),
+            source: dial::DialError::TlsConfig(String::new()),
         }
         .into(),
-        ActError::Api(api()).into(),
-        ActError::Agent {
+        ActionError::Api(api()).into(),
+        ActionError::Agent {
             instance: String::new(),
-            source: AskError::Nowhere,
+            source: AgentRequestError::NoPodIp,
         }
         .into(),
-        ActError::NotLeading(leader::NotLeading).into(),
-        ActError::Account {
+        ActionError::NotLeading(leader::NotLeader).into(),
+        ActionError::Account {
             secret: String::new(),
-            part: "",
+            key: "",
         }
         .into(),
-        ActError::Misplaced("").into(),
+        ActionError::WrongResourceKind("").into(),
     ];
     compat::assert_lines(
         "metrics/gameday-errors.txt",
-        errors.map(|error| error.labels().join(" ")),
+        errors.map(|error| error.metric_labels().join(" ")),
     );
 }

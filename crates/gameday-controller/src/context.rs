@@ -5,22 +5,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use api::{GameDayRun, GameDayRunStatus, Phase};
+use api::{GameDayRun, GameDayRunStatus, RunPhase};
 use dial::Dialer;
 use gameday::Action;
-use gameday::drill::breaks_operator;
-use gameday::observed::Elsewhere;
+use gameday::drill::targets_operator;
+use gameday::observed::ConcurrentRun;
 use jiff::Timestamp;
 use kube::{Client, ResourceExt};
 use leader::CurrentTerm;
 use tokio::time::Instant;
 
-use crate::events::Voice;
+use crate::events::EventPublisher;
 use crate::metrics::Metrics;
-use crate::writers::Writers;
+use crate::writers::WriterRegistry;
 
 /// The minimum interval between identical actions.
-const PAUSE: Duration = Duration::from_secs(1);
+const ACTION_REPEAT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The wall clock.
 #[derive(Clone)]
@@ -28,12 +28,12 @@ pub struct Clock(Arc<dyn Fn() -> Timestamp + Send + Sync>);
 
 impl Clock {
     /// The system clock.
-    pub fn real() -> Self {
-        Self::from(Timestamp::now)
+    pub fn system() -> Self {
+        Self::from_fn(Timestamp::now)
     }
 
     /// A custom clock, for tests.
-    pub fn from(now: impl Fn() -> Timestamp + Send + Sync + 'static) -> Self {
+    pub fn from_fn(now: impl Fn() -> Timestamp + Send + Sync + 'static) -> Self {
         Self(Arc::new(now))
     }
 
@@ -51,58 +51,65 @@ pub(crate) struct Context {
     pub(crate) term: CurrentTerm,
     pub(crate) dialer: Arc<dyn Dialer>,
     pub(crate) clock: Clock,
-    pub(crate) voice: Voice,
+    pub(crate) events: EventPublisher,
     pub(crate) metrics: Arc<Metrics>,
-    pub(crate) writers: Writers,
-    pub(crate) steps: Steps,
-    pub(crate) breaking: Breaking,
-    pub(crate) turns: Turns,
+    pub(crate) writers: WriterRegistry,
+    pub(crate) throttle: ActionThrottle,
+    pub(crate) active_drills: ActiveDrills,
+    pub(crate) run_slots: RunConcurrencyLimiter,
     /// Held while reconciling a run that may start, so that two cannot start on one cluster.
-    pub(crate) turn: tokio::sync::Mutex<()>,
+    pub(crate) start_lock: tokio::sync::Mutex<()>,
 }
 
 impl Context {
     /// Drops the state of a finished or deleted run.
-    pub(crate) fn forget(&self, run: &str) {
-        self.writers.forget(run);
-        self.steps.forget(run);
-        self.breaking.forget(run);
-        self.turns.lock().remove(run);
+    pub(crate) fn remove_run_state(&self, run: &str) {
+        self.writers.remove_writer(run);
+        self.throttle.remove(run);
+        self.active_drills.remove(run);
+        self.run_slots.lock().remove(run);
     }
 
     /// Drops the state of all deleted runs. A run whose finalizer a user removed disappears without
     /// a final reconciliation.
-    pub(crate) fn forget_gone(&self) {
-        let Some(there) = self.metrics.runs.uids() else {
+    pub(crate) fn prune_deleted_runs(&self) {
+        let Some(existing) = self.metrics.cache.uids() else {
             return;
         };
-        self.writers.keep_only(&there);
-        self.steps.lock().retain(|uid, _| there.contains(uid));
-        self.breaking.lock().retain(|uid, _| there.contains(uid));
-        self.turns.lock().retain(|uid| there.contains(uid));
+        self.writers.retain_runs(&existing);
+        self.throttle.lock().retain(|uid, _| existing.contains(uid));
+        self.active_drills
+            .lock()
+            .retain(|uid, _| existing.contains(uid));
+        self.run_slots.lock().retain(|uid| existing.contains(uid));
     }
 }
 
 /// The last action of each GameDayRun and GameDay, by UID.
 #[derive(Default)]
-pub(crate) struct Steps(Mutex<BTreeMap<String, (Action, Instant)>>);
+pub(crate) struct ActionThrottle(Mutex<BTreeMap<String, (Action, Instant)>>);
 
-impl Steps {
+impl ActionThrottle {
     /// Returns how long to wait if this action was just executed. Its effect may not be visible
     /// yet.
-    pub(crate) fn too_soon(&self, of: &str, step: &Action, now: Instant) -> Option<Duration> {
-        let all = self.lock();
-        let (_, at) = all.get(of).filter(|(last, _)| last == step)?;
-        let again = *at + PAUSE;
-        (now < again).then(|| again - now)
+    pub(crate) fn remaining_delay(
+        &self,
+        uid: &str,
+        step: &Action,
+        now: Instant,
+    ) -> Option<Duration> {
+        let entries = self.lock();
+        let (_, at) = entries.get(uid).filter(|(last, _)| last == step)?;
+        let retry_at = *at + ACTION_REPEAT_INTERVAL;
+        (now < retry_at).then(|| retry_at - now)
     }
 
-    pub(crate) fn took(&self, of: &str, step: Action, now: Instant) {
-        self.lock().insert(of.to_owned(), (step, now));
+    pub(crate) fn record_action(&self, uid: &str, step: Action, now: Instant) {
+        self.lock().insert(uid.to_owned(), (step, now));
     }
 
-    pub(crate) fn forget(&self, of: &str) {
-        self.lock().remove(of);
+    pub(crate) fn remove(&self, uid: &str) {
+        self.lock().remove(uid);
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, (Action, Instant)>> {
@@ -113,99 +120,101 @@ impl Steps {
 /// The runs with a drill in progress, by UID. The set is complete because only the leader injects
 /// faults, and it reconciles every run soon after its election.
 #[derive(Default)]
-pub(crate) struct Breaking(Mutex<BTreeMap<String, Elsewhere>>);
+pub(crate) struct ActiveDrills(Mutex<BTreeMap<String, ConcurrentRun>>);
 
-impl Breaking {
+impl ActiveDrills {
     /// Lists the active runs other than `uid`.
-    pub(crate) fn but(&self, uid: &str) -> Vec<Elsewhere> {
-        but(&self.lock(), uid)
+    pub(crate) fn other_runs(&self, uid: &str) -> Vec<ConcurrentRun> {
+        runs_except(&self.lock(), uid)
     }
 
     /// Records a run's status. Returns false, recording nothing, if the run would start a drill and
     /// the other active runs changed since they were observed. This keeps two runs that start at
     /// the same time from missing each other.
-    pub(crate) fn note(
+    pub(crate) fn try_record(
         &self,
         run: &GameDayRun,
         status: &GameDayRunStatus,
-        seen: Option<&[Elsewhere]>,
+        observed: Option<&[ConcurrentRun]>,
     ) -> bool {
-        let (uid, mut all) = (run.uid().unwrap_or_default(), self.lock());
+        let (uid, mut entries) = (run.uid().unwrap_or_default(), self.lock());
         match status.phase {
-            Phase::Injecting | Phase::Recovering | Phase::Undoing => {}
-            Phase::Unseen
-            | Phase::Waiting
-            | Phase::Steadying
-            | Phase::Verifying
-            | Phase::Finished => {
-                all.remove(&uid);
+            RunPhase::Injecting | RunPhase::Recovering | RunPhase::Undoing => {}
+            RunPhase::Unseen
+            | RunPhase::Waiting
+            | RunPhase::Steadying
+            | RunPhase::Verifying
+            | RunPhase::Finished => {
+                entries.remove(&uid);
                 return true;
             }
         }
-        if !all.contains_key(&uid) && seen.is_some_and(|seen| seen != but(&all, &uid)) {
+        if !entries.contains_key(&uid)
+            && observed.is_some_and(|observed| observed != runs_except(&entries, &uid))
+        {
             return false;
         }
         let namespace = run.namespace().unwrap_or_default();
-        let ours = Elsewhere {
+        let entry = ConcurrentRun {
             run: format!("{namespace}/{}", run.name_any()),
-            breaks_operator: breaks_operator(status),
+            targets_operator: targets_operator(status),
         };
-        all.insert(uid, ours);
+        entries.insert(uid, entry);
         true
     }
 
-    fn forget(&self, uid: &str) {
+    fn remove(&self, uid: &str) {
         self.lock().remove(uid);
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Elsewhere>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, ConcurrentRun>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Limits memory use: each run holds its write history, and all clusters may share a schedule.
-const TURNS_MAX: usize = 20;
+const MAX_CONCURRENT_RUNS: usize = 20;
 
 /// The UIDs of the runs that count toward the concurrency limit.
 #[derive(Default)]
-pub(crate) struct Turns(Mutex<BTreeSet<String>>);
+pub(crate) struct RunConcurrencyLimiter(Mutex<BTreeSet<String>>);
 
-impl Turns {
+impl RunConcurrencyLimiter {
     /// Takes or releases a slot according to a run's stored phase.
-    pub(crate) fn note(&self, uid: &str, phase: Phase) {
-        let mut all = self.lock();
+    pub(crate) fn record_phase(&self, uid: &str, phase: RunPhase) {
+        let mut entries = self.lock();
         match phase {
-            Phase::Steadying
-            | Phase::Injecting
-            | Phase::Recovering
-            | Phase::Undoing
-            | Phase::Verifying => drop(all.insert(uid.to_owned())),
-            Phase::Unseen | Phase::Waiting | Phase::Finished => drop(all.remove(uid)),
+            RunPhase::Steadying
+            | RunPhase::Injecting
+            | RunPhase::Recovering
+            | RunPhase::Undoing
+            | RunPhase::Verifying => drop(entries.insert(uid.to_owned())),
+            RunPhase::Unseen | RunPhase::Waiting | RunPhase::Finished => drop(entries.remove(uid)),
         }
     }
 
     /// Takes a slot if `next` starts the run. If none is free, returns a status that keeps the run
     /// waiting and gives the reason.
-    pub(crate) fn give(
+    pub(crate) fn try_admit(
         &self,
         uid: &str,
         before: &GameDayRunStatus,
         next: GameDayRunStatus,
     ) -> GameDayRunStatus {
-        if before.phase != Phase::Waiting || next.phase != Phase::Steadying {
+        if before.phase != RunPhase::Waiting || next.phase != RunPhase::Steadying {
             return next;
         }
-        let mut all = self.lock();
-        if all.len() < TURNS_MAX {
-            all.insert(uid.to_owned());
+        let mut entries = self.lock();
+        if entries.len() < MAX_CONCURRENT_RUNS {
+            entries.insert(uid.to_owned());
             return next;
         }
-        let why = format!(
-            "The limit of {TURNS_MAX} concurrent game day runs is reached. Waiting for one to \
+        let message = format!(
+            "The limit of {MAX_CONCURRENT_RUNS} concurrent game day runs is reached. Waiting for one to \
              finish."
         );
         GameDayRunStatus {
-            why: Some(why),
+            why: Some(message),
             ..before.clone()
         }
     }
@@ -215,8 +224,8 @@ impl Turns {
     }
 }
 
-fn but(all: &BTreeMap<String, Elsewhere>, uid: &str) -> Vec<Elsewhere> {
-    let others = all.iter().filter(|(one, _)| *one != uid);
+fn runs_except(entries: &BTreeMap<String, ConcurrentRun>, uid: &str) -> Vec<ConcurrentRun> {
+    let others = entries.iter().filter(|(key, _)| *key != uid);
     others.map(|(_, run)| run.clone()).collect()
 }
 
@@ -225,35 +234,50 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_same_step_waits_a_second_and_another_does_not() {
-        let (steps, now) = (Steps::default(), Instant::now());
-        steps.took("run", Action::Compare, now);
+    fn throttles_only_repeated_actions() {
+        let (throttle, now) = (ActionThrottle::default(), Instant::now());
+        throttle.record_action("run", Action::VerifyWrites, now);
         let later = now + Duration::from_millis(400);
         let wait = Some(Duration::from_millis(600));
-        assert_eq!(steps.too_soon("run", &Action::Compare, later), wait);
-        assert_eq!(steps.too_soon("run", &Action::LetGo, later), None);
-        assert_eq!(steps.too_soon("other", &Action::Compare, later), None);
-        assert_eq!(steps.too_soon("run", &Action::Compare, now + PAUSE), None);
+        assert_eq!(
+            throttle.remaining_delay("run", &Action::VerifyWrites, later),
+            wait
+        );
+        assert_eq!(
+            throttle.remaining_delay("run", &Action::Finalize, later),
+            None
+        );
+        assert_eq!(
+            throttle.remaining_delay("other", &Action::VerifyWrites, later),
+            None
+        );
+        assert_eq!(
+            throttle.remaining_delay("run", &Action::VerifyWrites, now + ACTION_REPEAT_INTERVAL),
+            None
+        );
     }
 
     #[test]
-    fn one_run_too_many_waits_and_says_for_what_until_another_has_ended() {
+    fn run_over_concurrency_limit_waits_for_slot() {
         let status = |phase| GameDayRunStatus {
             phase,
             ..GameDayRunStatus::default()
         };
-        let (waits, begins) = (status(Phase::Waiting), status(Phase::Steadying));
-        let turns = Turns::default();
-        for run in 0..TURNS_MAX {
-            let given = turns.give(&format!("run-{run}"), &waits, begins.clone());
-            assert_eq!(given, begins);
+        let (waiting, starting) = (status(RunPhase::Waiting), status(RunPhase::Steadying));
+        let slots = RunConcurrencyLimiter::default();
+        for run in 0..MAX_CONCURRENT_RUNS {
+            let admitted = slots.try_admit(&format!("run-{run}"), &waiting, starting.clone());
+            assert_eq!(admitted, starting);
         }
-        let held = turns.give("late", &waits, begins.clone());
-        assert_eq!(held.phase, Phase::Waiting);
-        let why = held.why.clone().unwrap();
-        assert!(why.starts_with("The limit of 20 concurrent"), "{why}");
-        assert_eq!(turns.give("late", &held, begins.clone()), held);
-        turns.note("run-7", Phase::Finished);
-        assert_eq!(turns.give("late", &held, begins.clone()), begins);
+        let queued = slots.try_admit("late", &waiting, starting.clone());
+        assert_eq!(queued.phase, RunPhase::Waiting);
+        let message = queued.why.clone().unwrap();
+        assert!(
+            message.starts_with("The limit of 20 concurrent"),
+            "{message}"
+        );
+        assert_eq!(slots.try_admit("late", &queued, starting.clone()), queued);
+        slots.record_phase("run-7", RunPhase::Finished);
+        assert_eq!(slots.try_admit("late", &queued, starting.clone()), starting);
     }
 }

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use dial::DialError;
-use leader::NotLeading;
+use leader::NotLeader;
 
-use crate::agents::AskError;
+use crate::agents::AgentRequestError;
 
 /// A failed Kubernetes API request.
 #[derive(Debug, thiserror::Error)]
-#[error("failed to {verb} {kind} {name}: {n}", n = words(source))]
+#[error("failed to {verb} {kind} {name}: {n}", n = error_message(source))]
 pub(crate) struct ApiError {
     verb: &'static str,
     kind: &'static str,
@@ -17,16 +17,16 @@ pub(crate) struct ApiError {
     source: Box<kube::Error>,
 }
 
-fn words(error: &kube::Error) -> String {
+fn error_message(error: &kube::Error) -> String {
     if let kube::Error::Api(status) = error {
         return status.message.clone();
     }
-    verify::chain(error)
+    verify::format_error_chain(error)
 }
 
 impl ApiError {
     /// Returns a closure for `map_err` that adds the request's details.
-    pub(crate) fn of(
+    pub(crate) fn wrap(
         verb: &'static str,
         kind: &'static str,
         name: &str,
@@ -40,35 +40,38 @@ impl ApiError {
         }
     }
 
-    fn has(&self, code: u16) -> bool {
+    fn has_status_code(&self, code: u16) -> bool {
         matches!(&*self.source, kube::Error::Api(status) if status.code == code)
     }
 
     /// The object was modified concurrently or already exists.
     pub(crate) fn is_conflict(&self) -> bool {
-        self.has(409)
+        self.has_status_code(409)
     }
 
-    pub(crate) fn is_gone(&self) -> bool {
-        self.has(404)
+    pub(crate) fn is_not_found(&self) -> bool {
+        self.has_status_code(404)
     }
 
     /// Also returned when a PodDisruptionBudget blocks an eviction.
-    pub(crate) fn is_put_off(&self) -> bool {
-        self.has(429)
+    pub(crate) fn is_too_many_requests(&self) -> bool {
+        self.has_status_code(429)
     }
 
     /// Retrying will not help, for example after a denial by RBAC or an admission policy.
-    pub(crate) fn is_refused(&self) -> bool {
-        let is_refusal =
+    pub(crate) fn is_permanent_rejection(&self) -> bool {
+        let is_client_error =
             matches!(&*self.source, kube::Error::Api(status) if (400..500).contains(&status.code));
         // Authentication failures, timeouts, conflicts and rate limits are transient.
-        is_refusal && ![401, 408, 409, 429].iter().any(|code| self.has(*code))
+        is_client_error
+            && ![401, 408, 409, 429]
+                .iter()
+                .any(|code| self.has_status_code(*code))
     }
 
     /// The controller lacks RBAC permissions.
     pub(crate) fn is_forbidden(&self) -> bool {
-        self.has(403)
+        self.has_status_code(403)
     }
 }
 
@@ -84,79 +87,86 @@ pub(crate) enum ObserveError {
 
 /// An action failed, or its outcome is unknown.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ActError {
+pub(crate) enum ActionError {
     #[error(transparent)]
     Api(#[from] ApiError),
     #[error("failed to reach the agent of {instance}: {source}")]
-    Agent { instance: String, source: AskError },
+    Agent {
+        instance: String,
+        source: AgentRequestError,
+    },
     /// Another replica may have become the leader.
     #[error(transparent)]
-    NotLeading(#[from] NotLeading),
+    NotLeading(#[from] NotLeader),
     /// The application Secret is incomplete.
-    #[error("missing key {part} in Secret {secret}, which test writes require")]
-    Account { secret: String, part: &'static str },
+    #[error("missing key {key} in Secret {secret}, which test writes require")]
+    Account { secret: String, key: &'static str },
     /// A GameDay action was planned for a GameDayRun, or vice versa.
     #[error("internal error: action {0} was planned for the wrong resource kind")]
-    Misplaced(&'static str),
+    WrongResourceKind(&'static str),
 }
 
 /// A failed reconciliation.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum PassError {
+pub(crate) enum ReconcileError {
     #[error(transparent)]
     Observe(#[from] ObserveError),
     #[error(transparent)]
-    Act(#[from] ActError),
+    Act(#[from] ActionError),
 }
 
-const SOON: Duration = Duration::from_millis(200);
-const LATER: Duration = Duration::from_secs(2);
+const CONFLICT_RETRY_INTERVAL: Duration = Duration::from_millis(200);
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// A user must fix RBAC first, so frequent retries do not help.
-const MUCH_LATER: Duration = Duration::from_secs(30);
+const FORBIDDEN_RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
-impl PassError {
-    pub(crate) fn again(&self) -> Duration {
+impl ReconcileError {
+    pub(crate) fn retry_interval(&self) -> Duration {
         let api = |error: &ApiError| match (error.is_conflict(), error.is_forbidden()) {
-            (true, _) => SOON,
-            (false, true) => MUCH_LATER,
-            (false, false) => LATER,
+            (true, _) => CONFLICT_RETRY_INTERVAL,
+            (false, true) => FORBIDDEN_RETRY_INTERVAL,
+            (false, false) => RETRY_INTERVAL,
         };
         match self {
-            Self::Observe(ObserveError::Api(error)) | Self::Act(ActError::Api(error)) => api(error),
+            Self::Observe(ObserveError::Api(error)) | Self::Act(ActionError::Api(error)) => {
+                api(error)
+            }
             Self::Observe(ObserveError::Certificate { .. })
             | Self::Act(
-                ActError::Agent { .. }
-                | ActError::NotLeading(_)
-                | ActError::Account { .. }
-                | ActError::Misplaced(_),
-            ) => LATER,
+                ActionError::Agent { .. }
+                | ActionError::NotLeading(_)
+                | ActionError::Account { .. }
+                | ActionError::WrongResourceKind(_),
+            ) => RETRY_INTERVAL,
         }
     }
 
     /// Whether the error occurs in normal operation and need not be reported.
-    pub(crate) fn is_ordinary(&self) -> bool {
+    pub(crate) fn is_expected(&self) -> bool {
         match self {
-            Self::Observe(ObserveError::Api(error)) | Self::Act(ActError::Api(error)) => {
+            Self::Observe(ObserveError::Api(error)) | Self::Act(ActionError::Api(error)) => {
                 error.is_conflict()
             }
-            Self::Act(ActError::NotLeading(_)) => true,
+            Self::Act(ActionError::NotLeading(_)) => true,
             Self::Observe(ObserveError::Certificate { .. })
             | Self::Act(
-                ActError::Agent { .. } | ActError::Account { .. } | ActError::Misplaced(_),
+                ActionError::Agent { .. }
+                | ActionError::Account { .. }
+                | ActionError::WrongResourceKind(_),
             ) => false,
         }
     }
 
     /// The `step` and `reason` labels of the error metric.
-    pub(crate) fn labels(&self) -> [&'static str; 2] {
+    pub(crate) fn metric_labels(&self) -> [&'static str; 2] {
         match self {
             Self::Observe(ObserveError::Api(_)) => ["observe", "Api"],
             Self::Observe(ObserveError::Certificate { .. }) => ["observe", "Certificate"],
-            Self::Act(ActError::Api(_)) => ["act", "Api"],
-            Self::Act(ActError::Agent { .. }) => ["act", "Agent"],
-            Self::Act(ActError::NotLeading(_)) => ["act", "NotLeading"],
-            Self::Act(ActError::Account { .. }) => ["act", "Account"],
-            Self::Act(ActError::Misplaced(_)) => ["act", "Misplaced"],
+            Self::Act(ActionError::Api(_)) => ["act", "Api"],
+            Self::Act(ActionError::Agent { .. }) => ["act", "Agent"],
+            Self::Act(ActionError::NotLeading(_)) => ["act", "NotLeading"],
+            Self::Act(ActionError::Account { .. }) => ["act", "Account"],
+            Self::Act(ActionError::WrongResourceKind(_)) => ["act", "Misplaced"],
         }
     }
 }

@@ -7,17 +7,17 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::Client;
 use kube::runtime::events::{Event, EventType, Recorder, Reporter};
-use leader::telling::{action, shorten};
+use leader::events::{series_action, truncate_note};
 use tokio::time::Instant;
 
-use crate::act::MANAGER;
+use crate::act::FIELD_MANAGER;
 
 /// Identical events for the same object are suppressed for this long.
-const REPEAT: Duration = Duration::from_mins(5);
+const DEDUPLICATION_WINDOW: Duration = Duration::from_mins(5);
 
 /// The reasons of game day Events.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::VariantArray)]
-pub enum Reason {
+pub enum EventReason {
     /// A scheduled run was created.
     RunCreated,
     /// A run and its report were deleted because of the history limit.
@@ -54,7 +54,7 @@ pub enum Reason {
     PassFailed,
 }
 
-impl Reason {
+impl EventReason {
     /// The `reason` field of the Event.
     pub fn name(self) -> &'static str {
         match self {
@@ -79,7 +79,7 @@ impl Reason {
     }
 
     /// The `type` field of the Event.
-    pub fn kind(self) -> EventType {
+    pub fn event_type(self) -> EventType {
         match self {
             Self::RunCreated
             | Self::RunDeleted
@@ -104,16 +104,16 @@ impl Reason {
 
 /// An Event to publish.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Happening {
+pub struct GameDayEvent {
     /// The Event's reason.
-    pub reason: Reason,
+    pub reason: EventReason,
     /// The human-readable message.
     pub note: String,
 }
 
-impl Happening {
+impl GameDayEvent {
     /// Creates an event.
-    pub fn new(reason: Reason, note: impl Into<String>) -> Self {
+    pub fn new(reason: EventReason, note: impl Into<String>) -> Self {
         Self {
             reason,
             note: note.into(),
@@ -122,56 +122,56 @@ impl Happening {
 }
 
 /// Publication times, by object UID and event.
-type Told = BTreeMap<(String, Happening), Instant>;
+type RecentEvents = BTreeMap<(String, GameDayEvent), Instant>;
 
 /// Publishes Events. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Voice {
+pub(crate) struct EventPublisher {
     recorder: Recorder,
-    told: Arc<Mutex<Told>>,
+    recent: Arc<Mutex<RecentEvents>>,
 }
 
-impl Voice {
+impl EventPublisher {
     pub(crate) fn new(client: Client, instance: String) -> Self {
         let reporter = Reporter {
-            controller: MANAGER.to_owned(),
+            controller: FIELD_MANAGER.to_owned(),
             instance: Some(instance),
         };
         Self {
             recorder: Recorder::new(client, reporter),
-            told: Arc::default(),
+            recent: Arc::default(),
         }
     }
 
     /// Logs and publishes an event unless it is a recent duplicate. Failures are only logged.
-    pub(crate) async fn tell(&self, about: &ObjectReference, happening: Happening) {
-        let of = about.uid.clone().unwrap_or_default();
-        if !self.is_news(of, &happening) {
+    pub(crate) async fn publish(&self, object: &ObjectReference, pending: GameDayEvent) {
+        let uid = object.uid.clone().unwrap_or_default();
+        if !self.record_if_new(uid, &pending) {
             return;
         }
-        let Happening { reason, note } = happening;
-        let name = about.name.as_deref().unwrap_or_default();
+        let GameDayEvent { reason, note } = pending;
+        let name = object.name.as_deref().unwrap_or_default();
         tracing::info!(reason = reason.name(), note, name, "publishing event");
-        let word = reason.name().to_owned();
+        let reason_name = reason.name().to_owned();
         let event = Event {
-            type_: reason.kind(),
-            action: action(&word, &note),
-            reason: word,
-            note: Some(shorten(note)),
+            type_: reason.event_type(),
+            action: series_action(&reason_name, &note),
+            reason: reason_name,
+            note: Some(truncate_note(note)),
             secondary: None,
         };
-        if let Err(error) = self.recorder.publish(&event, about).await {
+        if let Err(error) = self.recorder.publish(&event, object).await {
             tracing::warn!(%error, name, "failed to publish event");
         }
     }
 
-    fn is_news(&self, of: String, happening: &Happening) -> bool {
+    fn record_if_new(&self, uid: String, event: &GameDayEvent) -> bool {
         let now = Instant::now();
-        let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
-        told.retain(|_, at| now.duration_since(*at) < REPEAT);
-        let key = (of, happening.clone());
-        let is_news = !told.contains_key(&key);
-        told.entry(key).or_insert(now);
-        is_news
+        let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
+        recent.retain(|_, at| now.duration_since(*at) < DEDUPLICATION_WINDOW);
+        let key = (uid, event.clone());
+        let is_new = !recent.contains_key(&key);
+        recent.entry(key).or_insert(now);
+        is_new
     }
 }

@@ -20,22 +20,25 @@ pub(crate) async fn serve(
 ) -> Result<impl Future<Output = ()>, ProcessError> {
     let router = Router::new()
         .route("/livez", get(|| async { "ok" }))
-        .route("/readyz", get(ready))
-        .route("/metrics", get(text))
+        .route("/readyz", get(handle_readyz))
+        .route("/metrics", get(handle_metrics))
         .with_state(metrics);
     process::serve(address, router, "metrics and probes").await
 }
 
-async fn ready(State(metrics): State<Arc<Metrics>>) -> impl IntoResponse {
-    if metrics.leading.get() == 0 || metrics.runs.are_seen() {
+async fn handle_readyz(State(metrics): State<Arc<Metrics>>) -> impl IntoResponse {
+    if metrics.leading.get() == 0 || metrics.cache.has_synced() {
         (StatusCode::OK, "ok")
     } else {
-        let why = "GameDayRuns have not been listed yet; check that the CRDs are installed";
-        (StatusCode::SERVICE_UNAVAILABLE, why)
+        let message = "GameDayRuns have not been listed yet; check that the CRDs are installed";
+        (StatusCode::SERVICE_UNAVAILABLE, message)
     }
 }
 
-async fn text(State(metrics): State<Arc<Metrics>>) -> impl IntoResponse {
-    let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-    ([(header::CONTENT_TYPE, kind)], metrics.text())
+async fn handle_metrics(State(metrics): State<Arc<Metrics>>) -> impl IntoResponse {
+    let content_type = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+    (
+        [(header::CONTENT_TYPE, content_type)],
+        metrics.encode_text(),
+    )
 }

@@ -12,16 +12,16 @@ mod agents;
 #[cfg(test)]
 mod baseline;
 pub mod context;
-mod days;
 mod error;
 pub mod events;
+mod game_day_reconciler;
 mod health;
 pub mod metrics;
 mod observe;
-mod operator;
+mod operator_faults;
 mod report;
 pub mod run;
-mod runs;
+mod run_reconciler;
 pub mod writers;
 
 pub use run::{Options, main};

@@ -7,12 +7,12 @@ use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use api::{DrillRecord, GameDay, GameDayRun, GameDayRunStatus, Phase, Verdict};
+use api::{DrillRecord, GameDay, GameDayRun, GameDayRunStatus, RunPhase, Verdict};
 use futures::FutureExt;
 use http::Method;
 use kube::ResourceExt;
 use kube::runtime::reflector::{self, Store};
-use leader::Witness;
+use leader::WriteObserver;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{
     DescriptorEncoder, EncodeGaugeValue, EncodeLabelSet, EncodeMetric,
@@ -26,7 +26,7 @@ use prometheus_client::registry::Registry;
 /// The controller's metrics.
 pub struct Metrics {
     registry: Registry,
-    pub(crate) runs: Runs,
+    pub(crate) cache: ResourceCache,
     pub(crate) api_writes: Family<WriteLabels, Counter>,
     pub(crate) errors: Family<ErrorLabels, Counter>,
     pub(crate) panics: Counter,
@@ -52,7 +52,7 @@ impl Metrics {
     pub fn new() -> Arc<Self> {
         let mut metrics = Self {
             registry: Registry::with_prefix("katazuke_gameday"),
-            runs: Runs::default(),
+            cache: ResourceCache::default(),
             api_writes: Family::default(),
             errors: Family::default(),
             panics: Counter::default(),
@@ -60,13 +60,13 @@ impl Metrics {
         };
         let Self {
             registry,
-            runs,
+            cache,
             api_writes,
             errors,
             panics,
             leading,
         } = &mut metrics;
-        registry.register_collector(Box::new(runs.clone()));
+        registry.register_collector(Box::new(cache.clone()));
         let help = "Write requests to the Kubernetes API server";
         registry.register("api_writes", help, api_writes.clone());
         registry.register(
@@ -82,7 +82,7 @@ impl Metrics {
     }
 
     /// Encodes the metrics as OpenMetrics text.
-    pub fn text(&self) -> String {
+    pub fn encode_text(&self) -> String {
         let mut text = String::new();
         match prometheus_client::encoding::text::encode(&mut text, &self.registry) {
             Ok(()) => text,
@@ -91,8 +91,8 @@ impl Metrics {
     }
 }
 
-impl Witness for Metrics {
-    fn asked(&self, verb: &Method, resource: &str) {
+impl WriteObserver for Metrics {
+    fn on_write_request(&self, verb: &Method, resource: &str) {
         let labels = WriteLabels {
             verb: verb.as_str().to_owned(),
             resource: resource.to_owned(),
@@ -100,31 +100,33 @@ impl Witness for Metrics {
         self.api_writes.get_or_create(&labels).inc();
     }
 
-    fn written(&self, _: &str, _: &str, _: &str) {}
+    fn on_object_written(&self, _: &str, _: &str, _: &str) {}
 }
 
 /// The cached GameDayRuns and GameDays. Empty unless this replica is the leader.
 #[derive(Clone, Default)]
-pub(crate) struct Runs(Arc<Mutex<Option<Stores>>>);
+pub(crate) struct ResourceCache(Arc<Mutex<Option<ReflectorStores>>>);
 
-pub(crate) type Stores = (Store<GameDayRun>, Store<GameDay>);
+pub(crate) type ReflectorStores = (Store<GameDayRun>, Store<GameDay>);
 
-impl Runs {
-    pub(crate) fn follow(&self, stores: Option<Stores>) {
+impl ResourceCache {
+    pub(crate) fn set_stores(&self, stores: Option<ReflectorStores>) {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = stores;
     }
 
     /// Whether the initial list of runs has completed.
-    pub(crate) fn are_seen(&self) -> bool {
+    pub(crate) fn has_synced(&self) -> bool {
         let stores = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        stores.as_ref().is_some_and(|(runs, _)| is_listed(runs))
+        stores
+            .as_ref()
+            .is_some_and(|(runs, _)| is_store_ready(runs))
     }
 
     /// The UIDs of all GameDayRuns and GameDays, or `None` until both caches have synced.
     pub(crate) fn uids(&self) -> Option<BTreeSet<String>> {
         let stores = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let (runs, days) = stores.as_ref()?;
-        if !is_listed(runs) || !is_listed(days) {
+        if !is_store_ready(runs) || !is_store_ready(days) {
             return None;
         }
         let (runs, days) = (runs.state(), days.state());
@@ -135,7 +137,7 @@ impl Runs {
         )
     }
 
-    fn all(&self) -> (Vec<Arc<GameDayRun>>, Vec<Arc<GameDay>>) {
+    fn snapshot(&self) -> (Vec<Arc<GameDayRun>>, Vec<Arc<GameDay>>) {
         let stores = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let all = stores
             .as_ref()
@@ -144,7 +146,7 @@ impl Runs {
     }
 }
 
-fn is_listed<K>(store: &Store<K>) -> bool
+fn is_store_ready<K>(store: &Store<K>) -> bool
 where
     K: reflector::Lookup<DynamicType = ()> + Clone + 'static,
 {
@@ -152,27 +154,27 @@ where
     ready.is_some_and(|ready| ready.is_ok())
 }
 
-impl fmt::Debug for Runs {
-    fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
-        to.debug_struct("ResourceCache").finish_non_exhaustive()
+impl fmt::Debug for ResourceCache {
+    fn fmt(&self, output: &mut fmt::Formatter<'_>) -> fmt::Result {
+        output.debug_struct("ResourceCache").finish_non_exhaustive()
     }
 }
 
 /// Namespace and name.
-type Of = (String, String);
+type ClusterKey = (String, String);
 
 /// Metrics aggregated over the runs of one cluster.
 #[derive(Debug, Default, PartialEq)]
-struct Told {
+struct ClusterRunMetrics {
     runs: BTreeMap<String, i64>,
-    last: Option<Last>,
+    last: Option<LastRunMetrics>,
     faults_active: i64,
     missed: i64,
 }
 
 /// The values of the `last_*` metrics.
 #[derive(Debug, PartialEq)]
-struct Last {
+struct LastRunMetrics {
     verdict: Verdict,
     finished_at: Option<i64>,
     lost: Option<i64>,
@@ -180,11 +182,11 @@ struct Last {
     recovery_seconds: Option<f64>,
 }
 
-impl Last {
-    fn of(status: &GameDayRunStatus, verdict: Verdict) -> Self {
+impl LastRunMetrics {
+    fn from_status(status: &GameDayRunStatus, verdict: Verdict) -> Self {
         let recovery = |drill: &DrillRecord| {
-            let begun = &drill.faults.first()?.planned_at;
-            Some(drill.healthy_at.as_ref()?.0.duration_since(begun.0))
+            let started = &drill.faults.first()?.planned_at;
+            Some(drill.healthy_at.as_ref()?.0.duration_since(started.0))
         };
         let writes = status.writes.as_ref();
         let unavailable = writes.map(|writes| writes.unavailable_milliseconds);
@@ -193,80 +195,90 @@ impl Last {
             verdict,
             finished_at: finished_at.map(|at| at.0.as_second()),
             lost: writes.and_then(|writes| i64::try_from(writes.lost?).ok()),
-            unavailable_seconds: unavailable.map(|it| Duration::from_millis(it).as_secs_f64()),
+            unavailable_seconds: unavailable
+                .map(|value| Duration::from_millis(value).as_secs_f64()),
             recovery_seconds: status
                 .drills
                 .iter()
                 .filter_map(recovery)
                 .max()
-                .map(|it| it.as_secs_f64()),
+                .map(|value| value.as_secs_f64()),
         }
     }
 }
 
-fn told(runs: &[Arc<GameDayRun>], days: &[Arc<GameDay>]) -> BTreeMap<Of, Told> {
-    let mut all: BTreeMap<Of, Told> = BTreeMap::new();
+fn aggregate_by_cluster(
+    runs: &[Arc<GameDayRun>],
+    days: &[Arc<GameDay>],
+) -> BTreeMap<ClusterKey, ClusterRunMetrics> {
+    let mut all: BTreeMap<ClusterKey, ClusterRunMetrics> = BTreeMap::new();
     for day in days.iter().filter(|day| day.spec.schedule.is_some()) {
-        let of = (
+        let key = (
             day.namespace().unwrap_or_default(),
             day.spec.run.cluster.clone(),
         );
-        all.entry(of).or_default().missed += i64::from(is_missed(day, runs));
+        all.entry(key).or_default().missed += i64::from(has_missed_run(day, runs));
     }
-    let mut finished: BTreeMap<Of, Vec<Finished<'_>>> = BTreeMap::new();
+    let mut finished: BTreeMap<ClusterKey, Vec<FinishedRun<'_>>> = BTreeMap::new();
     for run in runs {
-        let of = (
+        let key = (
             run.namespace().unwrap_or_default(),
             run.spec.run.cluster.clone(),
         );
-        let told = all.entry(of.clone()).or_default();
+        let summary = all.entry(key.clone()).or_default();
         let Some(status) = &run.status else { continue };
         let faults = status.drills.iter().flat_map(|drill| &drill.faults);
         let active = faults.filter(|fault| fault.undone_at.is_none()).count();
-        told.faults_active += i64::try_from(active).unwrap_or(i64::MAX);
-        if let Some(verdict) = status.verdict.filter(|_| status.phase == Phase::Finished) {
-            *told.runs.entry(verdict.to_string()).or_default() += 1;
-            finished.entry(of).or_default().push(Finished {
+        summary.faults_active += i64::try_from(active).unwrap_or(i64::MAX);
+        if let Some(verdict) = status
+            .verdict
+            .filter(|_| status.phase == RunPhase::Finished)
+        {
+            *summary.runs.entry(verdict.to_string()).or_default() += 1;
+            finished.entry(key).or_default().push(FinishedRun {
                 run,
                 status,
                 verdict,
             });
         }
     }
-    for (of, mut runs) in finished {
-        runs.sort_by_key(|one| {
-            let at = one.status.finished_at.as_ref();
-            (at.map(|at| at.0), one.run.name_any())
+    for (key, mut runs) in finished {
+        runs.sort_by_key(|candidate| {
+            let at = candidate.status.finished_at.as_ref();
+            (at.map(|at| at.0), candidate.run.name_any())
         });
-        let last = last(&runs).map(|one| Last::of(one.status, one.verdict));
-        all.entry(of).or_default().last = last;
+        let last = select_reported_run(&runs)
+            .map(|candidate| LastRunMetrics::from_status(candidate.status, candidate.verdict));
+        all.entry(key).or_default().last = last;
     }
     all
 }
 
-struct Finished<'r> {
+struct FinishedRun<'r> {
     run: &'r GameDayRun,
     status: &'r GameDayRunStatus,
     verdict: Verdict,
 }
 
-impl Finished<'_> {
-    fn is_trouble(&self) -> bool {
+impl FinishedRun<'_> {
+    fn is_failed_or_invalid(&self) -> bool {
         matches!(self.verdict, Verdict::Fail | Verdict::Invalid)
     }
 
     /// Whether this run passed and repeated every drill named in the findings of `other`, or all of
     /// its drills if none is named.
-    fn takes_back(&self, other: &Self) -> bool {
+    fn resolves_findings_of(&self, other: &Self) -> bool {
         let findings = other.status.findings.iter();
-        let named: Vec<&String> = findings.filter_map(|it| it.drill.as_ref()).collect();
-        let is_found = |drill: &&DrillRecord| named.is_empty() || named.contains(&&drill.name);
-        let had = |drill: &DrillRecord| {
+        let named: Vec<&String> = findings.filter_map(|value| value.drill.as_ref()).collect();
+        let has_finding = |drill: &&DrillRecord| named.is_empty() || named.contains(&&drill.name);
+        let was_repeated = |drill: &DrillRecord| {
             let mut drills = self.status.drills.iter();
-            drills.any(|one| (&one.name, one.scenario) == (&drill.name, drill.scenario))
+            drills.any(|candidate| {
+                (&candidate.name, candidate.scenario) == (&drill.name, drill.scenario)
+            })
         };
-        let mut found = other.status.drills.iter().filter(is_found);
-        self.verdict == Verdict::Pass && found.all(had)
+        let mut failed = other.status.drills.iter().filter(has_finding);
+        self.verdict == Verdict::Pass && failed.all(was_repeated)
     }
 }
 
@@ -274,77 +286,85 @@ impl Finished<'_> {
 ///
 /// Prefers the newest unresolved Fail or Invalid run, then the newest run that a user did not stop.
 /// A Refused or Aborted run can therefore replace a Pass but cannot hide a failure.
-fn last<'f, 'r>(finished: &'f [Finished<'r>]) -> Option<&'f Finished<'r>> {
-    let stands = |(at, one): &(usize, &Finished<'_>)| {
-        let mut since = finished[at + 1..].iter();
-        one.is_trouble() && !since.any(|later| later.takes_back(one))
+fn select_reported_run<'f, 'r>(finished: &'f [FinishedRun<'r>]) -> Option<&'f FinishedRun<'r>> {
+    let is_unresolved = |(index, candidate): &(usize, &FinishedRun<'_>)| {
+        let mut since = finished[index + 1..].iter();
+        candidate.is_failed_or_invalid()
+            && !since.any(|later| later.resolves_findings_of(candidate))
     };
-    let trouble = finished.iter().enumerate().rev().find(stands);
-    let is_told = |one: &&Finished<'_>| !one.run.spec.stop || one.verdict == Verdict::Pass;
-    let newest = || finished.iter().rev().find(is_told);
-    trouble.map(|(_, one)| one).or_else(newest)
+    let failure = finished.iter().enumerate().rev().find(is_unresolved);
+    let is_reportable = |candidate: &&FinishedRun<'_>| {
+        !candidate.run.spec.stop || candidate.verdict == Verdict::Pass
+    };
+    let newest = || finished.iter().rev().find(is_reportable);
+    failure.map(|(_, candidate)| candidate).or_else(newest)
 }
 
 /// Whether the GameDay has had no run since its last missed schedule.
-fn is_missed(day: &GameDay, runs: &[Arc<GameDayRun>]) -> bool {
+fn has_missed_run(day: &GameDay, runs: &[Arc<GameDayRun>]) -> bool {
     let status = day.status.as_ref().filter(|_| !day.spec.suspend);
     let Some(missed) = status.and_then(|status| status.last_missed.as_ref()) else {
         return false;
     };
     let mut since = runs.iter().filter(|run| {
-        let made = run.creation_timestamp();
-        made.is_some_and(|made| made.0 > missed.0) && run.namespace() == day.namespace()
+        let created = run.creation_timestamp();
+        created.is_some_and(|created| created.0 > missed.0) && run.namespace() == day.namespace()
     });
     !since.any(|run| run.spec.game_day == Some(day.name_any()))
 }
 
-impl Collector for Runs {
+impl Collector for ResourceCache {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
-        let (runs, days) = self.all();
-        let told = told(&runs, &days);
-        let to = &mut encoder;
-        let runs = told.iter().flat_map(|(of, told)| {
-            let runs = told.runs.iter();
-            runs.map(move |(verdict, count)| (of, Some(verdict.clone()), *count))
+        let (runs, days) = self.snapshot();
+        let summary = aggregate_by_cluster(&runs, &days);
+        let output = &mut encoder;
+        let runs = summary.iter().flat_map(|(key, summary)| {
+            let runs = summary.runs.iter();
+            runs.map(move |(verdict, count)| (key, Some(verdict.clone()), *count))
         });
         let help = "Retained finished runs, by verdict";
-        gauge(to, "runs", help, runs)?;
+        encode_gauge(output, "runs", help, runs)?;
         let last = || {
-            told.iter()
-                .filter_map(|(of, told)| Some((of, told.last.as_ref()?)))
+            summary
+                .iter()
+                .filter_map(|(key, summary)| Some((key, summary.last.as_ref()?)))
         };
-        let verdicts = last().map(|(of, last)| (of, Some(last.verdict.to_string()), 1));
+        let verdicts = last().map(|(key, last)| (key, Some(last.verdict.to_string()), 1));
         let help = "1 for the verdict of the last run; other verdicts have no series";
-        gauge(to, "last_verdict", help, verdicts)?;
-        let finished = last().filter_map(|(of, last)| Some((of, None, last.finished_at?)));
+        encode_gauge(output, "last_verdict", help, verdicts)?;
+        let finished = last().filter_map(|(key, last)| Some((key, None, last.finished_at?)));
         let help = "Unix time at which the last run finished";
-        gauge(to, "last_finished_timestamp_seconds", help, finished)?;
-        let lost = last().filter_map(|(of, last)| Some((of, None, last.lost?)));
+        encode_gauge(output, "last_finished_timestamp_seconds", help, finished)?;
+        let lost = last().filter_map(|(key, last)| Some((key, None, last.lost?)));
         let help = "Acknowledged writes lost in the last run";
-        gauge(to, "last_lost_writes", help, lost)?;
-        let gap = last().filter_map(|(of, last)| Some((of, None, last.unavailable_seconds?)));
+        encode_gauge(output, "last_lost_writes", help, lost)?;
+        let gap = last().filter_map(|(key, last)| Some((key, None, last.unavailable_seconds?)));
         let help = "Longest write downtime in the last run";
-        gauge(to, "last_unavailable_seconds", help, gap)?;
-        let recovery = last().filter_map(|(of, last)| Some((of, None, last.recovery_seconds?)));
+        encode_gauge(output, "last_unavailable_seconds", help, gap)?;
+        let recovery = last().filter_map(|(key, last)| Some((key, None, last.recovery_seconds?)));
         let help = "Longest time from a fault until the cluster was Healthy in the last run";
-        gauge(to, "last_recovery_seconds", help, recovery)?;
-        let faults = told.iter().map(|(of, told)| (of, None, told.faults_active));
+        encode_gauge(output, "last_recovery_seconds", help, recovery)?;
+        let faults = summary
+            .iter()
+            .map(|(key, summary)| (key, None, summary.faults_active));
         let help = "Recorded faults that are not confirmed as reverted";
-        gauge(to, "faults_active", help, faults)?;
-        let missed = told.iter().map(|(of, told)| (of, None, told.missed));
+        encode_gauge(output, "faults_active", help, faults)?;
+        let missed = summary
+            .iter()
+            .map(|(key, summary)| (key, None, summary.missed));
         let help = "GameDays that missed a scheduled run and have not run since";
-        gauge(to, "missed", help, missed)
+        encode_gauge(output, "missed", help, missed)
     }
 }
 
 /// Encodes a gauge with one series per value and an optional `verdict` label.
-fn gauge<'o, V: EncodeGaugeValue>(
-    to: &mut DescriptorEncoder<'_>,
+fn encode_gauge<'o, V: EncodeGaugeValue>(
+    output: &mut DescriptorEncoder<'_>,
     name: &str,
     help: &str,
-    values: impl Iterator<Item = (&'o Of, Option<String>, V)>,
+    values: impl Iterator<Item = (&'o ClusterKey, Option<String>, V)>,
 ) -> fmt::Result {
-    let mut family = to.encode_descriptor(name, help, None, MetricType::Gauge)?;
+    let mut family = output.encode_descriptor(name, help, None, MetricType::Gauge)?;
     for ((namespace, cluster), verdict, value) in values {
         let mut labels = vec![("namespace", namespace.as_str()), ("cluster", cluster)];
         labels.extend(verdict.as_deref().map(|verdict| ("verdict", verdict)));

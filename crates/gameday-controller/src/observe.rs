@@ -1,11 +1,12 @@
 //! Collects the planner's inputs for one run: permissions, cluster status, Pods, agent faults and
 //! writer state. Reads bypass the cache, and a failed read is not treated as a missing object.
 
-use api::{GameDayRun, GameDayRunStatus, MySQLCluster, Phase, TransitionKind};
+use api::{GameDayRun, GameDayRunStatus, MySQLCluster, RunPhase, TransitionKind};
 use gameday::Observed;
-use gameday::drill::OPERATOR;
+use gameday::drill::OPERATOR_TARGET;
 use gameday::observed::{
-    self, Agent, Allowed, Cluster, Consent, Instance, Mode, Run, Tally, Writer,
+    self, AgentFaultStatus, ClusterMode, GameDayPermissions, NamespaceOptIn, ObservedCluster,
+    ObservedInstance, ObservedRun, WriteStats, WriterStatus,
 };
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Pod, Secret};
@@ -13,98 +14,108 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
 use manifests::{labels, names, quantity};
-use verify::Account;
+use verify::MysqlCredentials;
 
-use crate::agents::{Agents, text};
+use crate::agents::{AgentFaultClient, secret_value};
 use crate::context::Context;
 use crate::error::{ApiError, ObserveError};
-use crate::operator::Word;
+use crate::operator_faults::OperatorFaultState;
 
 /// Keeps a run until its faults are reverted.
 pub(crate) const FINALIZER: &str = "mysql.katazuke.dev/game-day";
 /// A ConfigMap of this name in the controller's namespace stops all game days. Any content except
 /// `off: "false"` counts, so that `yes` also works in an emergency.
-pub(crate) const SWITCH: &str = "katazuke-game-days";
+pub(crate) const KILL_SWITCH_CONFIG_MAP: &str = "katazuke-game-days";
 
 /// A run, its observed state and the client for its agents.
-pub(crate) struct World {
+pub(crate) struct RunSnapshot {
     /// The object as read. Updates use its resource version.
     pub(crate) run: GameDayRun,
-    pub(crate) seen: Observed,
-    pub(crate) agents: Agents,
+    pub(crate) observed: Observed,
+    pub(crate) agents: AgentFaultClient,
 }
 
 /// Observes a run. The cluster is not read if the run has finished.
-pub(crate) async fn observe(context: &Context, run: GameDayRun) -> Result<World, ObserveError> {
-    let of = Of::new(context, &run);
-    let phase = of.status.phase;
-    let mut rights = Rights::default();
-    let ground = match phase {
-        Phase::Finished => Ground::default(),
-        Phase::Unseen
-        | Phase::Waiting
-        | Phase::Steadying
-        | Phase::Injecting
-        | Phase::Recovering
-        | Phase::Undoing
-        | Phase::Verifying => of.ground(&mut rights).await?,
+pub(crate) async fn observe_run(
+    context: &Context,
+    run: GameDayRun,
+) -> Result<RunSnapshot, ObserveError> {
+    let observer = RunObserver::new(context, &run);
+    let phase = observer.status.phase;
+    let mut rbac = RbacCheck::default();
+    let api_snapshot = match phase {
+        RunPhase::Finished => ApiSnapshot::default(),
+        RunPhase::Unseen
+        | RunPhase::Waiting
+        | RunPhase::Steadying
+        | RunPhase::Injecting
+        | RunPhase::Recovering
+        | RunPhase::Undoing
+        | RunPhase::Verifying => observer.read_api_snapshot(&mut rbac).await?,
     };
-    let Ground {
-        is_switched_off,
-        is_namespace_ending,
-        is_labelled,
-        word,
+    let ApiSnapshot {
+        is_disabled,
+        is_namespace_terminating,
+        is_labeled,
+        operator_state,
         cluster,
         secret,
         pods,
-    } = ground;
+    } = api_snapshot;
     let name = &run.spec.run.cluster;
-    let agents = Agents::new(context.dialer.clone(), name, secret.as_ref(), &pods);
+    let agents = AgentFaultClient::new(context.dialer.clone(), name, secret.as_ref(), &pods);
     let agents = agents.map_err(|source| ObserveError::Certificate {
         secret: names::game_day_secret(name),
         source,
     })?;
-    let allowed = Allowed {
-        anywhere: !is_switched_off,
-        in_namespace: rights.consent(is_labelled),
+    let permissions = GameDayPermissions {
+        globally_enabled: !is_disabled,
+        in_namespace: rbac.namespace_opt_in(is_labeled),
         blast_class_max: blast_class_max(cluster.as_ref(), secret.as_ref()),
     };
     let cluster = match &cluster {
-        Some(cluster) => Some(of.cluster(cluster, &pods, &agents).await?),
-        None if rights.are_missing => Some(unread(&of.status)),
+        Some(cluster) => Some(observer.observe_cluster(cluster, &pods, &agents).await?),
+        None if rbac.is_denied => Some(unreadable_cluster(&observer.status)),
         None => None,
     };
-    let seen = Observed {
+    let observed = Observed {
         now: context.clock.now(),
-        run: Run {
-            namespace: of.namespace.clone(),
-            uid: of.uid.clone(),
-            created: of.created,
+        run: ObservedRun {
+            namespace: observer.namespace.clone(),
+            uid: observer.uid.clone(),
+            created: observer.created,
             spec: run.spec.clone(),
-            status: of.status.clone(),
+            status: observer.status.clone(),
             is_deleted: run.metadata.deletion_timestamp.is_some(),
-            is_held: run.finalizers().iter().any(|held| held == FINALIZER),
+            has_finalizer: run
+                .finalizers()
+                .iter()
+                .any(|finalizer| finalizer == FINALIZER),
         },
-        allowed,
-        is_namespace_ending,
+        permissions,
+        is_namespace_terminating,
         cluster,
-        operator: word.operator(&of.namespace, name),
-        is_operator_asked: word.is_asked_by(&of.uid),
-        is_led: word.leads,
-        elsewhere: context.breaking.but(&of.uid),
-        writer: of.writer(),
-        before_us: of.before_us().await?,
+        operator: operator_state.fault_target(&observer.namespace, name),
+        is_operator_fault_requested: operator_state.is_requested_by(&observer.uid),
+        has_operator_leader: operator_state.has_leader,
+        concurrent_runs: context.active_drills.other_runs(&observer.uid),
+        writer: observer.writer_status(),
+        preceding_run: observer.find_preceding_run().await?,
     };
-    Ok(World { run, seen, agents })
+    Ok(RunSnapshot {
+        run,
+        observed,
+        agents,
+    })
 }
 
 /// State read from the API server.
 #[derive(Default)]
-struct Ground {
-    is_switched_off: bool,
-    is_namespace_ending: bool,
-    is_labelled: bool,
-    word: Word,
+struct ApiSnapshot {
+    is_disabled: bool,
+    is_namespace_terminating: bool,
+    is_labeled: bool,
+    operator_state: OperatorFaultState,
     cluster: Option<MySQLCluster>,
     secret: Option<Secret>,
     pods: Vec<Pod>,
@@ -113,23 +124,26 @@ struct Ground {
 /// Tracks whether any read was forbidden. A namespace that has not granted RBAC permissions does
 /// not allow game days, regardless of its label.
 #[derive(Default)]
-struct Rights {
-    are_missing: bool,
+struct RbacCheck {
+    is_denied: bool,
 }
 
-impl Rights {
-    fn consent(&self, is_labelled: bool) -> Consent {
-        match (self.are_missing, is_labelled) {
-            (true, _) => Consent::NoRights,
-            (false, false) => Consent::NoLabel,
-            (false, true) => Consent::Given,
+impl RbacCheck {
+    fn namespace_opt_in(&self, is_labeled: bool) -> NamespaceOptIn {
+        match (self.is_denied, is_labeled) {
+            (true, _) => NamespaceOptIn::MissingRbac,
+            (false, false) => NamespaceOptIn::MissingLabel,
+            (false, true) => NamespaceOptIn::Allowed,
         }
     }
 
-    fn take<T: Default>(&mut self, read: Result<T, ApiError>) -> Result<T, ApiError> {
+    fn default_if_forbidden<T: Default>(
+        &mut self,
+        read: Result<T, ApiError>,
+    ) -> Result<T, ApiError> {
         match read {
             Err(error) if error.is_forbidden() => {
-                self.are_missing = true;
+                self.is_denied = true;
                 Ok(T::default())
             }
             read => read,
@@ -138,7 +152,7 @@ impl Rights {
 }
 
 /// Reads the state related to one run.
-struct Of<'c> {
+struct RunObserver<'c> {
     context: &'c Context,
     namespace: String,
     name: String,
@@ -148,7 +162,7 @@ struct Of<'c> {
     status: GameDayRunStatus,
 }
 
-impl<'c> Of<'c> {
+impl<'c> RunObserver<'c> {
     fn new(context: &'c Context, run: &GameDayRun) -> Self {
         Self {
             context,
@@ -161,20 +175,24 @@ impl<'c> Of<'c> {
         }
     }
 
-    async fn ground(&self, rights: &mut Rights) -> Result<Ground, ApiError> {
+    async fn read_api_snapshot(&self, rbac: &mut RbacCheck) -> Result<ApiSnapshot, ApiError> {
         let (client, namespace) = (&self.context.client, &self.namespace);
         let maps: Api<ConfigMap> = Api::namespaced(client.clone(), &self.context.namespace);
-        let switch = maps.get_opt(SWITCH).await;
-        let switch = switch.map_err(ApiError::of("read", "ConfigMap", SWITCH))?;
-        let is_switched_off = switch.is_some_and(|switch| {
+        let switch = maps.get_opt(KILL_SWITCH_CONFIG_MAP).await;
+        let switch = switch.map_err(ApiError::wrap("read", "ConfigMap", KILL_SWITCH_CONFIG_MAP))?;
+        let is_disabled = switch.is_some_and(|switch| {
             let off = switch.data.as_ref().and_then(|data| data.get("off"));
             off.is_none_or(|off| off != "false")
         });
-        let word = Word::read(self.context).await?;
+        let operator_state = OperatorFaultState::read(self.context).await?;
 
         let namespaces: Api<Namespace> = Api::all(client.clone());
         let found = namespaces.get_opt(namespace).await;
-        let found = rights.take(found.map_err(ApiError::of("read", "Namespace", namespace)))?;
+        let found = rbac.default_if_forbidden(found.map_err(ApiError::wrap(
+            "read",
+            "Namespace",
+            namespace,
+        )))?;
         let found = found.map(|found| found.metadata).unwrap_or_default();
         let label = found
             .labels
@@ -182,134 +200,141 @@ impl<'c> Of<'c> {
 
         let clusters: Api<MySQLCluster> = Api::namespaced(client.clone(), namespace);
         let cluster = clusters.get_opt(&self.cluster).await;
-        let cluster = cluster.map_err(ApiError::of("read", "MySQLCluster", &self.cluster));
+        let cluster = cluster.map_err(ApiError::wrap("read", "MySQLCluster", &self.cluster));
 
         let secrets: Api<Secret> = Api::namespaced(client.clone(), namespace);
         let name = names::game_day_secret(&self.cluster);
         let secret = secrets.get_opt(&name).await;
-        let secret = secret.map_err(ApiError::of("read", "Secret", &name));
+        let secret = secret.map_err(ApiError::wrap("read", "Secret", &name));
 
         let pods: Api<Pod> = Api::namespaced(client.clone(), namespace);
-        let ours = ListParams::default().labels(&labels::pods_of(&self.cluster));
-        let pods = pods.list(&ours).await.map(|pods| pods.items);
-        let pods = pods.map_err(ApiError::of("list", "Pods of", &self.cluster));
-        Ok(Ground {
-            is_switched_off,
-            is_namespace_ending: found.deletion_timestamp.is_some(),
-            is_labelled: label.as_deref() == Some(labels::GAME_DAYS_ALLOWED),
-            word,
-            cluster: rights.take(cluster)?,
-            secret: rights.take(secret)?,
-            pods: rights.take(pods)?,
+        let selector = ListParams::default().labels(&labels::pod_selector_string(&self.cluster));
+        let pods = pods.list(&selector).await.map(|pods| pods.items);
+        let pods = pods.map_err(ApiError::wrap("list", "Pods of", &self.cluster));
+        Ok(ApiSnapshot {
+            is_disabled,
+            is_namespace_terminating: found.deletion_timestamp.is_some(),
+            is_labeled: label.as_deref() == Some(labels::GAME_DAYS_ALLOWED),
+            operator_state,
+            cluster: rbac.default_if_forbidden(cluster)?,
+            secret: rbac.default_if_forbidden(secret)?,
+            pods: rbac.default_if_forbidden(pods)?,
         })
     }
 
-    async fn cluster(
+    async fn observe_cluster(
         &self,
         cluster: &MySQLCluster,
         pods: &[Pod],
-        agents: &Agents,
-    ) -> Result<Cluster, ApiError> {
-        let wanted = u32::try_from(cluster.spec.replicas).unwrap_or_default();
-        let mut instances: Vec<String> = (0..wanted)
+        agents: &AgentFaultClient,
+    ) -> Result<ObservedCluster, ApiError> {
+        let desired = u32::try_from(cluster.spec.replicas).unwrap_or_default();
+        let mut instances: Vec<String> = (0..desired)
             .map(|ordinal| names::instance(&self.cluster, ordinal))
             .collect();
-        let mut leaving = hit(&self.status);
-        leaving.retain(|name| name != OPERATOR && !instances.contains(name));
-        let stay = instances.len();
-        instances.extend(leaving);
-        let says = match self.status.phase {
-            Phase::Steadying | Phase::Injecting | Phase::Recovering | Phase::Undoing => {
-                agents.look(&instances).await
-            }
+        let mut scaling_down = active_fault_targets(&self.status);
+        scaling_down.retain(|name| name != OPERATOR_TARGET && !instances.contains(name));
+        let desired_count = instances.len();
+        instances.extend(scaling_down);
+        let statuses = match self.status.phase {
+            RunPhase::Steadying
+            | RunPhase::Injecting
+            | RunPhase::Recovering
+            | RunPhase::Undoing => agents.poll_faults(&instances).await,
             // The run has no active faults in these phases, so skip polling.
-            Phase::Unseen | Phase::Waiting | Phase::Verifying | Phase::Finished => {
-                vec![Agent::Silent; instances.len()]
+            RunPhase::Unseen | RunPhase::Waiting | RunPhase::Verifying | RunPhase::Finished => {
+                vec![AgentFaultStatus::Unreachable; instances.len()]
             }
         };
-        let instances = instances.into_iter().zip(says);
-        let instances = instances.map(|(name, agent)| Instance {
-            pod: pods.iter().find(|pod| pod.name_any() == name).map(pod),
+        let instances = instances.into_iter().zip(statuses);
+        let instances = instances.map(|(name, agent)| ObservedInstance {
+            pod: pods
+                .iter()
+                .find(|pod| pod.name_any() == name)
+                .map(to_observed_pod),
             name,
             agent,
         });
-        let mut instances: Vec<Instance> = instances.collect();
-        let leaving = instances.split_off(stay);
-        Ok(Cluster {
+        let mut instances: Vec<ObservedInstance> = instances.collect();
+        let scaling_down = instances.split_off(desired_count);
+        Ok(ObservedCluster {
             is_account_changed: self.is_account_changed().await?,
-            ..tell(cluster, instances, leaving)
+            ..to_observed_cluster(cluster, instances, scaling_down)
         })
     }
 
     /// While this run is Waiting, finds a run on the same cluster that has started or is older.
-    async fn before_us(&self) -> Result<Option<String>, ApiError> {
-        if self.status.phase != Phase::Waiting {
+    async fn find_preceding_run(&self) -> Result<Option<String>, ApiError> {
+        if self.status.phase != RunPhase::Waiting {
             return Ok(None);
         }
         let runs: Api<GameDayRun> = Api::namespaced(self.context.client.clone(), &self.namespace);
         let runs = runs.list(&ListParams::default()).await;
-        let runs = runs.map_err(ApiError::of("list", "GameDayRuns for", &self.cluster))?;
+        let runs = runs.map_err(ApiError::wrap("list", "GameDayRuns for", &self.cluster))?;
         let order = (self.created, self.name.clone());
         let others = runs.items.into_iter().filter(|run| {
             run.spec.run.cluster == self.cluster && run.uid().as_ref() != Some(&self.uid)
         });
-        let before = others.filter(|other| goes_first(other, &order));
+        let before = others.filter(|other| has_precedence(other, &order));
         Ok(before.map(|run| run.name_any()).min())
     }
 
     /// Checked only while the writer is active. Startup and verification reread the credentials.
     async fn is_account_changed(&self) -> Result<bool, ApiError> {
-        let writes = matches!(
+        let is_writing = matches!(
             self.status.phase,
-            Phase::Steadying | Phase::Injecting | Phase::Recovering
+            RunPhase::Steadying | RunPhase::Injecting | RunPhase::Recovering
         );
         let account = self.context.writers.account(&self.uid);
-        let Some(account) = account.filter(|_| writes) else {
+        let Some(account) = account.filter(|_| is_writing) else {
             return Ok(false);
         };
         let name = names::app_secret(&self.cluster);
         let secrets: Api<Secret> = Api::namespaced(self.context.client.clone(), &self.namespace);
         match secrets.get_opt(&name).await {
-            Ok(secret) => Ok(secret.is_some_and(|secret| login(&secret) != account)),
+            Ok(secret) => Ok(secret.is_some_and(|secret| app_credentials(&secret) != account)),
             // Revoked RBAC permissions abort the run through a separate check.
-            Err(error) => match ApiError::of("read", "Secret", &name)(error) {
+            Err(error) => match ApiError::wrap("read", "Secret", &name)(error) {
                 error if error.is_forbidden() => Ok(false),
                 error => Err(error),
             },
         }
     }
 
-    fn writer(&self) -> Writer {
+    fn writer_status(&self) -> WriterStatus {
         // Writes count toward a drill until the next one starts.
         let drill = self.status.drills.last();
         let since = drill.and_then(|drill| drill.faults.first());
         let writers = &self.context.writers;
-        let writer = writers.look(&self.uid, since.map(|fault| fault.planned_at.0));
+        let writer = writers.status(&self.uid, since.map(|fault| fault.planned_at.0));
         // A history file left by a previous process can still be verified. Report a running writer,
         // so that the planner requests verification.
-        if self.status.phase == Phase::Verifying && writers.recalls(&self.uid) {
-            return Writer::Writes(Tally::default());
+        if self.status.phase == RunPhase::Verifying && writers.has_orphaned_history(&self.uid) {
+            return WriterStatus::Running(WriteStats::default());
         }
         writer
     }
 }
 
 /// Whether `run` precedes the run on the same cluster with the given creation time and name.
-fn goes_first(run: &GameDayRun, other: &(Option<Timestamp>, String)) -> bool {
+fn has_precedence(run: &GameDayRun, other: &(Option<Timestamp>, String)) -> bool {
     let phase = run.status.as_ref().map(|status| status.phase);
     match phase.unwrap_or_default() {
         // Until finalized, it may still drop the test tables, whose names all runs share.
-        Phase::Finished => run.finalizers().iter().any(|held| held == FINALIZER),
+        RunPhase::Finished => run
+            .finalizers()
+            .iter()
+            .any(|finalizer| finalizer == FINALIZER),
         // A run that is waiting for approval does not block others.
-        Phase::Unseen | Phase::Waiting if run.spec.waits_for_approval() => false,
-        Phase::Unseen | Phase::Waiting => {
+        RunPhase::Unseen | RunPhase::Waiting if run.spec.waits_for_approval() => false,
+        RunPhase::Unseen | RunPhase::Waiting => {
             (run.creation_timestamp().map(|at| at.0), run.name_any()) < *other
         }
-        Phase::Steadying
-        | Phase::Injecting
-        | Phase::Recovering
-        | Phase::Undoing
-        | Phase::Verifying => true,
+        RunPhase::Steadying
+        | RunPhase::Injecting
+        | RunPhase::Recovering
+        | RunPhase::Undoing
+        | RunPhase::Verifying => true,
     }
 }
 
@@ -323,22 +348,26 @@ fn blast_class_max(cluster: Option<&MySQLCluster>, secret: Option<&Secret>) -> u
 }
 
 /// Reads the application credentials. Missing keys yield empty strings.
-pub(crate) fn login(secret: &Secret) -> Account {
-    Account {
-        user: text(secret, "user"),
-        password: text(secret, "password"),
+pub(crate) fn app_credentials(secret: &Secret) -> MysqlCredentials {
+    MysqlCredentials {
+        user: secret_value(secret, "user"),
+        password: secret_value(secret, "password"),
     }
 }
 
-fn pod(pod: &Pod) -> observed::Pod {
-    observed::Pod {
+fn to_observed_pod(pod: &Pod) -> observed::ObservedPod {
+    observed::ObservedPod {
         uid: pod.uid().unwrap_or_default(),
         is_deleted: pod.metadata.deletion_timestamp.is_some(),
     }
 }
 
 /// Converts a MySQLCluster to the planner's model.
-fn tell(cluster: &MySQLCluster, instances: Vec<Instance>, leaving: Vec<Instance>) -> Cluster {
+fn to_observed_cluster(
+    cluster: &MySQLCluster,
+    instances: Vec<ObservedInstance>,
+    scaling_down: Vec<ObservedInstance>,
+) -> ObservedCluster {
     let status = cluster.status.clone().unwrap_or_default();
     let ready = status
         .conditions
@@ -349,69 +378,72 @@ fn tell(cluster: &MySQLCluster, instances: Vec<Instance>, leaving: Vec<Instance>
     });
     let ha = status.ha.as_ref();
     let transition = ha.and_then(|ha| ha.transition.as_ref());
-    Cluster {
+    ObservedCluster {
         uid: cluster.uid().unwrap_or_default(),
         generation: cluster.metadata.generation.unwrap_or_default(),
-        silence: SignedDuration::from_secs(cluster.spec.failover.silence_seconds.into()),
+        detection_timeout: SignedDuration::from_secs(cluster.spec.failover.silence_seconds.into()),
         // Use the spec: the status lags, and is not updated during an operator fault.
         mode: match (cluster.spec.offline, cluster.spec.paused) {
-            (true, _) => Mode::Offline,
-            (false, true) => Mode::Paused,
-            (false, false) => Mode::Run,
+            (true, _) => ClusterMode::Offline,
+            (false, true) => ClusterMode::Paused,
+            (false, false) => ClusterMode::Running,
         },
         situation: status.situation.unwrap_or_else(|| "Unseen".to_owned()),
-        why: status.why.unwrap_or_default(),
+        message: status.why.unwrap_or_default(),
         is_ready,
         primary: status.primary,
         epoch: ha.map_or(0, |ha| ha.epoch),
-        is_changing: transition.is_some_and(|transition| match transition.kind {
+        is_primary_changing: transition.is_some_and(|transition| match transition.kind {
             TransitionKind::Failover | TransitionKind::Switchover => true,
             TransitionKind::Reconfigure => false,
         }),
         is_account_changed: false,
-        volume_bytes: bytes(&cluster.spec.storage.size),
+        volume_bytes: quantity_bytes(&cluster.spec.storage.size),
         instances,
-        leaving,
+        scaling_down,
     }
 }
 
-fn bytes(size: &Quantity) -> u64 {
-    let nano = quantity::nano(size).unwrap_or_default();
+fn quantity_bytes(size: &Quantity) -> u64 {
+    let nano = quantity::to_nano_units(size).unwrap_or_default();
     u64::try_from(nano / 1_000_000_000).unwrap_or_default()
 }
 
 /// The targets of faults that are not confirmed as reverted.
-fn hit(status: &GameDayRunStatus) -> Vec<String> {
+fn active_fault_targets(status: &GameDayRunStatus) -> Vec<String> {
     let faults = status.drills.iter().flat_map(|drill| &drill.faults);
-    let open = faults.filter(|fault| fault.undone_at.is_none());
-    let mut hit: Vec<String> = open.map(|fault| fault.instance.clone()).collect();
-    hit.sort();
-    hit.dedup();
-    hit
+    let unreverted = faults.filter(|fault| fault.undone_at.is_none());
+    let mut targets: Vec<String> = unreverted.map(|fault| fault.instance.clone()).collect();
+    targets.sort();
+    targets.dedup();
+    targets
 }
 
 /// A placeholder for a cluster that RBAC no longer permits reading. Its agents are unreachable.
-fn unread(status: &GameDayRunStatus) -> Cluster {
-    let silent = |name| Instance {
+fn unreadable_cluster(status: &GameDayRunStatus) -> ObservedCluster {
+    let unreachable_instance = |name| ObservedInstance {
         name,
         pod: None,
-        agent: Agent::Silent,
+        agent: AgentFaultStatus::Unreachable,
     };
-    Cluster {
+    ObservedCluster {
         uid: String::new(),
         generation: 0,
-        mode: Mode::Run,
-        silence: SignedDuration::ZERO,
+        mode: ClusterMode::Running,
+        detection_timeout: SignedDuration::ZERO,
         situation: "Unknown".to_owned(),
-        why: "The game day controller lacks permission to read the cluster.".to_owned(),
+        message: "The game day controller lacks permission to read the cluster.".to_owned(),
         is_ready: false,
         primary: None,
         epoch: 0,
-        is_changing: false,
+        is_primary_changing: false,
         is_account_changed: false,
         volume_bytes: 0,
-        instances: hit(status).into_iter().map(silent).collect(),
-        leaving: Vec::new(),
+        instances: active_fault_targets(status)
+            .into_iter()
+            .map(unreachable_instance)
+            .collect(),
+        scaling_down: Vec::new(),
     }
 }
 
@@ -422,7 +454,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_run_that_is_over_goes_first_until_it_has_let_go() {
+    fn finished_run_has_precedence_until_finalized() {
         let run = |finalizers: &[&str]| -> GameDayRun {
             let drills = json!([{"name": "kill", "scenario": "KillMysqld"}]);
             let run = json!({
@@ -434,7 +466,7 @@ mod tests {
             serde_json::from_value(run).unwrap()
         };
         let next = (None, "next".to_owned());
-        assert!(goes_first(&run(&[FINALIZER]), &next));
-        assert!(!goes_first(&run(&[]), &next));
+        assert!(has_precedence(&run(&[FINALIZER]), &next));
+        assert!(!has_precedence(&run(&[]), &next));
     }
 }

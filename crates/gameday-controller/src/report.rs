@@ -1,76 +1,88 @@
 //! Derives Events from status changes and stores the Markdown report of a run.
 
-use api::{DrillRecord, GameDayRun, GameDayRunStatus, GameDayStatus, Phase, Verdict};
-use gameday::calendar;
+use api::{DrillRecord, GameDayRun, GameDayRunStatus, GameDayStatus, RunPhase, Verdict};
+use gameday::scheduler;
 use k8s_openapi::api::core::v1::{ConfigMap, ObjectReference};
 use kube::api::ObjectMeta;
 use kube::{Api, Resource, ResourceExt};
 
-use crate::act::by_us;
+use crate::act::post_params;
 use crate::context::Context;
 use crate::error::ApiError;
-use crate::events::{Happening, Reason};
+use crate::events::{EventReason, GameDayEvent};
 
 /// The key of the report in its ConfigMap.
-pub(crate) const PAGE: &str = "report.md";
+pub(crate) const REPORT_KEY: &str = "report.md";
 
 /// Returns the events for a change of a run's status.
-pub(crate) fn news(before: &GameDayRunStatus, after: &GameDayRunStatus) -> Vec<Happening> {
-    let mut news = Vec::new();
+pub(crate) fn run_status_events(
+    before: &GameDayRunStatus,
+    after: &GameDayRunStatus,
+) -> Vec<GameDayEvent> {
+    let mut events = Vec::new();
     if before.started_at.is_none() && after.started_at.is_some() {
         let note = "The run started and is waiting for a stable cluster.";
-        news.push(Happening::new(Reason::RunStarted, note));
+        events.push(GameDayEvent::new(EventReason::RunStarted, note));
     }
-    for (at, drill) in after.drills.iter().enumerate() {
-        let former = before.drills.get(at);
-        let known = former.map_or(0, |former| former.faults.len());
+    for (index, drill) in after.drills.iter().enumerate() {
+        let previous = before.drills.get(index);
+        let known = previous.map_or(0, |previous| previous.faults.len());
         if drill.faults.len() > known {
-            news.push(Happening::new(Reason::DrillStarted, begins(drill, known)));
+            events.push(GameDayEvent::new(
+                EventReason::DrillStarted,
+                drill_started_message(drill, known),
+            ));
         }
-        let verdict = former.and_then(|former| former.verdict);
+        let verdict = previous.and_then(|previous| previous.verdict);
         if verdict.is_none() && drill.verdict == Some(Verdict::Pass) {
             let note = format!("Drill {} passed.", drill.name);
-            news.push(Happening::new(Reason::DrillPassed, note));
+            events.push(GameDayEvent::new(EventReason::DrillPassed, note));
         }
     }
-    if before.phase != Phase::Finished && after.phase == Phase::Finished {
+    if before.phase != RunPhase::Finished && after.phase == RunPhase::Finished {
         let reason = match after.verdict {
-            Some(Verdict::Pass) => Reason::RunPassed,
-            Some(Verdict::Fail) => Reason::RunFailed,
-            Some(Verdict::Invalid) => Reason::RunInvalid,
-            Some(Verdict::Refused) => Reason::RunRefused,
-            Some(Verdict::Aborted) | None => Reason::RunAborted,
+            Some(Verdict::Pass) => EventReason::RunPassed,
+            Some(Verdict::Fail) => EventReason::RunFailed,
+            Some(Verdict::Invalid) => EventReason::RunInvalid,
+            Some(Verdict::Refused) => EventReason::RunRefused,
+            Some(Verdict::Aborted) | None => EventReason::RunAborted,
         };
-        let why = after.why.clone().unwrap_or_default();
-        news.push(Happening::new(reason, why));
+        let message = after.why.clone().unwrap_or_default();
+        events.push(GameDayEvent::new(reason, message));
     }
-    news
+    events
 }
 
-fn begins(drill: &DrillRecord, known: usize) -> String {
-    let hit = drill.faults.iter().skip(known);
-    let hit: Vec<&str> = hit.map(|fault| fault.instance.as_str()).collect();
+fn drill_started_message(drill: &DrillRecord, known: usize) -> String {
+    let targets = drill.faults.iter().skip(known);
+    let targets: Vec<&str> = targets.map(|fault| fault.instance.as_str()).collect();
     format!(
         "Drill {} is injecting fault {} into {}.",
         drill.name,
         drill.scenario,
-        hit.join(", ")
+        targets.join(", ")
     )
 }
 
 /// Returns the warnings for a change of a GameDay's status.
-pub(crate) fn news_of_day(before: &GameDayStatus, after: &GameDayStatus) -> Vec<Happening> {
-    let hindrance = |status: &GameDayStatus| {
-        let mut ready = status.conditions.iter().filter(|one| one.type_ == "Ready");
+pub(crate) fn game_day_status_events(
+    before: &GameDayStatus,
+    after: &GameDayStatus,
+) -> Vec<GameDayEvent> {
+    let not_ready_reason = |status: &GameDayStatus| {
+        let mut ready = status
+            .conditions
+            .iter()
+            .filter(|condition| condition.type_ == "Ready");
         let ready = ready.find(|ready| ready.status == "False")?;
-        match ready.reason == calendar::WOULD_BE_REFUSED {
-            true => Some(Reason::WouldBeRefused),
-            false => Some(Reason::ScheduleUnreadable),
+        match ready.reason == scheduler::WOULD_BE_REFUSED {
+            true => Some(EventReason::WouldBeRefused),
+            false => Some(EventReason::ScheduleUnreadable),
         }
     };
-    let mut news = Vec::new();
-    if let Some(reason) = hindrance(after).filter(|_| hindrance(before).is_none()) {
-        news.push(Happening::new(
+    let mut events = Vec::new();
+    if let Some(reason) = not_ready_reason(after).filter(|_| not_ready_reason(before).is_none()) {
+        events.push(GameDayEvent::new(
             reason,
             after.why.clone().unwrap_or_default(),
         ));
@@ -82,37 +94,37 @@ pub(crate) fn news_of_day(before: &GameDayStatus, after: &GameDayStatus) -> Vec<
              that the game day controller is running and can create GameDayRuns.",
             missed.0
         );
-        news.push(Happening::new(Reason::RunMissed, note));
+        events.push(GameDayEvent::new(EventReason::RunMissed, note));
     }
-    news
+    events
 }
 
 /// Publishes events on the run. `DrillStarted` is also published on the cluster, so that on-call
 /// engineers can see that the fault is deliberate.
-pub(crate) async fn tell(
+pub(crate) async fn publish_run_events(
     context: &Context,
     run: &GameDayRun,
     cluster: Option<&str>,
-    news: Vec<Happening>,
+    events: Vec<GameDayEvent>,
 ) {
-    let about = run.object_ref(&());
-    for happening in news {
+    let object = run.object_ref(&());
+    for event in events {
         if let Some(uid) = cluster
-            && happening.reason == Reason::DrillStarted
+            && event.reason == EventReason::DrillStarted
         {
-            let Happening { reason, note } = &happening;
+            let GameDayEvent { reason, note } = &event;
             let note = format!("Game day run {}: {note}", run.name_any());
-            let about = broken(run, uid);
+            let object = cluster_reference(run, uid);
             context
-                .voice
-                .tell(&about, Happening::new(*reason, note))
+                .events
+                .publish(&object, GameDayEvent::new(*reason, note))
                 .await;
         }
-        context.voice.tell(&about, happening).await;
+        context.events.publish(&object, event).await;
     }
 }
 
-fn broken(run: &GameDayRun, uid: &str) -> ObjectReference {
+fn cluster_reference(run: &GameDayRun, uid: &str) -> ObjectReference {
     ObjectReference {
         api_version: Some(format!("{}/{}", api::GROUP, api::VERSION)),
         kind: Some(api::KIND.to_owned()),
@@ -125,34 +137,34 @@ fn broken(run: &GameDayRun, uid: &str) -> ObjectReference {
 
 /// Stores the report in a ConfigMap owned by the run, unless the run never started or is deleted.
 /// An existing report is not updated: that permission would also cover database ConfigMaps.
-pub(crate) async fn keep(context: &Context, run: &GameDayRun) -> Result<(), ApiError> {
-    let began = run.status.as_ref().filter(|it| it.started_at.is_some());
-    let Some(status) = began.filter(|_| run.metadata.deletion_timestamp.is_none()) else {
+pub(crate) async fn store_report(context: &Context, run: &GameDayRun) -> Result<(), ApiError> {
+    let started = run.status.as_ref().filter(|it| it.started_at.is_some());
+    let Some(status) = started.filter(|_| run.metadata.deletion_timestamp.is_none()) else {
         return Ok(());
     };
     let name = format!("{}-report", run.name_any());
-    let page = gameday::report::markdown(&run.name_any(), &run.spec, status);
+    let markdown = gameday::report::render_markdown(&run.name_any(), &run.spec, status);
     let map = ConfigMap {
         metadata: ObjectMeta {
             name: Some(name.clone()),
             // Omit the managed-by label, or the operator would prune this ConfigMap.
-            labels: Some([component()].into()),
+            labels: Some([component_label()].into()),
             owner_references: run.controller_owner_ref(&()).map(|owner| vec![owner]),
             ..ObjectMeta::default()
         },
-        data: Some([(PAGE.to_owned(), page)].into()),
+        data: Some([(REPORT_KEY.to_owned(), markdown)].into()),
         ..ConfigMap::default()
     };
     let namespace = run.namespace().unwrap_or_default();
-    let pages: Api<ConfigMap> = Api::namespaced(context.client.clone(), &namespace);
-    let kept = pages.create(&by_us(), &map).await;
-    match kept.map_err(ApiError::of("create", "ConfigMap", &name)) {
+    let config_maps: Api<ConfigMap> = Api::namespaced(context.client.clone(), &namespace);
+    let created = config_maps.create(&post_params(), &map).await;
+    match created.map_err(ApiError::wrap("create", "ConfigMap", &name)) {
         Err(error) if error.is_conflict() => Ok(()),
-        kept => kept.map(drop),
+        created => created.map(drop),
     }
 }
 
-fn component() -> (String, String) {
+fn component_label() -> (String, String) {
     (
         manifests::labels::COMPONENT.to_owned(),
         "gameday".to_owned(),
@@ -165,11 +177,11 @@ mod tests {
 
     use super::*;
 
-    fn status(text: &serde_json::Value) -> GameDayRunStatus {
+    fn parse_status(text: &serde_json::Value) -> GameDayRunStatus {
         serde_json::from_value(text.clone()).unwrap()
     }
 
-    fn drill(instances: &[&str], verdict: Option<&str>) -> serde_json::Value {
+    fn drill_json(instances: &[&str], verdict: Option<&str>) -> serde_json::Value {
         let at = "2026-01-06T09:00:00Z";
         let fault = |instance: &&str| json!({"instance": instance, "hits": "a", "plannedAt": at});
         json!({
@@ -180,29 +192,29 @@ mod tests {
     }
 
     #[test]
-    fn each_change_of_a_run_is_told_once_and_names_who_is_hit() {
+    fn emits_one_event_per_status_change() {
         let at = "2026-01-06T09:00:00Z";
-        let begun = json!({"phase": "Steadying", "startedAt": at});
+        let started = json!({"phase": "Steadying", "startedAt": at});
         let with = |phase: &str, drill: serde_json::Value| json!({"phase": phase, "startedAt": at, "drills": [drill]});
-        let mut over = with("Finished", drill(&["shop-1", "shop-2"], Some("Pass")));
-        over["verdict"] = json!("Pass");
-        over["why"] = json!("All drills passed.");
-        let course = [
+        let mut finished = with("Finished", drill_json(&["shop-1", "shop-2"], Some("Pass")));
+        finished["verdict"] = json!("Pass");
+        finished["why"] = json!("All drills passed.");
+        let statuses = [
             json!({"phase": "Waiting"}),
-            begun,
-            with("Injecting", drill(&["shop-1"], None)),
-            with("Injecting", drill(&["shop-1", "shop-2"], None)),
-            with("Steadying", drill(&["shop-1", "shop-2"], Some("Pass"))),
-            over,
+            started,
+            with("Injecting", drill_json(&["shop-1"], None)),
+            with("Injecting", drill_json(&["shop-1", "shop-2"], None)),
+            with("Steadying", drill_json(&["shop-1", "shop-2"], Some("Pass"))),
+            finished,
         ];
-        let told = course.windows(2).flat_map(|pair| {
-            let (before, after) = (status(&pair[0]), status(&pair[1]));
-            assert_eq!(news(&after, &after), []);
-            news(&before, &after)
+        let events = statuses.windows(2).flat_map(|pair| {
+            let (before, after) = (parse_status(&pair[0]), parse_status(&pair[1]));
+            assert_eq!(run_status_events(&after, &after), []);
+            run_status_events(&before, &after)
         });
-        let told = told.map(|it| format!("{:?}: {}", it.reason, it.note));
+        let events = events.map(|it| format!("{:?}: {}", it.reason, it.note));
         assert_eq!(
-            told.collect::<Vec<_>>(),
+            events.collect::<Vec<_>>(),
             [
                 "RunStarted: The run started and is waiting for a stable cluster.",
                 "DrillStarted: Drill restart is injecting fault RestartEveryServer into shop-1.",

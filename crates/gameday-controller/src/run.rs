@@ -11,26 +11,26 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::{GameDay, GameDayRun};
-use dial::{Dialer, Network};
+use dial::{Dialer, TcpTlsDialer};
 use futures::{FutureExt, Stream, StreamExt};
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::api::ListParams;
 use kube::runtime::reflector::ObjectRef;
 use kube::runtime::{Controller, controller, watcher};
 use kube::{Api, Client, Resource, ResourceExt};
-use leader::{CurrentTerm, Elector, ProcessError, Term, process};
+use leader::{CurrentTerm, LeaderElector, LeaderTerm, ProcessError, process};
 use tokio_util::sync::CancellationToken;
 
-use crate::context::{Breaking, Clock, Context, Steps, Turns};
-use crate::events::{Happening, Reason, Voice};
+use crate::context::{ActionThrottle, ActiveDrills, Clock, Context, RunConcurrencyLimiter};
+use crate::events::{EventPublisher, EventReason, GameDayEvent};
 use crate::metrics::{ErrorLabels, Metrics};
-use crate::runs::Next;
-use crate::writers::{Database, MySql, Writers};
-use crate::{days, health, runs};
+use crate::run_reconciler::ReconcileResult;
+use crate::writers::{MySqlDatabase, WorkloadDatabase, WriterRegistry};
+use crate::{game_day_reconciler, health, run_reconciler};
 
 /// Name of the Lease.
 pub(crate) const LEASE: &str = "katazuke-gameday";
-const PANICKED: Duration = Duration::from_secs(30);
+const PANIC_RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Options of the game day controller.
 #[derive(Debug, Clone, clap::Args)]
@@ -54,44 +54,44 @@ pub struct Options {
     pub listen: SocketAddr,
     /// Logging options.
     #[command(flatten)]
-    pub log: logs::Options,
+    pub log: logs::LogOptions,
 }
 
 /// Runs the controller until SIGTERM or SIGINT.
 pub fn main(options: Options) -> ExitCode {
-    let _level = logs::start(&options.log);
+    let _level = logs::init(&options.log);
     process::run(|stop| run(options, stop))
 }
 
 /// Runs the controller until `stop` is canceled.
 pub async fn run(options: Options, stop: CancellationToken) -> Result<(), ProcessError> {
     let metrics = Metrics::new();
-    let term = CurrentTerm::new(Term::none());
-    let way = Way {
-        client: process::client(&term, metrics.clone()).await?,
-        dialer: Arc::new(Network),
-        database: Arc::new(MySql),
-        clock: Clock::real(),
+    let term = CurrentTerm::new(LeaderTerm::inactive());
+    let dependencies = Dependencies {
+        client: process::leader_only_client(&term, metrics.clone()).await?,
+        dialer: Arc::new(TcpTlsDialer),
+        database: Arc::new(MySqlDatabase),
+        clock: Clock::system(),
     };
-    run_over(way, options, stop, metrics, term).await
+    run_with_dependencies(dependencies, options, stop, metrics, term).await
 }
 
 /// External dependencies, which tests replace.
 #[derive(Clone)]
-pub struct Way {
+pub struct Dependencies {
     /// The Kubernetes client, which rejects writes unless this process is the leader.
     pub client: Client,
     /// Connects to agents.
     pub dialer: Arc<dyn Dialer>,
     /// Runs the test workload on MySQL.
-    pub database: Arc<dyn Database>,
+    pub database: Arc<dyn WorkloadDatabase>,
     /// The wall clock.
     pub clock: Clock,
 }
 
 /// Runs with the given dependencies. The client must already restrict writes to `term`.
-pub async fn run_over(
-    way: Way,
+pub async fn run_with_dependencies(
+    dependencies: Dependencies,
     options: Options,
     stop: CancellationToken,
     metrics: Arc<Metrics>,
@@ -100,16 +100,25 @@ pub async fn run_over(
     let served = health::serve(options.listen, metrics.clone()).await?;
     let _served = tokio_util::task::AbortOnDropHandle::new(tokio::spawn(served));
     let identity = options.identity.clone();
-    let mut elector = Elector::new(way.client.clone(), &options.namespace, LEASE, identity);
-    while let Some(won) = elector.acquire(&stop).await {
-        term.set(won.clone());
+    let mut elector = LeaderElector::new(
+        dependencies.client.clone(),
+        &options.namespace,
+        LEASE,
+        identity,
+    );
+    while let Some(acquired) = elector.acquire(&stop).await {
+        term.set(acquired.clone());
         metrics.leading.set(1);
-        let context = context(&way, &options, &metrics, &term);
-        let work = lead(context, options.watch_namespace.as_deref(), won.ended());
-        tokio::join!(work, elector.hold(&won, &stop));
-        term.set(Term::none());
+        let context = build_context(&dependencies, &options, &metrics, &term);
+        let work = run_as_leader(
+            context,
+            options.watch_namespace.as_deref(),
+            acquired.ended(),
+        );
+        tokio::join!(work, elector.keep_renewing(&acquired, &stop));
+        term.set(LeaderTerm::inactive());
         metrics.leading.set(0);
-        metrics.runs.follow(None);
+        metrics.cache.set_stores(None);
         if stop.is_cancelled() {
             elector.release().await;
             break;
@@ -119,37 +128,37 @@ pub async fn run_over(
     Ok(())
 }
 
-fn context(
-    way: &Way,
+fn build_context(
+    dependencies: &Dependencies,
     options: &Options,
     metrics: &Arc<Metrics>,
     term: &CurrentTerm,
 ) -> Arc<Context> {
-    let Way {
+    let Dependencies {
         client,
         dialer,
         database,
         clock,
-    } = way.clone();
+    } = dependencies.clone();
     Arc::new(Context {
-        voice: Voice::new(client.clone(), options.identity.clone()),
+        events: EventPublisher::new(client.clone(), options.identity.clone()),
         client,
         namespace: options.namespace.clone(),
         term: term.clone(),
         dialer,
-        writers: Writers::new(database, clock.clone(), options.history.clone()),
+        writers: WriterRegistry::new(database, clock.clone(), options.history.clone()),
         clock,
         metrics: metrics.clone(),
-        steps: Steps::default(),
-        breaking: Breaking::default(),
-        turns: Turns::default(),
-        turn: tokio::sync::Mutex::default(),
+        throttle: ActionThrottle::default(),
+        active_drills: ActiveDrills::default(),
+        run_slots: RunConcurrencyLimiter::default(),
+        start_lock: tokio::sync::Mutex::default(),
     })
 }
 
 /// Runs both reconcilers until the leadership term ends. Work in progress is then dropped, and the
 /// next leader resumes from the status of each run.
-async fn lead(context: Arc<Context>, namespace: Option<&str>, ended: CancellationToken) {
+async fn run_as_leader(context: Arc<Context>, namespace: Option<&str>, ended: CancellationToken) {
     let client = context.client.clone();
     let (all_days, all_runs) = match namespace {
         Some(namespace) => (
@@ -158,38 +167,40 @@ async fn lead(context: Arc<Context>, namespace: Option<&str>, ended: Cancellatio
         ),
         None => (Api::all(client.clone()), Api::all(client)),
     };
-    let any = watcher::Config::default();
-    let runs = Controller::new(all_runs.clone(), any.clone());
-    let days = Controller::new(all_days, any.clone());
+    let watch_config = watcher::Config::default();
+    let runs = Controller::new(all_runs.clone(), watch_config.clone());
+    let days = Controller::new(all_days, watch_config.clone());
     let stores = (runs.store(), days.store());
-    context.metrics.runs.follow(Some(stores));
+    context.metrics.cache.set_stores(Some(stores));
     let runs = runs.run(
         |run, context| {
-            guarded(
+            reconcile_with_error_handling(
                 run.object_ref(&()),
-                runs::pass(run, context.clone()),
+                run_reconciler::reconcile(run, context.clone()),
                 context,
             )
         },
-        never_fails,
+        infallible_error_policy,
         context.clone(),
     );
-    let days = days.watches(all_runs.clone(), any, of_day).run(
-        |day, context| {
-            guarded(
-                day.object_ref(&()),
-                days::pass(day, context.clone()),
-                context,
-            )
-        },
-        never_fails,
-        context.clone(),
-    );
+    let days = days
+        .watches(all_runs.clone(), watch_config, owning_game_day)
+        .run(
+            |day, context| {
+                reconcile_with_error_handling(
+                    day.object_ref(&()),
+                    game_day_reconciler::reconcile(day, context.clone()),
+                    context,
+                )
+            },
+            infallible_error_policy,
+            context.clone(),
+        );
     let work = async {
-        forget_former(&context, &all_runs).await;
+        prune_stale_histories(&context, &all_runs).await;
         tokio::join!(
-            watched("GameDayRun", &context, runs),
-            watched("GameDay", &context, days)
+            drive_controller("GameDayRun", &context, runs),
+            drive_controller("GameDay", &context, days)
         );
     };
     tokio::select! {
@@ -200,38 +211,41 @@ async fn lead(context: Arc<Context>, namespace: Option<&str>, ended: Cancellatio
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "signature required by kube")]
-fn of_day(run: GameDayRun) -> Option<ObjectRef<GameDay>> {
+fn owning_game_day(run: GameDayRun) -> Option<ObjectRef<GameDay>> {
     let day = run.spec.game_day.as_deref().map(ObjectRef::new)?;
     Some(day.within(&run.namespace()?))
 }
 
 /// Removes the history files of runs that no longer exist.
-async fn forget_former(context: &Context, runs: &Api<GameDayRun>) {
+async fn prune_stale_histories(context: &Context, runs: &Api<GameDayRun>) {
     match runs.list_metadata(&ListParams::default()).await {
         Ok(runs) => {
-            let there: BTreeSet<String> = runs.iter().filter_map(ResourceExt::uid).collect();
-            context.writers.keep_only(&there);
+            let existing: BTreeSet<String> = runs.iter().filter_map(ResourceExt::uid).collect();
+            context.writers.retain_runs(&existing);
         }
         Err(error) => tracing::warn!(%error, "failed to list runs; keeping old write histories"),
     }
 }
 
 /// An item of the stream returned by kube's `Controller::run`.
-type Passed<K> =
+type ControllerResult<K> =
     Result<(ObjectRef<K>, controller::Action), controller::Error<Infallible, watcher::Error>>;
 
-async fn watched<K>(kind: &'static str, context: &Context, passes: impl Stream<Item = Passed<K>>)
-where
+async fn drive_controller<K>(
+    kind: &'static str,
+    context: &Context,
+    passes: impl Stream<Item = ControllerResult<K>>,
+) where
     K: Resource<DynamicType = ()>,
 {
     let each = passes.for_each(|pass| async move {
         match pass {
             Ok(_) => {}
             // The object was deleted while its reconciliation was queued.
-            Err(controller::Error::ObjectNotFound(_)) => context.forget_gone(),
+            Err(controller::Error::ObjectNotFound(_)) => context.prune_deleted_runs(),
             Err(error) => {
-                failed(context, ["watch", kind]);
-                let error = verify::chain(&error);
+                count_error(context, ["watch", kind]);
+                let error = verify::format_error_chain(&error);
                 tracing::warn!(kind, error, "watch failed; restarting it");
             }
         }
@@ -239,42 +253,46 @@ where
     each.await;
 }
 
-fn failed(context: &Context, [step, reason]: [&'static str; 2]) {
+fn count_error(context: &Context, [step, reason]: [&'static str; 2]) {
     let labels = ErrorLabels { step, reason };
     context.metrics.errors.get_or_create(&labels).inc();
 }
 
 /// Runs one reconciliation, reporting errors and catching panics so that others are unaffected.
-async fn guarded(
-    about: ObjectReference,
-    pass: impl Future<Output = Next>,
+async fn reconcile_with_error_handling(
+    object: ObjectReference,
+    pass: impl Future<Output = ReconcileResult>,
     context: Arc<Context>,
 ) -> Result<controller::Action, Infallible> {
-    let name = about.name.clone().unwrap_or_default();
+    let name = object.name.clone().unwrap_or_default();
     let error = match AssertUnwindSafe(pass).catch_unwind().await {
         Ok(Ok(next)) => return Ok(next),
         Ok(Err(error)) => error,
         Err(_) => {
             context.metrics.panics.inc();
             tracing::error!(name, "reconciliation panicked; will retry");
-            return Ok(controller::Action::requeue(PANICKED));
+            return Ok(controller::Action::requeue(PANIC_RETRY_INTERVAL));
         }
     };
-    let again = error.again();
-    if !error.is_ordinary() {
-        failed(&context, error.labels());
+    let delay = error.retry_interval();
+    if !error.is_expected() {
+        count_error(&context, error.metric_labels());
         tracing::warn!(name, %error, "reconciliation failed; will retry");
         let note = format!("Reconciliation failed and will be retried: {error}");
-        let happening = Happening::new(Reason::PassFailed, note);
-        context.voice.tell(&about, happening).await;
+        let event = GameDayEvent::new(EventReason::PassFailed, note);
+        context.events.publish(&object, event).await;
     }
-    Ok(controller::Action::requeue(again))
+    Ok(controller::Action::requeue(delay))
 }
 
 #[expect(
     clippy::trivially_copy_pass_by_ref,
     reason = "signature required by kube"
 )]
-fn never_fails<K>(_: Arc<K>, never: &Infallible, _: Arc<Context>) -> controller::Action {
+fn infallible_error_policy<K>(
+    _: Arc<K>,
+    never: &Infallible,
+    _: Arc<Context>,
+) -> controller::Action {
     match *never {}
 }

@@ -5,18 +5,18 @@ use std::fmt;
 
 use api::{GameDayRunSpec, GameDayRunStatus, GameDayStatus};
 use jiff::Timestamp;
-use wire::{Injection, OperatorFault};
+use wire::{FaultInjection, OperatorFault};
 
 /// The result of one planning pass.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Step {
+pub enum PlanStep {
     /// No further work is needed.
-    Settled,
+    Done,
     /// Wait for a change, or until this time.
     Wait(Timestamp),
     /// Perform one action, then plan again. The controller waits a second before repeating an
     /// action, because its effect may not be visible yet.
-    Do(Action),
+    Execute(Action),
 }
 
 /// One side effect.
@@ -37,17 +37,17 @@ pub enum Action {
         uid: String,
     },
     /// Compare-and-swap the GameDay status.
-    RecordDay(Box<GameDayStatus>),
+    UpdateGameDayStatus(Box<GameDayStatus>),
     /// Compare-and-swap the GameDayRun status. Faults are recorded here before injection.
-    Record(Box<GameDayRunStatus>),
+    UpdateRunStatus(Box<GameDayRunStatus>),
     /// Add the finalizer, which keeps the run until its faults are reverted.
-    Hold,
+    AddFinalizer,
     /// Store the report, drop the test tables and remove the finalizer.
-    LetGo,
+    Finalize,
     /// Start the test writer, which records acknowledged writes.
     StartWriter,
     /// Stop the test writer and compare acknowledged writes with the stored rows.
-    Compare,
+    VerifyWrites,
     /// Delete a Pod.
     DeletePod {
         /// The Pod's name.
@@ -63,21 +63,21 @@ pub enum Action {
         uid: String,
     },
     /// Inject a fault through an agent.
-    Inject {
+    InjectFault {
         /// The target instance.
         instance: String,
         /// The fault and its preconditions.
-        injection: Injection,
+        injection: FaultInjection,
     },
     /// Revert all faults that an agent has injected.
-    Undo {
+    RevertFaults {
         /// The target instance.
         instance: String,
     },
     /// Request a fault in the operator.
-    AskOperator(Injection<OperatorFault>),
+    RequestOperatorFault(FaultInjection<OperatorFault>),
     /// Withdraw the operator fault request, which ends the fault.
-    ReleaseOperator,
+    WithdrawOperatorFault,
 }
 
 impl fmt::Display for Action {
@@ -85,18 +85,22 @@ impl fmt::Display for Action {
         match self {
             Self::CreateRun { name, .. } => write!(f, "create run {name}"),
             Self::DeleteRun { name, .. } => write!(f, "delete run {name}"),
-            Self::RecordDay(_) => f.write_str("update GameDay status"),
-            Self::Record(status) => write!(f, "update run status (phase {})", status.phase),
-            Self::Hold => f.write_str("add finalizer"),
-            Self::LetGo => f.write_str("finalize run"),
+            Self::UpdateGameDayStatus(_) => f.write_str("update GameDay status"),
+            Self::UpdateRunStatus(status) => {
+                write!(f, "update run status (phase {})", status.phase)
+            }
+            Self::AddFinalizer => f.write_str("add finalizer"),
+            Self::Finalize => f.write_str("finalize run"),
             Self::StartWriter => f.write_str("start test writer"),
-            Self::Compare => f.write_str("verify writes"),
+            Self::VerifyWrites => f.write_str("verify writes"),
             Self::DeletePod { instance, uid } => write!(f, "delete Pod {instance} (UID {uid})"),
             Self::EvictPod { instance, uid } => write!(f, "evict Pod {instance} (UID {uid})"),
-            Self::Inject { injection, .. } => write!(f, "inject fault {}", injection.id),
-            Self::Undo { instance } => write!(f, "revert faults on {instance}"),
-            Self::AskOperator(injection) => write!(f, "request operator fault {}", injection.id),
-            Self::ReleaseOperator => f.write_str("withdraw operator fault"),
+            Self::InjectFault { injection, .. } => write!(f, "inject fault {}", injection.id),
+            Self::RevertFaults { instance } => write!(f, "revert faults on {instance}"),
+            Self::RequestOperatorFault(injection) => {
+                write!(f, "request operator fault {}", injection.id)
+            }
+            Self::WithdrawOperatorFault => f.write_str("withdraw operator fault"),
         }
     }
 }

@@ -3,11 +3,11 @@
 
 use std::fmt::Write;
 
-use api::{CrashPoint, PrimaryAfterwards, RestartOrder, Scenario, Target};
+use api::{CrashPoint, DrillTarget, ExpectedPrimary, RestartOrder, Scenario};
 use jiff::SignedDuration;
 
-use crate::drill::{Expected, Whom};
-use crate::period::written;
+use crate::drill::{DrillExpectations, FaultScope};
+use crate::duration::format_duration;
 
 /// All scenarios, in documentation order.
 pub const SCENARIOS: [Scenario; 16] = [
@@ -33,24 +33,24 @@ pub const SCENARIOS: [Scenario; 16] = [
 pub const INSTANCES_MIN: usize = 3;
 
 /// The default of `spec.failover.silenceSeconds`, which the default expectations assume.
-pub(crate) const USUAL_SILENCE: SignedDuration = SignedDuration::from_secs(5);
+pub(crate) const DEFAULT_DETECTION_TIMEOUT: SignedDuration = SignedDuration::from_secs(5);
 
 /// Returns the reach of a fault: 1 for one replica, 2 for the primary, 3 for the whole cluster or
 /// the operator. No scenario destroys data, which would need a higher class.
-pub fn blast_class(whom: Whom) -> u8 {
-    match whom {
-        Whom::One(Target::Replica) => 1,
-        Whom::One(Target::Primary) => 2,
-        Whom::All(_) | Whom::Operator => 3,
+pub fn blast_class(scope: FaultScope) -> u8 {
+    match scope {
+        FaultScope::One(DrillTarget::Replica) => 1,
+        FaultScope::One(DrillTarget::Primary) => 2,
+        FaultScope::All(_) | FaultScope::Operator => 3,
     }
 }
 
 /// Returns the expectations that apply unless the drill's hypothesis overrides them.
-pub fn expected(scenario: Scenario, whom: Whom) -> Expected {
-    use PrimaryAfterwards::{Changes, Either, Stays};
-    let (primary, unavailable) = match (scenario, whom) {
+pub fn default_expectations(scenario: Scenario, scope: FaultScope) -> DrillExpectations {
+    use ExpectedPrimary::{Changes, Either, Stays};
+    let (primary, unavailable) = match (scenario, scope) {
         // An unreachable agent or an impaired operator is no evidence of a primary failure.
-        (_, Whom::One(Target::Replica))
+        (_, FaultScope::One(DrillTarget::Replica))
         | (
             Scenario::SilenceAgent
             | Scenario::ChangeSettings
@@ -61,7 +61,7 @@ pub fn expected(scenario: Scenario, whom: Whom) -> Expected {
             | Scenario::LoseLease,
             _,
         ) => (Stays, 5),
-        (Scenario::RestartEveryServer, Whom::All(RestartOrder::AllAtOnce)) => (Either, 180),
+        (Scenario::RestartEveryServer, FaultScope::All(RestartOrder::AllAtOnce)) => (Either, 180),
         // The primary switches over before it stops, or is replaced by a failover.
         (Scenario::RestartEveryServer | Scenario::DeletePod | Scenario::EvictPod, _) => {
             (Changes, 10)
@@ -72,14 +72,14 @@ pub fn expected(scenario: Scenario, whom: Whom) -> Expected {
         (Scenario::FillVolume | Scenario::CutReplication, _) => (Either, 60),
         (Scenario::SlowMysqld, _) => (Stays, 10),
     };
-    Expected {
+    DrillExpectations {
         primary,
         writes_unavailable_at_most: SignedDuration::from_secs(unavailable),
         recovered_within: SignedDuration::from_mins(5),
     }
 }
 
-fn does(scenario: Scenario) -> &'static str {
+fn describe_fault(scenario: Scenario) -> &'static str {
     match scenario {
         Scenario::RestartEveryServer => {
             "Deletes every instance Pod, all at once or waiting for Healthy after each."
@@ -125,7 +125,7 @@ fn does(scenario: Scenario) -> &'static str {
     }
 }
 
-fn needs(scenario: Scenario) -> &'static str {
+fn describe_requirements(scenario: Scenario) -> &'static str {
     match scenario {
         Scenario::RestartEveryServer | Scenario::DeletePod => "Pod deletion RBAC",
         Scenario::EvictPod => "Pod eviction RBAC",
@@ -148,7 +148,7 @@ fn needs(scenario: Scenario) -> &'static str {
     }
 }
 
-fn undone(scenario: Scenario) -> &'static str {
+fn describe_cleanup(scenario: Scenario) -> &'static str {
     match scenario {
         Scenario::RestartEveryServer | Scenario::DeletePod | Scenario::EvictPod => "Pod recreation",
         Scenario::KillMysqld | Scenario::StopMysqld => "mysqld restart",
@@ -165,17 +165,20 @@ fn undone(scenario: Scenario) -> &'static str {
 }
 
 /// Lists the options of a scenario and the scope of each.
-fn variants(scenario: Scenario) -> Vec<(String, Whom)> {
+fn scenario_options(scenario: Scenario) -> Vec<(String, FaultScope)> {
     match scenario {
         Scenario::RestartEveryServer => [
             RestartOrder::ReplicasFirst,
             RestartOrder::PrimaryFirst,
             RestartOrder::AllAtOnce,
         ]
-        .map(|order| (format!("`order: {order}`"), Whom::All(order)))
+        .map(|order| (format!("`order: {order}`"), FaultScope::All(order)))
         .to_vec(),
         Scenario::CutReplication => {
-            vec![("`target: Primary`".to_owned(), Whom::One(Target::Primary))]
+            vec![(
+                "`target: Primary`".to_owned(),
+                FaultScope::One(DrillTarget::Primary),
+            )]
         }
         Scenario::DeletePod
         | Scenario::EvictPod
@@ -185,46 +188,53 @@ fn variants(scenario: Scenario) -> Vec<(String, Whom)> {
         | Scenario::SlowMysqld
         | Scenario::FillVolume
         | Scenario::SilenceAgent
-        | Scenario::ChangeSettings => [Target::Primary, Target::Replica]
-            .map(|target| (format!("`target: {target}`"), Whom::One(target)))
+        | Scenario::ChangeSettings => [DrillTarget::Primary, DrillTarget::Replica]
+            .map(|target| (format!("`target: {target}`"), FaultScope::One(target)))
             .to_vec(),
         Scenario::CrashOperator => [CrashPoint::BeforeWrite, CrashPoint::AfterWrite]
-            .map(|at| (format!("`at: {at}`"), Whom::Operator))
+            .map(|at| (format!("`at: {at}`"), FaultScope::Operator))
             .to_vec(),
         Scenario::FailApi | Scenario::SlowApi | Scenario::ConflictApi | Scenario::LoseLease => {
-            vec![("–".to_owned(), Whom::Operator)]
+            vec![("–".to_owned(), FaultScope::Operator)]
         }
     }
 }
 
 /// Renders the last section of docs/game-days.md, including its heading.
-pub fn page() -> String {
-    let mut page = HEAD.to_owned();
+pub fn render_markdown() -> String {
+    let mut page = SCENARIOS_HEADER.to_owned();
     for scenario in SCENARIOS {
-        let (does, needs, undone) = (does(scenario), needs(scenario), undone(scenario));
-        let _ = writeln!(page, "| `{scenario}` | {does} | {needs} | {undone} |");
+        let (fault, requirements, cleanup) = (
+            describe_fault(scenario),
+            describe_requirements(scenario),
+            describe_cleanup(scenario),
+        );
+        let _ = writeln!(
+            page,
+            "| `{scenario}` | {fault} | {requirements} | {cleanup} |"
+        );
     }
-    page.push_str(HEADING);
+    page.push_str(EXPECTATIONS_HEADER);
     for scenario in SCENARIOS {
-        for (variant, whom) in variants(scenario) {
-            let Expected {
+        for (variant, scope) in scenario_options(scenario) {
+            let DrillExpectations {
                 primary,
                 writes_unavailable_at_most,
                 recovered_within,
-            } = expected(scenario, whom);
+            } = default_expectations(scenario, scope);
             let _ = writeln!(
                 page,
                 "| `{scenario}` | {variant} | {} | {primary} | {} | {} |",
-                blast_class(whom),
-                written(writes_unavailable_at_most),
-                written(recovered_within)
+                blast_class(scope),
+                format_duration(writes_unavailable_at_most),
+                format_duration(recovered_within)
             );
         }
     }
     page
 }
 
-const HEAD: &str = "## The catalogue
+const SCENARIOS_HEADER: &str = "## The catalogue
 
 Operator faults also delete one replica Pod, so that the operator has work to do.
 
@@ -232,7 +242,7 @@ Operator faults also delete one replica Pod, so that the operator has work to do
 |---|---|---|---|
 ";
 
-const HEADING: &str = "
+const EXPECTATIONS_HEADER: &str = "
 ### Default expectations
 
 A drill's `hypothesis` overrides these defaults. Blast class 1 affects one replica, 2 the

@@ -2,18 +2,18 @@
 //! may have admitted invalid values.
 
 use api::{
-    CrashPoint, GameDayRunStatus, PrimaryAfterwards, RestartOrder, RunTemplate, Scenario, Target,
+    CrashPoint, DrillTarget, ExpectedPrimary, GameDayRunStatus, RestartOrder, RunTemplate, Scenario,
 };
 use jiff::SignedDuration;
 use wire::operator_fault::OPERATOR_FAULT_SECONDS_MAX;
-use wire::{FAULT_SECONDS_MAX, Fault, OperatorFault};
+use wire::{AgentFault, FAULT_SECONDS_MAX, OperatorFault};
 
-use crate::catalogue::{self, USUAL_SILENCE};
-use crate::period::period;
+use crate::catalogue::{self, DEFAULT_DETECTION_TIMEOUT};
+use crate::duration::parse_duration;
 
 /// A validated run template.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Template {
+pub struct ParsedRunTemplate {
     /// How long the cluster must be steady before each drill.
     pub steady_for: SignedDuration,
     /// The write downtime after which the run ends with a failure.
@@ -30,18 +30,18 @@ pub struct Drill {
     /// The scenario from the catalogue.
     pub scenario: Scenario,
     /// The targets of the fault.
-    pub whom: Whom,
+    pub scope: FaultScope,
     /// The injection method.
-    pub how: How,
+    pub method: InjectionMethod,
     /// The hypothesis, with defaults applied.
-    pub expected: Expected,
+    pub expected: DrillExpectations,
 }
 
 /// The targets of a drill.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Whom {
+pub enum FaultScope {
     /// One instance.
-    One(Target),
+    One(DrillTarget),
     /// Every instance, in this order.
     All(RestartOrder),
     /// The operator. One replica Pod is also deleted, because a fault in an idle operator would
@@ -50,39 +50,49 @@ pub enum Whom {
 }
 
 /// The time allowed from failure detection to promotion.
-const PROMOTED_WITHIN: SignedDuration = SignedDuration::from_secs(5);
+const PROMOTION_ALLOWANCE: SignedDuration = SignedDuration::from_secs(5);
 
 /// The operator's name in fault records. It is unambiguous: instance names end in an ordinal.
-pub const OPERATOR: &str = "operator";
+pub const OPERATOR_TARGET: &str = "operator";
 
 /// Whether the run's latest drill targets the operator.
-pub fn breaks_operator(status: &GameDayRunStatus) -> bool {
+pub fn targets_operator(status: &GameDayRunStatus) -> bool {
     let drill = status.drills.last();
-    drill.is_some_and(|drill| drill.faults.iter().any(|fault| fault.instance == OPERATOR))
+    drill.is_some_and(|drill| {
+        drill
+            .faults
+            .iter()
+            .any(|fault| fault.instance == OPERATOR_TARGET)
+    })
 }
 
 /// The way a fault is injected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum How {
+pub enum InjectionMethod {
     /// Delete the instance's Pod.
     DeletePod,
     /// Evict the instance's Pod.
     EvictPod,
     /// The instance's agent injects the fault.
-    Agent(Fault),
+    Agent(AgentFault),
     /// The operator injects the fault into itself.
     Operator(OperatorFault),
 }
 
-impl How {
+impl InjectionMethod {
     /// Returns the method for one target. An operator drill deletes the Pod of its replica target.
-    pub(crate) fn of(self, whom: &str) -> Self {
-        let has_to_mend = matches!(self, Self::Operator(_)) && whom != OPERATOR;
-        if has_to_mend { Self::DeletePod } else { self }
+    pub(crate) fn for_target(self, target: &str) -> Self {
+        let is_replica_of_operator_drill =
+            matches!(self, Self::Operator(_)) && target != OPERATOR_TARGET;
+        if is_replica_of_operator_drill {
+            Self::DeletePod
+        } else {
+            self
+        }
     }
 
     /// The duration of the fault, or zero if it is instantaneous.
-    pub fn lasts(self) -> SignedDuration {
+    pub fn duration(self) -> SignedDuration {
         match self {
             Self::DeletePod | Self::EvictPod => SignedDuration::ZERO,
             Self::Agent(fault) => SignedDuration::from_secs(i64::from(fault.seconds())),
@@ -93,54 +103,65 @@ impl How {
 
 /// The criteria for a drill to pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Expected {
+pub struct DrillExpectations {
     /// Whether the primary should change.
-    pub primary: PrimaryAfterwards,
+    pub primary: ExpectedPrimary,
     /// The maximum write downtime.
     pub writes_unavailable_at_most: SignedDuration,
     /// The maximum time from the end of the fault until the cluster is Healthy.
     pub recovered_within: SignedDuration,
 }
 
-impl Expected {
+impl DrillExpectations {
     /// Adjusts the defaults to the cluster's failure detection timeout. An unresponsive primary is
     /// replaced only after that timeout, or twice that if it still answers the operator (fo-0).
-    fn with_silence(self, how: How, silence: SignedDuration) -> Self {
-        let (suspected, usual) = match how {
-            How::Agent(Fault::Freeze { .. }) => (silence, USUAL_SILENCE),
-            How::Agent(Fault::Cut { .. }) => (silence * 2, USUAL_SILENCE * 2),
-            How::Agent(
-                Fault::Kill
-                | Fault::Stop
-                | Fault::Slow { .. }
-                | Fault::Fill { .. }
-                | Fault::Silence { .. }
-                | Fault::Change { .. },
+    fn with_detection_timeout(
+        self,
+        method: InjectionMethod,
+        detection_timeout: SignedDuration,
+    ) -> Self {
+        let (detection_time, default) = match method {
+            InjectionMethod::Agent(AgentFault::Freeze { .. }) => {
+                (detection_timeout, DEFAULT_DETECTION_TIMEOUT)
+            }
+            InjectionMethod::Agent(AgentFault::Cut { .. }) => {
+                (detection_timeout * 2, DEFAULT_DETECTION_TIMEOUT * 2)
+            }
+            InjectionMethod::Agent(
+                AgentFault::Kill
+                | AgentFault::Stop
+                | AgentFault::Slow { .. }
+                | AgentFault::Fill { .. }
+                | AgentFault::Silence { .. }
+                | AgentFault::Change { .. },
             )
-            | How::DeletePod
-            | How::EvictPod
-            | How::Operator(_) => return self,
+            | InjectionMethod::DeletePod
+            | InjectionMethod::EvictPod
+            | InjectionMethod::Operator(_) => return self,
         };
-        let later = suspected - usual;
-        let may_wake_before = how.lasts() <= suspected + PROMOTED_WITHIN;
+        let extra_delay = detection_time - default;
+        let may_resume_first = method.duration() <= detection_time + PROMOTION_ALLOWANCE;
         Self {
             primary: match self.primary {
-                PrimaryAfterwards::Changes if may_wake_before => PrimaryAfterwards::Either,
-                PrimaryAfterwards::Changes
-                | PrimaryAfterwards::Stays
-                | PrimaryAfterwards::Either => self.primary,
+                ExpectedPrimary::Changes if may_resume_first => ExpectedPrimary::Either,
+                ExpectedPrimary::Changes | ExpectedPrimary::Stays | ExpectedPrimary::Either => {
+                    self.primary
+                }
             },
             writes_unavailable_at_most: self.writes_unavailable_at_most
-                + later.max(SignedDuration::ZERO),
+                + extra_delay.max(SignedDuration::ZERO),
             ..self
         }
     }
 }
 
-impl Template {
+impl ParsedRunTemplate {
     /// Parses the template for a cluster with the given failure detection timeout. The error is a
     /// status message.
-    pub fn read(template: &RunTemplate, silence: SignedDuration) -> Result<Self, String> {
+    pub fn parse(
+        template: &RunTemplate,
+        detection_timeout: SignedDuration,
+    ) -> Result<Self, String> {
         let RunTemplate {
             cluster: _,
             approval: _,
@@ -152,22 +173,22 @@ impl Template {
             return Err("spec.run.drills is empty. Add at least one drill.".to_owned());
         }
         Ok(Self {
-            steady_for: period(steady_for)?,
-            abort_after: period(abort_after_writes_unavailable_for)?,
+            steady_for: parse_duration(steady_for)?,
+            abort_after: parse_duration(abort_after_writes_unavailable_for)?,
             drills: drills
                 .iter()
-                .map(|drill| read(drill, silence))
+                .map(|drill| parse_drill(drill, detection_timeout))
                 .collect::<Result<_, _>>()?,
         })
     }
 
     /// The most recently started drill.
-    pub(crate) fn last(&self, status: &GameDayRunStatus) -> Option<&Drill> {
+    pub(crate) fn latest_drill(&self, status: &GameDayRunStatus) -> Option<&Drill> {
         self.drills.get(status.drills.len().checked_sub(1)?)
     }
 }
 
-fn read(drill: &api::Drill, silence: SignedDuration) -> Result<Drill, String> {
+fn parse_drill(drill: &api::Drill, detection_timeout: SignedDuration) -> Result<Drill, String> {
     let api::Drill {
         name,
         scenario,
@@ -178,9 +199,9 @@ fn read(drill: &api::Drill, silence: SignedDuration) -> Result<Drill, String> {
         fill_percent: _,
         hypothesis,
     } = drill;
-    let whom = match scenario {
-        Scenario::RestartEveryServer => Whom::All(order.unwrap_or_default()),
-        Scenario::CutReplication if *target == Some(Target::Replica) => {
+    let scope = match scenario {
+        Scenario::RestartEveryServer => FaultScope::All(order.unwrap_or_default()),
+        Scenario::CutReplication if *target == Some(DrillTarget::Replica) => {
             return Err(format!(
                 "Drill {name} is invalid: CutReplication must target the primary."
             ));
@@ -194,84 +215,86 @@ fn read(drill: &api::Drill, silence: SignedDuration) -> Result<Drill, String> {
         | Scenario::FillVolume
         | Scenario::SilenceAgent
         | Scenario::CutReplication
-        | Scenario::ChangeSettings => Whom::One(target.unwrap_or_default()),
+        | Scenario::ChangeSettings => FaultScope::One(target.unwrap_or_default()),
         Scenario::FailApi
         | Scenario::SlowApi
         | Scenario::ConflictApi
         | Scenario::CrashOperator
-        | Scenario::LoseLease => Whom::Operator,
+        | Scenario::LoseLease => FaultScope::Operator,
     };
-    let how = how(drill)?;
-    let usual = catalogue::expected(*scenario, whom).with_silence(how, silence);
-    let length = |text: &Option<String>, usual| text.as_deref().map_or(Ok(usual), period);
+    let method = parse_injection_method(drill)?;
+    let default = catalogue::default_expectations(*scenario, scope)
+        .with_detection_timeout(method, detection_timeout);
+    let duration_or =
+        |text: &Option<String>, default| text.as_deref().map_or(Ok(default), parse_duration);
     Ok(Drill {
         name: name.clone(),
         scenario: *scenario,
-        whom,
-        how,
-        expected: Expected {
-            primary: hypothesis.primary.unwrap_or(usual.primary),
-            writes_unavailable_at_most: length(
+        scope,
+        method,
+        expected: DrillExpectations {
+            primary: hypothesis.primary.unwrap_or(default.primary),
+            writes_unavailable_at_most: duration_or(
                 &hypothesis.writes_unavailable_at_most,
-                usual.writes_unavailable_at_most,
+                default.writes_unavailable_at_most,
             )?,
-            recovered_within: length(&hypothesis.recovered_within, usual.recovered_within)?,
+            recovered_within: duration_or(&hypothesis.recovered_within, default.recovered_within)?,
         },
     })
 }
 
 /// Requires `lasts` only for faults that have a duration.
-fn how(drill: &api::Drill) -> Result<How, String> {
-    let at_most = |most| seconds(&drill.name, drill.lasts.as_deref(), most);
+fn parse_injection_method(drill: &api::Drill) -> Result<InjectionMethod, String> {
+    let at_most = |limit| parse_fault_seconds(&drill.name, drill.lasts.as_deref(), limit);
     let seconds = || at_most(FAULT_SECONDS_MAX);
-    let of_operator = || at_most(OPERATOR_FAULT_SECONDS_MAX);
+    let operator_seconds = || at_most(OPERATOR_FAULT_SECONDS_MAX);
     Ok(match drill.scenario {
-        Scenario::RestartEveryServer | Scenario::DeletePod => How::DeletePod,
-        Scenario::EvictPod => How::EvictPod,
-        Scenario::KillMysqld => How::Agent(Fault::Kill),
-        Scenario::StopMysqld => How::Agent(Fault::Stop),
-        Scenario::FreezeMysqld => How::Agent(Fault::Freeze {
+        Scenario::RestartEveryServer | Scenario::DeletePod => InjectionMethod::DeletePod,
+        Scenario::EvictPod => InjectionMethod::EvictPod,
+        Scenario::KillMysqld => InjectionMethod::Agent(AgentFault::Kill),
+        Scenario::StopMysqld => InjectionMethod::Agent(AgentFault::Stop),
+        Scenario::FreezeMysqld => InjectionMethod::Agent(AgentFault::Freeze {
             seconds: seconds()?,
         }),
-        Scenario::SlowMysqld => How::Agent(Fault::Slow {
+        Scenario::SlowMysqld => InjectionMethod::Agent(AgentFault::Slow {
             seconds: seconds()?,
         }),
-        Scenario::FillVolume => How::Agent(Fault::Fill {
+        Scenario::FillVolume => InjectionMethod::Agent(AgentFault::Fill {
             seconds: seconds()?,
-            percent: percent(drill)?,
+            percent: parse_fill_percent(drill)?,
             volume_bytes: 0,
         }),
-        Scenario::SilenceAgent => How::Agent(Fault::Silence {
+        Scenario::SilenceAgent => InjectionMethod::Agent(AgentFault::Silence {
             seconds: seconds()?,
         }),
-        Scenario::CutReplication => How::Agent(Fault::Cut {
+        Scenario::CutReplication => InjectionMethod::Agent(AgentFault::Cut {
             seconds: seconds()?,
         }),
-        Scenario::ChangeSettings => How::Agent(Fault::Change {
+        Scenario::ChangeSettings => InjectionMethod::Agent(AgentFault::Change {
             seconds: seconds()?,
         }),
-        Scenario::FailApi => How::Operator(OperatorFault::FailApi {
-            seconds: of_operator()?,
+        Scenario::FailApi => InjectionMethod::Operator(OperatorFault::FailApi {
+            seconds: operator_seconds()?,
         }),
-        Scenario::SlowApi => How::Operator(OperatorFault::SlowApi {
-            seconds: of_operator()?,
+        Scenario::SlowApi => InjectionMethod::Operator(OperatorFault::SlowApi {
+            seconds: operator_seconds()?,
         }),
-        Scenario::ConflictApi => How::Operator(OperatorFault::ConflictApi {
-            seconds: of_operator()?,
+        Scenario::ConflictApi => InjectionMethod::Operator(OperatorFault::ConflictApi {
+            seconds: operator_seconds()?,
         }),
-        Scenario::CrashOperator => How::Operator(match drill.at.unwrap_or_default() {
+        Scenario::CrashOperator => InjectionMethod::Operator(match drill.at.unwrap_or_default() {
             CrashPoint::BeforeWrite => OperatorFault::CrashBeforeWrite,
             CrashPoint::AfterWrite => OperatorFault::CrashAfterWrite,
         }),
-        Scenario::LoseLease => How::Operator(OperatorFault::LoseLease),
+        Scenario::LoseLease => InjectionMethod::Operator(OperatorFault::LoseLease),
     })
 }
 
-fn percent(drill: &api::Drill) -> Result<u8, String> {
+fn parse_fill_percent(drill: &api::Drill) -> Result<u8, String> {
     let percent = drill.fill_percent.unwrap_or(100);
-    let read = u8::try_from(percent).ok();
-    let read = read.filter(|percent| (1..=100).contains(percent));
-    read.ok_or_else(|| {
+    let parsed = u8::try_from(percent).ok();
+    let parsed = parsed.filter(|percent| (1..=100).contains(percent));
+    parsed.ok_or_else(|| {
         format!(
             "Drill {} has fillPercent {percent}. Use 1 to 100.",
             drill.name
@@ -279,13 +302,13 @@ fn percent(drill: &api::Drill) -> Result<u8, String> {
     })
 }
 
-fn seconds(name: &str, lasts: Option<&str>, most: u32) -> Result<u32, String> {
+fn parse_fault_seconds(name: &str, lasts: Option<&str>, limit: u32) -> Result<u32, String> {
     let lasts = lasts.ok_or_else(|| format!("Drill {name} needs a duration in `lasts`."))?;
-    let seconds = u32::try_from(period(lasts)?.as_secs()).unwrap_or(u32::MAX);
-    if seconds == 0 || seconds > most {
-        let most = most / 60;
+    let seconds = u32::try_from(parse_duration(lasts)?.as_secs()).unwrap_or(u32::MAX);
+    if seconds == 0 || seconds > limit {
+        let limit = limit / 60;
         return Err(format!(
-            "Drill {name} lasts {lasts}. Use a duration from 1s to {most}m."
+            "Drill {name} lasts {lasts}. Use a duration from 1s to {limit}m."
         ));
     }
     Ok(seconds)
@@ -293,13 +316,13 @@ fn seconds(name: &str, lasts: Option<&str>, most: u32) -> Result<u32, String> {
 
 #[cfg(test)]
 mod tests {
-    use api::PrimaryAfterwards::{Changes, Either};
+    use api::ExpectedPrimary::{Changes, Either};
 
     use super::*;
 
     #[test]
-    fn a_primary_that_only_says_nothing_is_given_the_time_until_it_is_suspected() {
-        for (scenario, lasts, silence, primary, unavailable) in [
+    fn expectations_allow_for_detection_timeout() {
+        for (scenario, lasts, detection_timeout, primary, unavailable) in [
             ("FreezeMysqld", "2m", 5, Changes, 30),
             ("FreezeMysqld", "8s", 5, Either, 30),
             ("FreezeMysqld", "2m", 1, Changes, 30),
@@ -313,13 +336,16 @@ mod tests {
             ]);
             let template = serde_json::json!({"cluster": "shop", "drills": drills});
             let template: RunTemplate = serde_json::from_value(template).unwrap();
-            let silence = SignedDuration::from_secs(silence);
-            let expected = Template::read(&template, silence).unwrap().drills[0].expected;
-            let most = expected.writes_unavailable_at_most.as_secs();
+            let detection_timeout = SignedDuration::from_secs(detection_timeout);
+            let expected = ParsedRunTemplate::parse(&template, detection_timeout)
+                .unwrap()
+                .drills[0]
+                .expected;
+            let limit = expected.writes_unavailable_at_most.as_secs();
             assert_eq!(
-                (expected.primary, most),
+                (expected.primary, limit),
                 (primary, unavailable),
-                "{scenario} for {lasts}, detection timeout {silence:?}"
+                "{scenario} for {lasts}, detection timeout {detection_timeout:?}"
             );
         }
     }

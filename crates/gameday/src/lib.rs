@@ -9,20 +9,20 @@
 //! (outputs) → [`report`].
 
 pub mod action;
-mod by_hand;
-pub mod calendar;
 pub mod catalogue;
 pub mod drill;
-mod guards;
+mod duration;
+mod manual_run;
 pub mod observed;
-mod period;
 pub mod plan;
 pub mod report;
+mod safety;
 mod schedule;
-mod waves;
+pub mod scheduler;
+mod targets;
 
-pub use action::{Action, Step};
-pub use by_hand::by_hand;
-pub use guards::refusal;
+pub use action::{Action, PlanStep};
+pub use manual_run::manual_run_spec;
 pub use observed::Observed;
 pub use plan::plan;
+pub use safety::refusal_reason;

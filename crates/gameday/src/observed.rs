@@ -1,9 +1,9 @@
 //! The planner's inputs. If observation fails, the planner is not called. An unreachable agent is
 //! represented explicitly and is not assumed to be free of faults.
 
-use api::{GameDayRunSpec, GameDayRunStatus, Invariant, Writes};
+use api::{GameDayRunSpec, GameDayRunStatus, Invariant, WriteStatistics};
 use jiff::{SignedDuration, Timestamp};
-use wire::Faults;
+use wire::FaultStatus;
 
 /// The state from which a run's next step is planned.
 #[derive(Debug, Clone, PartialEq)]
@@ -11,39 +11,39 @@ pub struct Observed {
     /// The current time.
     pub now: Timestamp,
     /// The run.
-    pub run: Run,
+    pub run: ObservedRun,
     /// The opt-ins that the run requires.
-    pub allowed: Allowed,
+    pub permissions: GameDayPermissions,
     /// The namespace is being deleted, which removes its Pods and their faults.
-    pub is_namespace_ending: bool,
+    pub is_namespace_terminating: bool,
     /// The target cluster, if it exists.
-    pub cluster: Option<Cluster>,
+    pub cluster: Option<ObservedCluster>,
     /// The operator, modeled as an instance, if it allows faults from this cluster's game days.
-    pub operator: Option<Instance>,
+    pub operator: Option<ObservedInstance>,
     /// This run's operator fault request has not been withdrawn.
-    pub is_operator_asked: bool,
+    pub is_operator_fault_requested: bool,
     /// An operator holds the Lease. Otherwise nothing is repaired and the cluster status is stale.
-    pub is_led: bool,
+    pub has_operator_leader: bool,
     /// Other runs with a drill in progress, in any cluster.
-    pub elsewhere: Vec<Elsewhere>,
+    pub concurrent_runs: Vec<ConcurrentRun>,
     /// The state of the test writer.
-    pub writer: Writer,
+    pub writer: WriterStatus,
     /// The name of a run on the same cluster that must finish first.
-    pub before_us: Option<String>,
+    pub preceding_run: Option<String>,
 }
 
 /// Another run with a drill in progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Elsewhere {
+pub struct ConcurrentRun {
     /// `namespace/name`.
     pub run: String,
     /// The drill targets the operator, which all clusters depend on.
-    pub breaks_operator: bool,
+    pub targets_operator: bool,
 }
 
 /// A GameDayRun.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Run {
+pub struct ObservedRun {
     /// The run's namespace.
     pub namespace: String,
     /// The run's UID, which prefixes its fault IDs.
@@ -57,16 +57,16 @@ pub struct Run {
     /// The run has a deletion timestamp.
     pub is_deleted: bool,
     /// The run has the game day finalizer.
-    pub is_held: bool,
+    pub has_finalizer: bool,
 }
 
 /// The global kill switch and the opt-ins of the operator, namespace and cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Allowed {
+pub struct GameDayPermissions {
     /// The kill switch is not set.
-    pub anywhere: bool,
+    pub globally_enabled: bool,
     /// The namespace's opt-in.
-    pub in_namespace: Consent,
+    pub in_namespace: NamespaceOptIn,
     /// The highest blast class the cluster allows. It is 0 if the cluster or the operator has game
     /// days disabled.
     pub blast_class_max: u8,
@@ -74,30 +74,30 @@ pub struct Allowed {
 
 /// Whether a namespace allows game days.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Consent {
+pub enum NamespaceOptIn {
     /// The label and RBAC permissions are present.
-    Given,
+    Allowed,
     /// The label is missing.
-    NoLabel,
+    MissingLabel,
     /// RBAC permissions are missing, and possibly the label too.
-    NoRights,
+    MissingRbac,
 }
 
 /// A MySQLCluster, as described by its spec and status.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Cluster {
+pub struct ObservedCluster {
     /// The cluster's UID.
     pub uid: String,
     /// `metadata.generation`.
     pub generation: i64,
     /// The mode requested by the spec.
-    pub mode: Mode,
+    pub mode: ClusterMode,
     /// `spec.failover.silenceSeconds`.
-    pub silence: SignedDuration,
+    pub detection_timeout: SignedDuration,
     /// `status.situation`.
     pub situation: String,
     /// `status.why`.
-    pub why: String,
+    pub message: String,
     /// Whether the Ready condition is True for the current generation.
     pub is_ready: bool,
     /// The primary's name.
@@ -105,23 +105,23 @@ pub struct Cluster {
     /// Increases with every change of primary.
     pub epoch: u64,
     /// A failover or switchover is in progress.
-    pub is_changing: bool,
+    pub is_primary_changing: bool,
     /// The application credentials differ from those the test writer uses.
     pub is_account_changed: bool,
     /// The requested size of each volume.
     pub volume_bytes: u64,
     /// The desired instances.
-    pub instances: Vec<Instance>,
+    pub instances: Vec<ObservedInstance>,
     /// Instances being scaled down whose faults are not confirmed as reverted.
-    pub leaving: Vec<Instance>,
+    pub scaling_down: Vec<ObservedInstance>,
 }
 
 /// The operating mode in a cluster's spec.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Mode {
+pub enum ClusterMode {
     /// Normal operation.
     #[default]
-    Run,
+    Running,
     /// `spec.paused`: the operator makes no changes.
     Paused,
     /// `spec.offline`: the instances are stopped.
@@ -130,18 +130,18 @@ pub enum Mode {
 
 /// One instance.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Instance {
+pub struct ObservedInstance {
     /// The name of the instance and its Pod.
     pub name: String,
     /// Its Pod, if there is one.
-    pub pod: Option<Pod>,
+    pub pod: Option<ObservedPod>,
     /// The fault state reported by its agent.
-    pub agent: Agent,
+    pub agent: AgentFaultStatus,
 }
 
 /// A Pod.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Pod {
+pub struct ObservedPod {
     /// The Pod's UID.
     pub uid: String,
     /// The Pod has a deletion timestamp.
@@ -150,57 +150,60 @@ pub struct Pod {
 
 /// The result of polling an agent for its faults.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Agent {
+pub enum AgentFaultStatus {
     /// The agent did not respond, or was not polled.
-    Silent,
+    Unreachable,
     /// The agent reported these faults.
-    Says(Faults),
+    Reachable(FaultStatus),
 }
 
 /// The state of the test writer, which records acknowledged writes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Writer {
+pub enum WriterStatus {
     /// No writer or write history exists.
     Absent,
     /// Creating the test tables, with the last error if any.
-    Begins(Option<String>),
+    Starting(Option<String>),
     /// Writing, or verifying the writes.
-    Writes(Tally),
+    Running(WriteStats),
     /// Stopped, with verification complete.
-    Compared(Found),
+    Verified(VerificationResult),
 }
 
 /// The result of comparing acknowledged writes with the stored rows.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Found {
+pub struct VerificationResult {
     /// Totals for the whole run.
-    pub writes: Writes,
+    pub writes: WriteStatistics,
     /// The result of each invariant check.
     pub invariants: Vec<Invariant>,
 }
 
 /// Live statistics of the test writer.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Tally {
+pub struct WriteStats {
     /// The time of the last acknowledged write.
     pub last_acknowledged: Option<Timestamp>,
     /// Totals since the latest drill started, or of all writes before the first drill.
-    pub writes: Writes,
+    pub writes: WriteStatistics,
     /// The end of the longest write downtime in that period.
     pub available_again: Option<Timestamp>,
 }
 
 impl Observed {
     /// All current and potential fault targets, including the operator.
-    pub(crate) fn instances(&self) -> impl Iterator<Item = &Instance> {
+    pub(crate) fn instances(&self) -> impl Iterator<Item = &ObservedInstance> {
         let instances = self.cluster.iter().flat_map(|cluster| &cluster.instances);
-        let leaving = self.cluster.iter().flat_map(|cluster| &cluster.leaving);
+        let scaling_down = self
+            .cluster
+            .iter()
+            .flat_map(|cluster| &cluster.scaling_down);
         // A removed instance's faults end with its Pod, which is not recreated.
-        let leaving = leaving.filter(|instance| instance.pod.is_some());
-        instances.chain(leaving).chain(&self.operator)
+        let scaling_down = scaling_down.filter(|instance| instance.pod.is_some());
+        instances.chain(scaling_down).chain(&self.operator)
     }
 
-    pub(crate) fn instance(&self, name: &str) -> Option<&Instance> {
+    pub(crate) fn instance(&self, name: &str) -> Option<&ObservedInstance> {
         self.instances().find(|instance| instance.name == name)
     }
 }

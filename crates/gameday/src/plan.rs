@@ -3,104 +3,111 @@
 //! Each decision is written to the status first and executed by a later pass. Every fault is
 //! therefore recorded before injection, and a crash between steps loses no decision.
 
-mod begin;
-mod end;
+mod finish;
 mod inject;
 mod recover;
+mod start;
 mod steady;
 
-pub use inject::is_of;
+pub use inject::fault_belongs_to_run;
 
-use api::{GameDayRunStatus, Phase, Verdict};
+use api::{GameDayRunStatus, RunPhase, Verdict};
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use crate::action::{Action, Step};
-use crate::guards::{Permit, permit};
-use crate::observed::{Observed, Writer};
-use crate::period::written;
+use crate::action::{Action, PlanStep};
+use crate::duration::format_duration;
+use crate::observed::{Observed, WriterStatus};
+use crate::safety::{PermittedRun, check_permitted};
 
 /// The polling interval while a run is in progress.
-const SOON: SignedDuration = SignedDuration::from_secs(1);
+const POLL_INTERVAL: SignedDuration = SignedDuration::from_secs(1);
 
 /// Plans the next step of a run.
-pub fn plan(seen: &Observed) -> Step {
-    let Next { status, step } = next(seen);
-    if status == seen.run.status {
+pub fn plan(observed: &Observed) -> PlanStep {
+    let PhasePlan { status, step } = plan_phase(observed);
+    if status == observed.run.status {
         step
     } else {
-        Step::Do(Action::Record(Box::new(status)))
+        PlanStep::Execute(Action::UpdateRunStatus(Box::new(status)))
     }
 }
 
 /// The desired status, and the step to take once it is stored.
-struct Next {
+struct PhasePlan {
     status: GameDayRunStatus,
-    step: Step,
+    step: PlanStep,
 }
 
-impl Next {
-    fn act(status: GameDayRunStatus, action: Action) -> Self {
-        let step = Step::Do(action);
+impl PhasePlan {
+    fn with_action(status: GameDayRunStatus, action: Action) -> Self {
+        let step = PlanStep::Execute(action);
         Self { status, step }
     }
 
     /// Stores any status change and polls again, without another action.
-    fn look_again(status: GameDayRunStatus, seen: &Observed) -> Self {
-        let step = Step::Wait(seen.now + SOON);
+    fn requeue(status: GameDayRunStatus, observed: &Observed) -> Self {
+        let step = PlanStep::Wait(observed.now + POLL_INTERVAL);
         Self { status, step }
     }
 }
 
 /// Plans a phase that continues only while the safety checks pass.
-type Stage = fn(&Observed, &Permit<'_>, GameDayRunStatus) -> Next;
+type PhasePlanner = fn(&Observed, &PermittedRun<'_>, GameDayRunStatus) -> PhasePlan;
 
-fn next(seen: &Observed) -> Next {
-    let status = seen.run.status.clone();
-    let stage: Stage = match status.phase {
-        Phase::Unseen => return begin::begin(seen, status),
-        Phase::Waiting => begin::wait,
-        Phase::Steadying => steady::steady,
-        Phase::Injecting | Phase::Recovering => breaking,
-        Phase::Undoing => return end::undo(seen, status),
-        Phase::Verifying => return end::verify(seen, status),
-        Phase::Finished => return end::finished(seen, status),
+fn plan_phase(observed: &Observed) -> PhasePlan {
+    let status = observed.run.status.clone();
+    let planner: PhasePlanner = match status.phase {
+        RunPhase::Unseen => return start::plan_new_run(observed, status),
+        RunPhase::Waiting => start::plan_waiting,
+        RunPhase::Steadying => steady::plan_stabilization,
+        RunPhase::Injecting | RunPhase::Recovering => plan_active_drill,
+        RunPhase::Undoing => return finish::plan_fault_revert(observed, status),
+        RunPhase::Verifying => return finish::plan_verification(observed, status),
+        RunPhase::Finished => return finish::plan_finalization(observed, status),
     };
-    match permit(seen) {
-        Ok(permit) => stage(seen, &permit, status),
-        Err(why) => end::early(seen, status, why),
+    match check_permitted(observed) {
+        Ok(permit) => planner(observed, &permit, status),
+        Err(reason) => finish::abort_run(observed, status, reason),
     }
 }
 
 /// Plans the Injecting and Recovering phases.
-fn breaking(seen: &Observed, permit: &Permit<'_>, status: GameDayRunStatus) -> Next {
-    let Permit { cluster, template } = permit;
-    let Writer::Writes(tally) = &seen.writer else {
-        return end::early(seen, status, end::NO_WRITER.to_owned());
+fn plan_active_drill(
+    observed: &Observed,
+    permit: &PermittedRun<'_>,
+    status: GameDayRunStatus,
+) -> PhasePlan {
+    let PermittedRun { cluster, template } = permit;
+    let WriterStatus::Running(stats) = &observed.writer else {
+        return finish::abort_run(observed, status, finish::WRITER_LOST_MESSAGE.to_owned());
     };
-    let most = template.abort_after;
-    let is_too_long = |last: Timestamp| seen.now.duration_since(last) > most;
-    if tally.last_acknowledged.is_none_or(is_too_long) {
-        let why = format!("Writes were unavailable for more than {}.", written(most));
-        return end::because(seen, status, Verdict::Fail, why);
+    let limit = template.abort_after;
+    let is_too_long = |last: Timestamp| observed.now.duration_since(last) > limit;
+    if stats.last_acknowledged.is_none_or(is_too_long) {
+        let reason = format!(
+            "Writes were unavailable for more than {}.",
+            format_duration(limit)
+        );
+        return finish::end_with_verdict(observed, status, Verdict::Fail, reason);
     }
-    let Some(drill) = template.last(&status) else {
-        let why = "The run's status refers to a drill that is not in its spec.".to_owned();
-        return end::early(seen, status, why);
+    let Some(drill) = template.latest_drill(&status) else {
+        let reason = "The run's status refers to a drill that is not in its spec.".to_owned();
+        return finish::abort_run(observed, status, reason);
     };
-    if status.phase == Phase::Injecting {
-        inject::inject(seen, cluster, drill, status)
+    if status.phase == RunPhase::Injecting {
+        inject::plan_injection(observed, cluster, drill, status)
     } else {
-        recover::recover(seen, cluster, drill, status)
+        recover::plan_recovery(observed, cluster, drill, status)
     }
 }
 
 /// The current time, at the precision of the status.
-fn now(seen: &Observed) -> Time {
-    whole(seen.now)
+fn status_timestamp(observed: &Observed) -> Time {
+    truncate_to_seconds(observed.now)
 }
 
 /// The status stores whole seconds. A more precise time would differ when read back.
-fn whole(at: Timestamp) -> Time {
+fn truncate_to_seconds(at: Timestamp) -> Time {
     Time(Timestamp::from_second(at.as_second()).unwrap_or(at))
 }

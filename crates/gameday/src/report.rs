@@ -3,45 +3,52 @@
 
 use std::fmt::Write;
 
-use api::{DrillRecord, Finding, GameDayRunSpec, GameDayRunStatus, Invariant, Writes};
+use api::{DrillRecord, Finding, GameDayRunSpec, GameDayRunStatus, Invariant, WriteStatistics};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 /// Renders the report of one run.
-pub fn markdown(name: &str, spec: &GameDayRunSpec, status: &GameDayRunStatus) -> String {
+pub fn render_markdown(name: &str, spec: &GameDayRunSpec, status: &GameDayRunStatus) -> String {
     let verdict = status.verdict.map(|verdict| verdict.to_string());
     let verdict = verdict.unwrap_or_else(|| status.phase.to_string());
-    let mut page = format!("# {name}: {verdict}\n\n");
-    if let Some(why) = &status.why {
-        let _ = writeln!(page, "{}.\n", why.trim_end_matches('.'));
+    let mut report = format!("# {name}: {verdict}\n\n");
+    if let Some(message) = &status.why {
+        let _ = writeln!(report, "{}.\n", message.trim_end_matches('.'));
     }
     let _ = writeln!(
-        page,
+        report,
         "Cluster {}, seed {}, from {} to {}.",
         spec.run.cluster,
         spec.seed,
-        date(status.started_at.as_ref()),
-        date(status.finished_at.as_ref())
+        format_timestamp(status.started_at.as_ref()),
+        format_timestamp(status.finished_at.as_ref())
     );
     if let Some(writes) = &status.writes {
-        page.push_str(&line(writes));
+        report.push_str(&render_write_summary(writes));
     }
     if !status.drills.is_empty() {
-        page.push_str(DRILLS);
+        report.push_str(DRILL_TABLE_HEADER);
         for drill in &status.drills {
-            page.push_str(&row(drill));
+            report.push_str(&render_drill_row(drill));
         }
-        page.push_str(TIMES);
-        page.push_str("\n| Time (UTC) | Drill | Event |\n|---|---|---|\n");
-        for (at, drill, what) in timeline(&status.drills) {
-            let _ = writeln!(page, "| {} | {drill} | {what} |", at.strftime("%H:%M:%S"));
+        report.push_str(TIMING_NOTE);
+        report.push_str("\n| Time (UTC) | Drill | Event |\n|---|---|---|\n");
+        for (at, drill, event) in timeline(&status.drills) {
+            let _ = writeln!(
+                report,
+                "| {} | {drill} | {event} |",
+                at.strftime("%H:%M:%S")
+            );
         }
     }
     if !status.invariants.is_empty() {
-        page.push_str("\n| Invariant | Holds | Details |\n|---|---|---|\n");
+        report.push_str("\n| Invariant | Holds | Details |\n|---|---|---|\n");
     }
     for Invariant {
-        name, holds, why, ..
+        name,
+        holds,
+        why: message,
+        ..
     } in &status.invariants
     {
         let holds = match holds {
@@ -49,32 +56,32 @@ pub fn markdown(name: &str, spec: &GameDayRunSpec, status: &GameDayRunStatus) ->
             Some(false) => "**no**",
             None => "unknown",
         };
-        let _ = writeln!(page, "| {name} | {holds} | {why} |");
+        let _ = writeln!(report, "| {name} | {holds} | {message} |");
     }
     if !status.findings.is_empty() {
-        page.push_str("\nFindings:\n\n");
+        report.push_str("\nFindings:\n\n");
     }
     for finding in &status.findings {
-        page.push_str(&item(finding));
+        report.push_str(&render_finding(finding));
     }
-    page
+    report
 }
 
-const DRILLS: &str = "\n| Drill | Scenario | Targets | Verdict | Injected | Detected | Decided | Promoted | \
+const DRILL_TABLE_HEADER: &str = "\n| Drill | Scenario | Targets | Verdict | Injected | Detected | Decided | Promoted | \
      First write | Healthy | Write downtime | Acknowledged | Unknown \
      |\n|---|---|---|---|---|---|---|---|---|---|---|---|---|\n";
 
 /// Without this note, the table could suggest that two servers accepted writes at once.
-const TIMES: &str = "\n`First write` is measured by the client. `Detected`, `Decided`, `Promoted` and `Healthy` \
+const TIMING_NOTE: &str = "\n`First write` is measured by the client. `Detected`, `Decided`, `Promoted` and `Healthy` \
      come from the cluster status, which lags slightly, so `First write` may precede \
      `Promoted`.\n";
 
-fn row(drill: &DrillRecord) -> String {
+fn render_drill_row(drill: &DrillRecord) -> String {
     let faults = drill.faults.iter();
-    let hit: Vec<&str> = faults.map(|fault| fault.instance.as_str()).collect();
-    let begun = drill.faults.first().map(|fault| &fault.planned_at);
-    let after = |at: Option<&Time>| match (begun, at) {
-        (Some(begun), Some(at)) => format!("+{} s", at.0.duration_since(begun.0).as_secs()),
+    let targets: Vec<&str> = faults.map(|fault| fault.instance.as_str()).collect();
+    let started = drill.faults.first().map(|fault| &fault.planned_at);
+    let after = |at: Option<&Time>| match (started, at) {
+        (Some(started), Some(at)) => format!("+{} s", at.0.duration_since(started.0).as_secs()),
         (None, _) | (_, None) => "–".to_owned(),
     };
     let injected = drill.faults.first();
@@ -99,14 +106,14 @@ fn row(drill: &DrillRecord) -> String {
         "| {} | {} | {} | {} | {} | {writes} |\n",
         drill.name,
         drill.scenario,
-        hit.join(", "),
+        targets.join(", "),
         verdict.as_deref().unwrap_or("–"),
         times.map(after).join(" | ")
     )
 }
 
-fn line(writes: &Writes) -> String {
-    let Writes {
+fn render_write_summary(writes: &WriteStatistics) -> String {
+    let WriteStatistics {
         attempted,
         acknowledged,
         unknown,
@@ -122,11 +129,11 @@ fn line(writes: &Writes) -> String {
 
 /// Lists faults, role changes and write recovery in chronological order.
 fn timeline(drills: &[DrillRecord]) -> Vec<(Timestamp, &str, String)> {
-    let mut all: Vec<(Timestamp, &str, String)> = Vec::new();
+    let mut entries: Vec<(Timestamp, &str, String)> = Vec::new();
     for drill in drills {
         let (before, after) = (&drill.primary_before, drill.primary_after.as_deref());
         let gap = drill.writes.unwrap_or_default().unavailable_milliseconds;
-        let marks = [
+        let milestones = [
             (
                 &drill.detected_at,
                 "Cluster is no longer Healthy".to_owned(),
@@ -149,19 +156,19 @@ fn timeline(drills: &[DrillRecord]) -> Vec<(Timestamp, &str, String)> {
             ),
         ];
         let faults = drill.faults.iter().flat_map(|fault| {
-            let hit = format!("{} injected into {}", drill.scenario, fault.instance);
-            let over = format!("Fault ended on {}", fault.instance);
-            [(&fault.injected_at, hit), (&fault.undone_at, over)]
+            let injected = format!("{} injected into {}", drill.scenario, fault.instance);
+            let ended = format!("Fault ended on {}", fault.instance);
+            [(&fault.injected_at, injected), (&fault.undone_at, ended)]
         });
-        let all_marks = faults.chain(marks);
-        let seen = all_marks.filter_map(|(at, what)| Some((at.as_ref()?.0, what)));
-        all.extend(seen.map(|(at, what)| (at, drill.name.as_str(), what)));
+        let all_milestones = faults.chain(milestones);
+        let observed = all_milestones.filter_map(|(at, event)| Some((at.as_ref()?.0, event)));
+        entries.extend(observed.map(|(at, event)| (at, drill.name.as_str(), event)));
     }
-    all.sort_by_key(|(at, _, _)| *at);
-    all
+    entries.sort_by_key(|(at, _, _)| *at);
+    entries
 }
 
-fn item(finding: &Finding) -> String {
+fn render_finding(finding: &Finding) -> String {
     let Finding {
         text,
         drill,
@@ -179,6 +186,6 @@ fn item(finding: &Finding) -> String {
     )
 }
 
-fn date(at: Option<&Time>) -> String {
+fn format_timestamp(at: Option<&Time>) -> String {
     at.map_or("–".to_owned(), |at| at.0.to_string())
 }

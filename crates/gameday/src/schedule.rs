@@ -5,7 +5,7 @@ use croner::parser::{CronParser, Seconds, Year};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, Zoned};
 
-use crate::period::period;
+use crate::duration::parse_duration;
 
 /// A parsed GameDay schedule.
 #[derive(Debug, Clone)]
@@ -18,7 +18,7 @@ pub(crate) struct Schedule {
 
 impl Schedule {
     /// The error is a status message.
-    pub(crate) fn read(cron: &str, zone: &str, window: &str) -> Result<Self, String> {
+    pub(crate) fn parse(cron: &str, zone: &str, window: &str) -> Result<Self, String> {
         let parser = CronParser::builder()
             .seconds(Seconds::Disallowed)
             .year(Year::Disallowed)
@@ -32,23 +32,27 @@ impl Schedule {
         Ok(Self {
             cron,
             zone: TimeZone::tzif(name, data).map_err(|_| unknown())?,
-            window: period(window)?,
+            window: parse_duration(window)?,
         })
     }
 
-    fn here(&self, at: Timestamp) -> Zoned {
+    fn in_time_zone(&self, at: Timestamp) -> Zoned {
         at.to_zoned(self.zone.clone())
     }
 
     /// The first scheduled time after `after`, or `None` if no date matches.
-    pub(crate) fn next(&self, after: Timestamp) -> Option<Timestamp> {
-        let found = self.cron.find_next_occurrence(&self.here(after), false);
+    pub(crate) fn next_occurrence(&self, after: Timestamp) -> Option<Timestamp> {
+        let found = self
+            .cron
+            .find_next_occurrence(&self.in_time_zone(after), false);
         found.ok().map(|at| at.timestamp())
     }
 
     /// The latest scheduled time up to `now`, if its window is still open.
-    pub(crate) fn due(&self, now: Timestamp) -> Option<Timestamp> {
-        let found = self.cron.find_previous_occurrence(&self.here(now), true);
+    pub(crate) fn due_occurrence(&self, now: Timestamp) -> Option<Timestamp> {
+        let found = self
+            .cron
+            .find_previous_occurrence(&self.in_time_zone(now), true);
         let at = found.ok()?.timestamp();
         (now < at + self.window).then_some(at)
     }

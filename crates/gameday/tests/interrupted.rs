@@ -4,47 +4,51 @@
 
 mod world;
 
-use api::{Phase, Verdict};
-use gameday::observed::Mode;
+use api::{RunPhase, Verdict};
+use gameday::observed::ClusterMode;
 use jiff::Timestamp;
-use wire::Fault;
-use world::{FAIL, FREEZE, KILL, World};
+use wire::AgentFault;
+use world::{ClusterModel, FAIL, FREEZE, KILL};
 
 /// Aborts the run in each way, at every second of its duration.
 #[test]
-fn whenever_a_run_is_ended_what_it_broke_is_undone_at_once() {
-    let ends: [fn(&mut World); 7] = [
+fn abort_at_any_time_reverts_faults() {
+    let ends: [fn(&mut ClusterModel); 7] = [
         |world| world.spec.stop = true,
         |world| world.is_deleted = true,
         |world| world.allowed.blast_class_max = 0,
-        |world| world.allowed.anywhere = false,
-        |world| world.mode = Mode::Paused,
-        |world| world.mode = Mode::Offline,
+        |world| world.allowed.globally_enabled = false,
+        |world| world.mode = ClusterMode::Paused,
+        |world| world.mode = ClusterMode::Offline,
         |world| world.is_account_changed = true,
     ];
     for drills in [FREEZE, FAIL] {
-        let (mut undone, mut running) = (0, World::with(drills));
+        let (mut undone, mut running) = (0, ClusterModel::with_drills(drills));
         for second in 0..200 {
             for end in ends {
                 let mut world = running.clone();
-                undone += usize::from(world.is_broken());
+                undone += usize::from(world.has_active_fault());
                 end(&mut world);
                 world.settle();
                 // The operator polls once a second.
-                world.pass_a_second();
+                world.tick();
                 world.settle();
-                assert!(!world.is_broken() && !world.is_held, "second {second}");
+                assert!(
+                    !world.has_active_fault() && !world.has_finalizer,
+                    "second {second}"
+                );
                 let Some(verdict) = world.status().verdict else {
                     // A run that has not started waits for maintenance to end.
-                    let works_on_it = world.mode != Mode::Run || world.is_account_changed;
-                    assert!(works_on_it && world.status().phase == Phase::Waiting);
+                    let in_maintenance =
+                        world.mode != ClusterMode::Running || world.is_account_changed;
+                    assert!(in_maintenance && world.status().phase == RunPhase::Waiting);
                     continue;
                 };
                 let expected = [Verdict::Refused, Verdict::Aborted, Verdict::Pass];
                 assert!(expected.contains(&verdict), "second {second}: {verdict:?}");
             }
             running.settle();
-            running.pass_a_second();
+            running.tick();
         }
         assert!(undone > 500, "it was broken only {undone} times");
     }
@@ -52,68 +56,72 @@ fn whenever_a_run_is_ended_what_it_broke_is_undone_at_once() {
 
 /// Two runs for one cluster: the second is stopped while it waits for the first.
 #[test]
-fn a_run_that_ends_while_it_waits_leaves_the_faults_of_others_alone() {
-    let mut world = World::with(KILL);
-    world.spec.run.approval = api::Approval::Manual;
+fn stopping_waiting_run_keeps_faults_of_other_runs() {
+    let mut world = ClusterModel::with_drills(KILL);
+    world.spec.run.approval = api::ApprovalMode::Manual;
     world.settle();
-    assert_eq!(world.status().phase, Phase::Waiting);
-    let freeze = Fault::Freeze { seconds: 600 };
-    let theirs = ("run-2/freeze/shop-0".to_owned(), freeze, Timestamp::MAX);
-    world.servers[0].active.push(theirs.clone());
+    assert_eq!(world.status().phase, RunPhase::Waiting);
+    let freeze = AgentFault::Freeze { seconds: 600 };
+    let other_fault = ("run-2/freeze/shop-0".to_owned(), freeze, Timestamp::MAX);
+    world.servers[0].active.push(other_fault.clone());
     world.spec.stop = true;
-    let told = world.play();
-    assert_eq!(world.servers[0].active, [theirs], "{told}");
+    let transcript = world.run_to_completion();
+    assert_eq!(world.servers[0].active, [other_fault], "{transcript}");
     assert_eq!(world.status().verdict, Some(Verdict::Refused));
 }
 
 /// Faults are reverted on a removed instance as long as its Pod exists.
 #[test]
-fn an_instance_that_is_taken_out_in_the_middle_is_undone() {
+fn reverts_fault_on_scaled_down_instance() {
     let drills = r#"[
         {"name": "freeze", "scenario": "FreezeMysqld", "target": "Replica", "lasts": "2m"}
     ]"#;
-    let mut world = World::with(drills);
+    let mut world = ClusterModel::with_drills(drills);
     world.servers.push(world.servers[2].clone());
     world.servers[3].name = "shop-3".to_owned();
     world.replicas = 4;
     // The third of three replicas.
     world.spec.seed = 2;
-    while !world.is_broken() {
+    while !world.has_active_fault() {
         world.settle();
-        world.pass_a_second();
+        world.tick();
     }
     world.replicas = 3;
-    let told = world.settle().join("\n");
-    assert!(told.contains("undo shop-3"), "{told}");
-    assert!(!world.is_broken() && !world.is_held);
+    let transcript = world.settle().join("\n");
+    assert!(transcript.contains("undo shop-3"), "{transcript}");
+    assert!(!world.has_active_fault() && !world.has_finalizer);
     let status = world.status();
     assert_eq!(status.verdict, Some(Verdict::Aborted));
-    let why = "Instance shop-3 is being removed from cluster shop while it has an active fault. Start a new run after the maintenance.";
-    assert_eq!(status.why.as_deref(), Some(why));
+    let reason = "Instance shop-3 is being removed from cluster shop while it has an active fault. Start a new run after the maintenance.";
+    assert_eq!(status.why.as_deref(), Some(reason));
 }
 
 /// The controller crashes before or after each step and restarts later without its writer. Faults
 /// must expire on their own and must not be repeated.
 #[test]
-fn a_controller_that_dies_at_any_step_leaves_no_fault_behind() {
+fn controller_crash_at_any_step_leaves_no_fault() {
     for (drills, most) in [(KILL, 1), (FREEZE, 1), (FAIL, 2)] {
         let (mut aborted, mut steps) = (0, 0);
-        for (dies_at, is_done) in (0..).flat_map(|step| [(step, false), (step, true)]) {
-            let mut world = World::with(drills);
-            if !dies(&mut world, dies_at, is_done) {
+        for (crash_step, is_done) in (0..).flat_map(|step| [(step, false), (step, true)]) {
+            let mut world = ClusterModel::with_drills(drills);
+            if !run_until_crash(&mut world, crash_step, is_done) {
                 break;
             }
             steps += 1;
             for _ in 0..150 {
-                world.pass_a_second();
+                world.tick();
             }
-            assert!(!world.is_broken(), "step {dies_at}");
-            world.writer = world.writer.filter(|_| world.compared);
-            let told = world.play();
+            assert!(!world.has_active_fault(), "step {crash_step}");
+            world.writer = world.writer.filter(|_| world.verified);
+            let transcript = world.run_to_completion();
             let status = world.status();
-            assert!(world.broken.len() <= most, "{:?}\n{told}", world.broken);
-            assert!(!world.is_broken() && !world.is_held);
-            assert_eq!(status.phase, Phase::Finished);
+            assert!(
+                world.injected.len() <= most,
+                "{:?}\n{transcript}",
+                world.injected
+            );
+            assert!(!world.has_active_fault() && !world.has_finalizer);
+            assert_eq!(status.phase, RunPhase::Finished);
             aborted += usize::from(status.verdict == Some(Verdict::Aborted));
         }
         assert!(steps > 20 && aborted > 3, "{aborted} of {steps}");
@@ -121,47 +129,47 @@ fn a_controller_that_dies_at_any_step_leaves_no_fault_behind() {
 }
 
 /// Runs until just before or after the given step. Returns false if the run has fewer steps.
-fn dies(world: &mut World, dies_at: usize, is_done: bool) -> bool {
+fn run_until_crash(world: &mut ClusterModel, crash_step: usize, is_done: bool) -> bool {
     let (mut step, mut last) = (0, None);
     loop {
         match gameday::plan(&world.observe()) {
-            gameday::Step::Do(action) if last.as_ref() == Some(&action) => {
+            gameday::PlanStep::Execute(action) if last.as_ref() == Some(&action) => {
                 last = None;
-                world.pass_a_second();
+                world.tick();
             }
-            gameday::Step::Do(action) => {
+            gameday::PlanStep::Execute(action) => {
                 last = Some(action.clone());
-                if step < dies_at || is_done {
-                    world.act(action);
+                if step < crash_step || is_done {
+                    world.execute(action);
                 }
-                if step == dies_at {
+                if step == crash_step {
                     return true;
                 }
                 step += 1;
             }
-            gameday::Step::Wait(_) => world.pass_a_second(),
-            gameday::Step::Settled => return false,
+            gameday::PlanStep::Wait(_) => world.tick(),
+            gameday::PlanStep::Done => return false,
         }
     }
 }
 
 /// The seconds for which an unreachable agent delays the deletion of a run.
-fn is_held_for(world: &mut World) -> i64 {
-    while !world.is_broken() {
+fn deletion_delay_seconds(world: &mut ClusterModel) -> i64 {
+    while !world.has_active_fault() {
         world.settle();
-        world.pass_a_second();
+        world.tick();
     }
-    world.silent = Some(0);
+    world.unreachable_agent = Some(0);
     world.is_deleted = true;
-    let begun = world.now;
-    world.play();
-    world.now.duration_since(begun).as_secs()
+    let started = world.now;
+    world.run_to_completion();
+    world.now.duration_since(started).as_secs()
 }
 
 #[test]
-fn an_agent_that_does_not_confirm_holds_a_deletion_only_until_its_timer_has_run_out() {
-    let mut world = World::with(FREEZE);
-    let held = is_held_for(&mut world);
+fn unreachable_agent_delays_deletion_until_fault_expires() {
+    let mut world = ClusterModel::with_drills(FREEZE);
+    let held = deletion_delay_seconds(&mut world);
     assert!((120..=190).contains(&held), "held for {held} s");
     let findings = world.status().findings;
     assert!(
@@ -174,18 +182,18 @@ fn an_agent_that_does_not_confirm_holds_a_deletion_only_until_its_timer_has_run_
 
 /// The agent keeps reporting an active fault: mysqld cannot be resumed or does not exit.
 #[test]
-fn an_agent_that_cannot_undo_holds_a_deletion_no_longer() {
+fn failed_revert_delays_deletion_until_fault_expires() {
     for (drills, longest) in [(FREEZE, 120..=190), (KILL, 50..=65)] {
-        let mut world = World::with(drills);
-        world.never_undoes = true;
-        while !world.is_broken() {
+        let mut world = ClusterModel::with_drills(drills);
+        world.never_reverts_faults = true;
+        while !world.has_active_fault() {
             world.settle();
-            world.pass_a_second();
+            world.tick();
         }
         world.is_deleted = true;
-        let begun = world.now;
-        world.play();
-        let held = world.now.duration_since(begun).as_secs();
+        let started = world.now;
+        world.run_to_completion();
+        let held = world.now.duration_since(started).as_secs();
         assert!(longest.contains(&held), "{drills}: held for {held} s");
         let findings = world.status().findings;
         assert!(findings[0].text.contains("shop-0"), "{findings:?}");
@@ -194,9 +202,9 @@ fn an_agent_that_cannot_undo_holds_a_deletion_no_longer() {
 
 /// Deleting the Pods also removes their agents and faults.
 #[test]
-fn a_namespace_that_is_deleted_waits_for_nobody_who_went_with_it() {
-    let mut world = World::with(FREEZE);
-    world.is_namespace_ending = true;
-    let held = is_held_for(&mut world);
+fn terminating_namespace_skips_unreachable_agents() {
+    let mut world = ClusterModel::with_drills(FREEZE);
+    world.is_namespace_terminating = true;
+    let held = deletion_delay_seconds(&mut world);
     assert!(held <= 2, "held for {held} s");
 }

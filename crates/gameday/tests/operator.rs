@@ -7,13 +7,13 @@
 
 mod world;
 
-use api::{Phase, Verdict};
+use api::{RunPhase, Verdict};
 use expect_test::expect;
-use world::{FAIL, World};
+use world::{ClusterModel, FAIL};
 
 /// Each drill also deletes a Pod for the operator to recreate.
 #[test]
-fn every_fault_of_the_operator_is_asked_for_and_ends() {
+fn every_operator_fault_is_injected_and_ends() {
     let drills = r#"[
         {"name": "fail", "scenario": "FailApi", "lasts": "30s"},
         {"name": "slow", "scenario": "SlowApi", "lasts": "30s"},
@@ -21,8 +21,8 @@ fn every_fault_of_the_operator_is_asked_for_and_ends() {
         {"name": "crash", "scenario": "CrashOperator", "at": "BeforeWrite"},
         {"name": "lease", "scenario": "LoseLease"}
     ]"#;
-    let mut world = World::with(drills);
-    let story = expect![[r#"
+    let mut world = ClusterModel::with_drills(drills);
+    let transcript = expect![[r#"
         0    record Waiting
         0    record Steadying
         0    add finalizer
@@ -70,54 +70,54 @@ fn every_fault_of_the_operator_is_asked_for_and_ends() {
         471  record Finished: All drills passed.
         471  finalize
     "#]];
-    story.assert_eq(&world.play());
+    transcript.assert_eq(&world.run_to_completion());
     assert_eq!(world.status().verdict, Some(Verdict::Pass));
-    assert_eq!(world.broken.len(), 10);
-    assert!(world.operator.unwrap().asked.is_none());
+    assert_eq!(world.injected.len(), 10);
+    assert!(world.operator.unwrap().request.is_none());
 }
 
 #[test]
-fn a_run_waits_while_another_cluster_needs_the_operator_and_says_so() {
-    let mut world = World::with(FAIL);
-    let why = "db/orders is FailingOver, and needs the operator";
+fn run_waits_while_another_cluster_needs_operator() {
+    let mut world = ClusterModel::with_drills(FAIL);
+    let reason = "db/orders is FailingOver, and needs the operator";
     let operator = world.operator.as_mut().unwrap();
-    operator.unwilling = Some(why.to_owned());
+    operator.refusal = Some(reason.to_owned());
     for _ in 0..100 {
         world.settle();
-        world.pass_a_second();
+        world.tick();
     }
-    assert!(world.broken.is_empty());
-    assert_eq!(world.status().why.as_deref(), Some(why));
-    world.operator.as_mut().unwrap().unwilling = None;
-    world.play();
+    assert!(world.injected.is_empty());
+    assert_eq!(world.status().why.as_deref(), Some(reason));
+    world.operator.as_mut().unwrap().refusal = None;
+    world.run_to_completion();
     assert_eq!(world.status().verdict, Some(Verdict::Pass));
 }
 
 #[test]
-fn a_fault_of_the_operator_lasts_two_minutes_at_most() {
-    let mut world = World::with(&FAIL.replace("2m", "3m"));
-    world.play();
-    let why = world.status().why.unwrap();
-    assert_eq!(why, "Drill fail lasts 3m. Use a duration from 1s to 2m.");
+fn operator_fault_is_limited_to_two_minutes() {
+    let mut world = ClusterModel::with_drills(&FAIL.replace("2m", "3m"));
+    world.run_to_completion();
+    let reason = world.status().why.unwrap();
+    assert_eq!(reason, "Drill fail lasts 3m. Use a duration from 1s to 2m.");
 }
 
 /// Another cluster needed the operator, or its process exited.
 #[test]
-fn a_fault_of_the_operator_that_ends_before_its_time_has_shown_little() {
-    let mut world = World::with(FAIL);
-    while world.status().phase != Phase::Recovering {
+fn operator_fault_ending_early_makes_run_invalid() {
+    let mut world = ClusterModel::with_drills(FAIL);
+    while world.status().phase != RunPhase::Recovering {
         world.settle();
-        world.pass_a_second();
+        world.tick();
     }
     let operator = world.operator.as_mut().unwrap();
     let (id, _) = operator.active.take().unwrap();
-    operator.over.push(id);
-    world.play();
+    operator.ended.push(id);
+    world.run_to_completion();
     let status = world.status();
     assert_eq!(status.verdict, Some(Verdict::Invalid));
-    let why = status.why.unwrap();
+    let reason = status.why.unwrap();
     assert_eq!(
-        why,
+        reason,
         "Drill fail is inconclusive: its fault ended after 2s of 2m."
     );
 }

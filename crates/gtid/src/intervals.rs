@@ -55,8 +55,8 @@ impl Intervals {
         for next in unsorted {
             match merged.last_mut() {
                 // No overflow: NUMBER_MAX is far below u64::MAX.
-                Some(before) if next.first <= before.last + 1 => {
-                    before.last = before.last.max(next.last);
+                Some(previous) if next.first <= previous.last + 1 => {
+                    previous.last = previous.last.max(next.last);
                 }
                 Some(_) | None => merged.push(next),
             }
@@ -80,12 +80,12 @@ impl Intervals {
         // Appending, the common case, shifts no elements.
         let from = self.0.partition_point(|old| old.last + 1 < new.first);
         let to = self.0.partition_point(|old| old.first <= new.last + 1);
-        let mut grown = new;
+        let mut merged = new;
         for old in &self.0[from..to] {
-            grown.first = grown.first.min(old.first);
-            grown.last = grown.last.max(old.last);
+            merged.first = merged.first.min(old.first);
+            merged.last = merged.last.max(old.last);
         }
-        self.0.splice(from..to, [grown]);
+        self.0.splice(from..to, [merged]);
     }
 
     pub(crate) fn union(&self, other: &Self) -> Self {
@@ -93,15 +93,21 @@ impl Intervals {
     }
 
     pub(crate) fn contains(&self, other: &Self) -> bool {
-        other.0.iter().all(|wanted| {
-            let at = self.0.partition_point(|own| own.last < wanted.last);
-            self.0.get(at).is_some_and(|own| own.first <= wanted.first)
+        other.0.iter().all(|required| {
+            let at = self
+                .0
+                .partition_point(|interval| interval.last < required.last);
+            self.0
+                .get(at)
+                .is_some_and(|interval| interval.first <= required.first)
         })
     }
 
     pub(crate) fn contains_number(&self, number: u64) -> bool {
-        let at = self.0.partition_point(|own| own.last < number);
-        self.0.get(at).is_some_and(|own| own.first <= number)
+        let at = self.0.partition_point(|interval| interval.last < number);
+        self.0
+            .get(at)
+            .is_some_and(|interval| interval.first <= number)
     }
 
     pub(crate) fn intersect(&self, other: &Self) -> Self {
@@ -128,9 +134,9 @@ impl Intervals {
     fn complement(&self) -> Self {
         let mut gaps = Vec::with_capacity(self.0.len() + 1);
         let mut next = NUMBER_MIN;
-        for own in &self.0 {
-            gaps.extend(Interval::new(next, own.first - 1));
-            next = own.last + 1;
+        for interval in &self.0 {
+            gaps.extend(Interval::new(next, interval.first - 1));
+            next = interval.last + 1;
         }
         gaps.extend(Interval::new(next, NUMBER_MAX));
         Self(gaps)

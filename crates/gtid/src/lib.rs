@@ -18,9 +18,9 @@
 mod error;
 mod intervals;
 mod parse;
+mod serialization;
 mod set;
 mod tag;
-mod text;
 mod transaction;
 mod uuid;
 

@@ -40,10 +40,10 @@ impl GtidSet {
 
     /// Whether every transaction of `other` is in this set.
     pub fn contains(&self, other: &Self) -> bool {
-        other.sources.iter().all(|(source, wanted)| {
+        other.sources.iter().all(|(source, required)| {
             self.sources
                 .get(source)
-                .is_some_and(|own| own.contains(wanted))
+                .is_some_and(|intervals| intervals.contains(required))
         })
     }
 
@@ -52,7 +52,7 @@ impl GtidSet {
         let source = (gtid.uuid(), gtid.tag().cloned());
         self.sources
             .get(&source)
-            .is_some_and(|own| own.contains_number(gtid.number()))
+            .is_some_and(|intervals| intervals.contains_number(gtid.number()))
     }
 
     /// Adds one transaction.
@@ -75,9 +75,9 @@ impl GtidSet {
     #[must_use]
     pub fn union(&self, other: &Self) -> Self {
         let mut union = self.clone();
-        for (source, theirs) in &other.sources {
-            let own = union.sources.entry(source.clone()).or_default();
-            *own = own.union(theirs);
+        for (source, other_intervals) in &other.sources {
+            let intervals = union.sources.entry(source.clone()).or_default();
+            *intervals = intervals.union(other_intervals);
         }
         union
     }
@@ -85,17 +85,17 @@ impl GtidSet {
     /// Returns the transactions in this set but not in `other`.
     #[must_use]
     pub fn subtract(&self, other: &Self) -> Self {
-        self.derive(|source, own| match other.sources.get(source) {
-            Some(theirs) => own.subtract(theirs),
-            None => own.clone(),
+        self.map_intervals(|source, intervals| match other.sources.get(source) {
+            Some(other_intervals) => intervals.subtract(other_intervals),
+            None => intervals.clone(),
         })
     }
 
     /// Returns the transactions in both sets.
     #[must_use]
     pub fn intersect(&self, other: &Self) -> Self {
-        self.derive(|source, own| match other.sources.get(source) {
-            Some(theirs) => own.intersect(theirs),
+        self.map_intervals(|source, intervals| match other.sources.get(source) {
+            Some(other_intervals) => intervals.intersect(other_intervals),
             None => Intervals::default(),
         })
     }
@@ -103,9 +103,9 @@ impl GtidSet {
     /// Returns the transactions that originated on `uuid`, with any tag.
     #[must_use]
     pub fn only(&self, uuid: Uuid) -> Self {
-        self.derive(|source, own| {
+        self.map_intervals(|source, intervals| {
             if source.0 == uuid {
-                own.clone()
+                intervals.clone()
             } else {
                 Intervals::default()
             }
@@ -119,10 +119,10 @@ impl GtidSet {
 
     /// Returns the distinct server UUIDs, in order.
     pub fn uuids(&self) -> impl Iterator<Item = Uuid> {
-        let mut before = None;
+        let mut previous = None;
         self.sources.keys().filter_map(move |(uuid, _)| {
-            let new = before != Some(*uuid);
-            before = Some(*uuid);
+            let new = previous != Some(*uuid);
+            previous = Some(*uuid);
             new.then_some(*uuid)
         })
     }
@@ -137,11 +137,14 @@ impl GtidSet {
         })
     }
 
-    fn derive(&self, of: impl Fn(&(Uuid, Option<Tag>), &Intervals) -> Intervals) -> Self {
+    fn map_intervals(
+        &self,
+        transform: impl Fn(&(Uuid, Option<Tag>), &Intervals) -> Intervals,
+    ) -> Self {
         let sources = self
             .sources
             .iter()
-            .map(|(source, own)| (source.clone(), of(source, own)))
+            .map(|(source, intervals)| (source.clone(), transform(source, intervals)))
             .filter(|(_, derived)| !derived.is_empty())
             .collect();
         Self { sources }
@@ -180,7 +183,7 @@ impl FromStr for GtidSet {
 
     fn from_str(text: &str) -> Result<Self, ParseError> {
         Ok(Self {
-            sources: Parser::new(text).set()?,
+            sources: Parser::new(text).parse_set()?,
         })
     }
 }
@@ -190,15 +193,15 @@ impl FromStr for GtidSet {
 /// `@@gtid_executed` does; the server reads both.
 impl fmt::Display for GtidSet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut before = None;
+        let mut previous = None;
         for ((uuid, tag), intervals) in &self.sources {
-            if before != Some(uuid) {
-                if before.is_some() {
+            if previous != Some(uuid) {
+                if previous.is_some() {
                     f.write_str(if f.alternate() { ",\n" } else { "," })?;
                 }
                 write!(f, "{uuid}")?;
             }
-            before = Some(uuid);
+            previous = Some(uuid);
             if let Some(tag) = tag {
                 write!(f, ":{tag}")?;
             }

@@ -17,12 +17,12 @@ impl Tag {
         &self.0
     }
 
-    pub(crate) fn starts_with(byte: u8) -> bool {
+    pub(crate) fn is_start_byte(byte: u8) -> bool {
         byte.is_ascii_alphabetic() || byte == b'_'
     }
 
-    pub(crate) fn goes_on_with(byte: u8) -> bool {
-        Self::starts_with(byte) || byte.is_ascii_digit()
+    pub(crate) fn is_continuation_byte(byte: u8) -> bool {
+        Self::is_start_byte(byte) || byte.is_ascii_digit()
     }
 }
 
@@ -32,10 +32,13 @@ impl FromStr for Tag {
 
     fn from_str(text: &str) -> Result<Self, ParseError> {
         match text.bytes().next() {
-            Some(byte) if Self::starts_with(byte) => {}
+            Some(byte) if Self::is_start_byte(byte) => {}
             Some(_) | None => return Err(Expected::Tag.at(0)),
         }
-        if let Some(position) = text.bytes().position(|byte| !Self::goes_on_with(byte)) {
+        if let Some(position) = text
+            .bytes()
+            .position(|byte| !Self::is_continuation_byte(byte))
+        {
             return Err(Expected::Tag.at(position));
         }
         if text.len() > LENGTH_MAX {

@@ -50,16 +50,16 @@ impl FromStr for Gtid {
     fn from_str(text: &str) -> Result<Self, ParseError> {
         let mut parser = Parser::new(text);
         parser.skip_whitespace();
-        let uuid = parser.uuid()?;
-        parser.colon()?;
+        let uuid = parser.parse_uuid()?;
+        parser.expect_colon()?;
         let tag = if parser.at_tag() {
-            let tag = parser.tag()?;
-            parser.colon()?;
+            let tag = parser.parse_tag()?;
+            parser.expect_colon()?;
             Some(tag)
         } else {
             None
         };
-        let number = parser.number()?;
+        let number = parser.parse_number()?;
         parser.skip_whitespace();
         if !parser.at_end() {
             return Err(Expected::End.at(parser.position()));

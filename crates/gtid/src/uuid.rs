@@ -42,7 +42,7 @@ impl FromStr for Uuid {
                 }
                 continue;
             }
-            let Some(digit) = hex(byte) else {
+            let Some(digit) = hex_digit_value(byte) else {
                 return Err(Expected::Uuid.at(position));
             };
             uuid[digits / 2] = uuid[digits / 2] << 4 | digit;
@@ -55,7 +55,7 @@ impl FromStr for Uuid {
     }
 }
 
-fn hex(byte: u8) -> Option<u8> {
+fn hex_digit_value(byte: u8) -> Option<u8> {
     match byte {
         b'0'..=b'9' => Some(byte - b'0'),
         b'a'..=b'f' => Some(byte - b'a' + 10),

@@ -75,7 +75,7 @@ proptest! {
     }
 
     #[test]
-    fn parsing_undoes_printing(a in models()) {
+    fn display_and_parse_round_trip(a in models()) {
         let set = set(&a);
         prop_assert_eq!(set.to_string().parse::<GtidSet>().unwrap(), set.clone());
         prop_assert_eq!(format!("{set:#}").parse::<GtidSet>().unwrap(), set.clone());
@@ -115,7 +115,7 @@ proptest! {
 
 /// Checks that the generator produces the cases that the properties need.
 #[test]
-fn the_models_meet_every_kind_of_relation() {
+fn generator_covers_every_ordering() {
     use proptest::strategy::ValueTree;
     use proptest::test_runner::TestRunner;
     let mut runner = TestRunner::deterministic();

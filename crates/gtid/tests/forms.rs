@@ -11,7 +11,7 @@ fn set(text: &str) -> GtidSet {
     text.replace('A', A).replace('B', B).parse().unwrap()
 }
 
-fn refusal(text: &str) -> ParseError {
+fn parse_error(text: &str) -> ParseError {
     text.replace('A', A)
         .replace('B', B)
         .parse::<GtidSet>()
@@ -66,7 +66,7 @@ fn uuids_are_read_in_any_case_and_printed_in_lower_case() {
 }
 
 #[test]
-fn a_server_per_line_is_how_the_server_prints() {
+fn alternate_format_prints_one_uuid_per_line() {
     assert_eq!(
         format!("{:#}", set("A:1,B:2:blue:1")),
         format!("{A}:1,\n{B}:2:blue:1")
@@ -74,7 +74,7 @@ fn a_server_per_line_is_how_the_server_prints() {
 }
 
 #[test]
-fn wrong_texts_are_refused_with_the_place() {
+fn errors_report_position() {
     let colon_after = A.len();
     for (text, position, expected) in [
         ("x", 0, Expected::Uuid),
@@ -113,10 +113,14 @@ fn wrong_texts_are_refused_with_the_place() {
             assert_eq!(printed(text), "A:1");
             continue;
         }
-        assert_eq!(refusal(text), ParseError { position, expected }, "{text:?}");
+        assert_eq!(
+            parse_error(text),
+            ParseError { position, expected },
+            "{text:?}"
+        );
     }
     assert_eq!(
-        refusal("A:5-3").to_string(),
+        parse_error("A:5-3").to_string(),
         "at byte 37: expected an interval that does not end before it starts"
     );
 }
@@ -144,7 +148,7 @@ fn one_transaction_is_read_and_printed() {
 }
 
 #[test]
-fn tags_and_servers_are_told_apart() {
+fn distinguishes_tags_and_uuids() {
     let mixed = set("A:1-3:blue:1-2,B:1");
     let a: Uuid = A.parse().unwrap();
     assert_eq!(mixed.only(a), set("A:1-3:blue:1-2"));
@@ -164,7 +168,7 @@ fn tags_and_servers_are_told_apart() {
 }
 
 #[test]
-fn the_last_number_is_no_special_case() {
+fn handles_maximum_transaction_number() {
     let last = set("A:9223372036854775806");
     let all = set("A:1-9223372036854775806");
     assert_eq!(all.subtract(&last), set("A:1-9223372036854775805"));
@@ -175,7 +179,7 @@ fn the_last_number_is_no_special_case() {
 }
 
 #[test]
-fn a_value_is_its_text_in_json() {
+fn serializes_as_json_string() {
     let json = format!("\"{A}:1-3\"");
     let read: GtidSet = serde_json::from_str(&json).unwrap();
     assert_eq!(serde_json::to_string(&read).unwrap(), json);

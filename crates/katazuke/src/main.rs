@@ -10,16 +10,16 @@ enum Command {
     /// Run the operator, which manages MySQLCluster resources.
     Operator(Box<operator::Options>),
     /// Show a cluster's observed state and planned actions (run in the operator Pod).
-    Explain(operator::explain::Question),
+    Explain(operator::cluster::explain::ExplainArgs),
     /// Show or temporarily change the log level (run in an operator or instance Pod).
-    LogLevel(logs::Question),
+    LogLevel(logs::LogLevelArgs),
     /// Run the mysqld supervisor or its tools.
     #[command(subcommand)]
     Agent(Agent),
     /// Run the game day controller, which injects scheduled faults and reports the results.
     Gameday(Box<gameday_controller::Options>),
     /// Write to a MySQL endpoint during a failure test and check for lost writes.
-    Verify(Box<verify::Options>),
+    Verify(Box<verify::VerifyOptions>),
 }
 
 #[derive(Subcommand)]
@@ -29,7 +29,7 @@ enum Agent {
     /// Access saved rolled-back transactions (run in an instance Pod).
     Archive(agent::ArchiveCommand),
     /// Start the mysql client, by default as the application user (run in an instance Pod).
-    Mysql(agent::ClientCommand),
+    Mysql(agent::MysqlClientCommand),
     /// Copy this binary to a shared volume (used by the init container).
     Install {
         /// Destination directory or file.
@@ -44,13 +44,13 @@ fn main() -> ExitCode {
     }
     match Command::parse() {
         Command::Operator(options) => operator::main(*options),
-        Command::Explain(question) => operator::explain::ask(&question),
-        Command::LogLevel(question) => logs::ask(&question),
+        Command::Explain(args) => operator::cluster::explain::print_explanation(&args),
+        Command::LogLevel(args) => logs::run_log_level(&args),
         Command::Gameday(options) => gameday_controller::main(*options),
         Command::Verify(options) => verify::main(&options),
         Command::Agent(Agent::Run(options)) => agent::main(*options),
-        Command::Agent(Agent::Archive(asked)) => agent::archive(&asked),
-        Command::Agent(Agent::Mysql(asked)) => agent::client(&asked),
+        Command::Agent(Agent::Archive(command)) => agent::run_archive_command(&command),
+        Command::Agent(Agent::Mysql(command)) => agent::run_mysql_client(&command),
         Command::Agent(Agent::Install { destination }) => agent::install(&destination),
     }
 }

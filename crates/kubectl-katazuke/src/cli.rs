@@ -5,7 +5,7 @@ use clap_complete::Shell;
 
 use manifests::OPERATOR_NAMESPACE;
 
-use crate::logs::since;
+use crate::logs::parse_duration;
 
 /// Inspect and operate MySQL clusters managed by Katazuke
 #[derive(Debug, Parser)]
@@ -18,8 +18,8 @@ pub struct Cli {
     #[arg(long, short, global = true)]
     pub namespace: Option<String>,
     /// Output format
-    #[arg(long, short, global = true, value_enum, default_value_t = Output::Text)]
-    pub output: Output,
+    #[arg(long, short, global = true, value_enum, default_value_t = OutputFormat::Text)]
+    pub output: OutputFormat,
     /// The subcommand to run
     #[command(subcommand)]
     pub command: Command,
@@ -27,7 +27,7 @@ pub struct Cli {
 
 /// Output format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum Output {
+pub enum OutputFormat {
     /// Human-readable text
     Text,
     /// Machine-readable JSON
@@ -50,7 +50,7 @@ pub enum Command {
     },
     /// List, show or delete rolled-back transactions saved on the instances' volumes
     #[command(subcommand, name = "rolled-back", visible_alias = "tail")]
-    Tail(Tail),
+    RolledBack(RolledBackCommand),
     /// Request a planned change of primary
     Switchover {
         /// Name of the MySQLCluster
@@ -84,16 +84,16 @@ pub enum Command {
         cluster: String,
     },
     /// Print operator and instance logs, merged by timestamp
-    Logs(Logs),
+    Logs(LogsArgs),
     /// Run the MySQL client on an instance, by default as the application user
-    Mysql(Client),
+    Mysql(MysqlArgs),
     /// Print the application's connection details, including its password
     Credential {
         /// Name of the MySQLCluster
         cluster: String,
         /// Credential format (default: a table)
         #[arg(long, value_enum)]
-        format: Option<Form>,
+        format: Option<CredentialFormat>,
     },
     /// Collect a support bundle, with secrets redacted
     Report {
@@ -154,7 +154,7 @@ pub enum Command {
     },
     /// Run game days (fault injection exercises) and view their results
     #[command(subcommand, name = "gameday")]
-    GameDay(GameDay),
+    GameDay(GameDayCommand),
     /// Print a shell completion script
     Completion {
         /// Shell to generate the script for
@@ -164,7 +164,7 @@ pub enum Command {
 
 /// Arguments of `logs`.
 #[derive(Debug, Args)]
-pub struct Logs {
+pub struct LogsArgs {
     /// Name of the MySQLCluster
     pub cluster: String,
     /// Only show logs of this instance
@@ -174,7 +174,7 @@ pub struct Logs {
     #[arg(long)]
     pub operator: bool,
     /// Only show logs newer than a duration, such as 90s, 30m, 2h or 1d
-    #[arg(long, value_parser = since)]
+    #[arg(long, value_parser = parse_duration)]
     pub since: Option<i64>,
     /// Show logs of the instances' previous containers
     #[arg(long)]
@@ -186,7 +186,7 @@ pub struct Logs {
 
 /// Arguments of `mysql`.
 #[derive(Debug, Args)]
-pub struct Client {
+pub struct MysqlArgs {
     /// Name of the MySQLCluster
     pub cluster: String,
     /// SQL statements to run (default: read standard input or start an interactive session)
@@ -208,7 +208,7 @@ pub struct Client {
 
 /// Output formats of `credential`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum Form {
+pub enum CredentialFormat {
     /// Shell variable assignments
     Env,
     /// A connection URI
@@ -222,7 +222,7 @@ pub enum Form {
 
 /// Subcommands of `rolled-back`.
 #[derive(Debug, Subcommand)]
-pub enum Tail {
+pub enum RolledBackCommand {
     /// List the newest archives of rolled-back transactions, or all archives of one instance
     List {
         /// Name of the MySQLCluster
@@ -234,7 +234,7 @@ pub enum Tail {
     Show {
         /// The archive to show
         #[command(flatten)]
-        which: Which,
+        selector: ArchiveSelector,
         /// Print the raw log file, for a local mysqlbinlog
         #[arg(long)]
         raw: bool,
@@ -246,7 +246,7 @@ pub enum Tail {
     Drop {
         /// The archive to delete
         #[command(flatten)]
-        which: Which,
+        selector: ArchiveSelector,
         /// Confirm the deletion; without this flag, only print a preview
         #[arg(long)]
         yes: bool,
@@ -255,7 +255,7 @@ pub enum Tail {
 
 /// Subcommands of `gameday`.
 #[derive(Debug, Subcommand)]
-pub enum GameDay {
+pub enum GameDayCommand {
     /// Run a GameDay now, regardless of its schedule. This injects real faults into the cluster
     Run {
         /// Name of the GameDay
@@ -286,7 +286,7 @@ pub enum GameDay {
 
 /// Selects one archive of rolled-back transactions.
 #[derive(Debug, Args)]
-pub struct Which {
+pub struct ArchiveSelector {
     /// Name of the MySQLCluster
     pub cluster: String,
     /// Name of the instance; optional if the cluster has only one archive

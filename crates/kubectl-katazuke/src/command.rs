@@ -5,68 +5,76 @@ use clap_complete::Shell;
 use serde::Serialize;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 
-use crate::cli::{Cli, Command, Output};
-use crate::exit::Exit;
-use crate::problem::Problem;
-use crate::text::Colour;
-use crate::world::{Named, World};
+use crate::backend::{Backend, NamespacedName};
+use crate::cli::{Cli, Command, OutputFormat};
+use crate::error::PluginError;
+use crate::exit::ExitStatus;
+use crate::text::ColorMode;
 use crate::{
-    credential, delete, explain, fence, game_day, logs, mysql, pause, rebuild, report, status,
-    switchover, tail, timeline, topology,
+    credential, delete, explain, fence, game_day, logs, mysql, pause, rebuild, report, rolled_back,
+    status, switchover, timeline, topology,
 };
 
 /// A parsed command line with the settings resolved from the environment.
 #[derive(Debug)]
-pub struct Asked<'a> {
+pub struct Invocation<'a> {
     /// The parsed command line.
     pub cli: &'a Cli,
     /// The namespace from `--namespace` or the kubeconfig context.
     pub namespace: String,
     /// Whether to color the output.
-    pub colour: Colour,
+    pub color: ColorMode,
 }
 
-impl Asked<'_> {
-    pub(crate) fn named<'a>(&'a self, name: &'a str) -> Named<'a> {
-        Named {
+impl Invocation<'_> {
+    pub(crate) fn object_ref<'a>(&'a self, name: &'a str) -> NamespacedName<'a> {
+        NamespacedName {
             namespace: &self.namespace,
             name,
         }
     }
 
     pub(crate) fn is_json(&self) -> bool {
-        self.cli.output == Output::Json
+        self.cli.output == OutputFormat::Json
     }
 }
 
 /// Runs the subcommand and writes its output to `out`.
 pub async fn run(
-    asked: &Asked<'_>,
-    world: &impl World,
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
-) -> Result<Exit, Problem> {
-    match &asked.cli.command {
+) -> Result<ExitStatus, PluginError> {
+    match &invocation.cli.command {
         Command::Status {
             cluster,
             operator_namespace,
             check,
-        } => status::run(asked, world, out, (cluster, operator_namespace, *check)).await,
-        Command::Tail(asks) => tail::run(asked, world, out, asks).await,
+        } => {
+            status::run(
+                invocation,
+                backend,
+                out,
+                (cluster, operator_namespace, *check),
+            )
+            .await
+        }
+        Command::RolledBack(args) => rolled_back::run(invocation, backend, out, args).await,
         Command::Switchover { cluster, to, id } => {
-            switchover::run(asked, world, out, (cluster, to.as_deref(), id)).await
+            switchover::run(invocation, backend, out, (cluster, to.as_deref(), id)).await
         }
         Command::Explain {
             cluster,
             operator_namespace,
-        } => explain::run(asked, world, out, (cluster, operator_namespace)).await,
+        } => explain::run(invocation, backend, out, (cluster, operator_namespace)).await,
         Command::Topology {
             cluster,
             operator_namespace,
-        } => topology::run(asked, world, out, (cluster, operator_namespace)).await,
-        Command::Logs(asks) => logs::run(asked, world, out, asks).await,
-        Command::Mysql(asks) => mysql::run(asked, world, out, asks).await,
+        } => topology::run(invocation, backend, out, (cluster, operator_namespace)).await,
+        Command::Logs(args) => logs::run(invocation, backend, out, args).await,
+        Command::Mysql(args) => mysql::run(invocation, backend, out, args).await,
         Command::Credential { cluster, format } => {
-            credential::run(asked, world, out, (cluster, *format)).await
+            credential::run(invocation, backend, out, (cluster, *format)).await
         }
         Command::Report {
             cluster,
@@ -74,72 +82,78 @@ pub async fn run(
             operator_namespace,
         } => {
             report::run(
-                asked,
-                world,
+                invocation,
+                backend,
                 out,
                 (cluster, to.as_deref(), operator_namespace),
             )
             .await
         }
-        Command::Timeline { cluster } => timeline::run(asked, world, out, cluster).await,
+        Command::Timeline { cluster } => timeline::run(invocation, backend, out, cluster).await,
         Command::Rebuild {
             cluster,
             instance,
             yes,
-        } => rebuild::run(asked, world, out, (cluster, instance, *yes)).await,
+        } => rebuild::run(invocation, backend, out, (cluster, instance, *yes)).await,
         Command::Fence { cluster, instance } => {
-            let wanted = fence::Wanted::Fenced;
-            fence::run(asked, world, out, (cluster, instance), wanted).await
+            let desired = fence::FenceState::Fenced;
+            fence::run(invocation, backend, out, (cluster, instance), desired).await
         }
         Command::Unfence { cluster, instance } => {
-            let wanted = fence::Wanted::Serving;
-            fence::run(asked, world, out, (cluster, instance), wanted).await
+            let desired = fence::FenceState::Unfenced;
+            fence::run(invocation, backend, out, (cluster, instance), desired).await
         }
         Command::Pause { cluster } => {
-            pause::run(asked, world, out, cluster, pause::Wanted::Paused).await
+            pause::run(invocation, backend, out, cluster, pause::PauseState::Paused).await
         }
         Command::Resume { cluster } => {
-            pause::run(asked, world, out, cluster, pause::Wanted::Acting).await
+            pause::run(invocation, backend, out, cluster, pause::PauseState::Active).await
         }
         Command::Delete {
             cluster,
             dry_run,
             yes,
         } => {
-            let wanted = delete::Wanted::of(*dry_run, *yes);
-            delete::run(asked, world, out, cluster, wanted).await
+            let desired = delete::DeleteMode::from_flags(*dry_run, *yes);
+            delete::run(invocation, backend, out, cluster, desired).await
         }
-        Command::GameDay(asks) => game_day::run(asked, world, out, asks).await,
-        Command::Completion { shell } => completion(*shell, out).await,
+        Command::GameDay(args) => game_day::run(invocation, backend, out, args).await,
+        Command::Completion { shell } => print_completion(*shell, out).await,
     }
 }
 
-pub(crate) async fn completion(
+pub(crate) async fn print_completion(
     shell: Shell,
     out: &mut (dyn AsyncWrite + Unpin),
-) -> Result<Exit, Problem> {
+) -> Result<ExitStatus, PluginError> {
     let mut script = Vec::new();
     let mut command = Cli::command();
     clap_complete::generate(shell, &mut command, "kubectl-katazuke", &mut script);
-    write(out, &script).await?;
-    Ok(Exit::Done)
+    write_and_flush(out, &script).await?;
+    Ok(ExitStatus::Success)
 }
 
-pub(crate) async fn say(out: &mut (dyn AsyncWrite + Unpin), text: &str) -> Result<(), Problem> {
-    write(out, text.as_bytes()).await
+pub(crate) async fn print_text(
+    out: &mut (dyn AsyncWrite + Unpin),
+    text: &str,
+) -> Result<(), PluginError> {
+    write_and_flush(out, text.as_bytes()).await
 }
 
-pub(crate) async fn say_json(
+pub(crate) async fn print_json(
     out: &mut (dyn AsyncWrite + Unpin),
     value: &impl Serialize,
-) -> Result<(), Problem> {
+) -> Result<(), PluginError> {
     let text = serde_json::to_string_pretty(value)
-        .map_err(|error| Problem::failed(format!("failed to encode JSON output: {error}")))?;
-    say(out, &format!("{text}\n")).await
+        .map_err(|error| PluginError::failed(format!("failed to encode JSON output: {error}")))?;
+    print_text(out, &format!("{text}\n")).await
 }
 
-async fn write(out: &mut (dyn AsyncWrite + Unpin), bytes: &[u8]) -> Result<(), Problem> {
-    let failed = |error| Problem::failed(format!("failed to write output: {error}"));
+async fn write_and_flush(
+    out: &mut (dyn AsyncWrite + Unpin),
+    bytes: &[u8],
+) -> Result<(), PluginError> {
+    let failed = |error| PluginError::failed(format!("failed to write output: {error}"));
     out.write_all(bytes).await.map_err(failed)?;
     out.flush().await.map_err(failed)
 }

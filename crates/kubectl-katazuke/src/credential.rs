@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use tokio::io::AsyncWrite;
 
-use crate::Problem;
-use crate::cli::Form;
-use crate::command::{Asked, say, say_json};
-use crate::exit::Exit;
-use crate::text::table;
-use crate::world::{Named, World};
+use crate::PluginError;
+use crate::backend::{Backend, NamespacedName};
+use crate::cli::CredentialFormat;
+use crate::command::{Invocation, print_json, print_text};
+use crate::exit::ExitStatus;
+use crate::text::format_table;
 
 /// The contents of the application's Secret.
 #[derive(Debug, Serialize)]
@@ -27,36 +27,43 @@ struct Credential {
 }
 
 pub(crate) async fn run(
-    asked: &Asked<'_>,
-    world: &impl World,
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
-    (cluster, form): (&str, Option<Form>),
-) -> Result<Exit, Problem> {
-    let of = asked.named(cluster);
-    world.cluster(of).await?;
+    (cluster, format): (&str, Option<CredentialFormat>),
+) -> Result<ExitStatus, PluginError> {
+    let target = invocation.object_ref(cluster);
+    backend.get_cluster(target).await?;
     // Must match the name that the operator uses (docs/deletion.md).
     let name = format!("{cluster}-app");
-    let named = Named { name: &name, ..of };
-    let credential = read(&name, world.secret(named).await?)?;
-    match (form, asked.is_json()) {
-        (Some(_), true) => Err(Problem::refused(
+    let secret_ref = NamespacedName {
+        name: &name,
+        ..target
+    };
+    let credential = parse_secret(&name, backend.get_secret(secret_ref).await?)?;
+    match (format, invocation.is_json()) {
+        (Some(_), true) => Err(PluginError::refused(
             "--format cannot be combined with --output json",
         )),
-        (None, true) => say_json(out, &credential).await,
-        (None, false) => say(out, &text(&credential)).await,
-        (Some(Form::Env), false) => say(out, &env(&credential)).await,
-        (Some(Form::Uri), false) => say(out, &format!("{}\n", credential.uri)).await,
-        (Some(Form::MyCnf), false) => say(out, &my_cnf(&credential)).await,
-        (Some(Form::Ca), false) => say(out, &credential.ca).await,
+        (None, true) => print_json(out, &credential).await,
+        (None, false) => print_text(out, &format_text(&credential)).await,
+        (Some(CredentialFormat::Env), false) => print_text(out, &format_env(&credential)).await,
+        (Some(CredentialFormat::Uri), false) => {
+            print_text(out, &format!("{}\n", credential.uri)).await
+        }
+        (Some(CredentialFormat::MyCnf), false) => {
+            print_text(out, &format_my_cnf(&credential)).await
+        }
+        (Some(CredentialFormat::Ca), false) => print_text(out, &credential.ca).await,
     }?;
-    Ok(Exit::Done)
+    Ok(ExitStatus::Success)
 }
 
-fn read(name: &str, mut data: BTreeMap<String, String>) -> Result<Credential, Problem> {
+fn parse_secret(name: &str, mut data: BTreeMap<String, String>) -> Result<Credential, PluginError> {
     let mut take = |key: &str| {
         let value = data.remove(key).filter(|value| !value.is_empty());
         value.ok_or_else(|| {
-            Problem::not_there(format!(
+            PluginError::not_found(format!(
                 "Secret {name} has no {key}. A running operator restores the keys that it can \
                  and lists the others in status.why. If you delete the Secret, the operator \
                  recreates it with a new password."
@@ -74,7 +81,7 @@ fn read(name: &str, mut data: BTreeMap<String, String>) -> Result<Credential, Pr
     })
 }
 
-fn text(credential: &Credential) -> String {
+fn format_text(credential: &Credential) -> String {
     let rows = [
         ("user", &credential.user),
         ("password", &credential.password),
@@ -82,11 +89,11 @@ fn text(credential: &Credential) -> String {
         ("port", &credential.port),
         ("database", &credential.database),
     ];
-    table(&rows.map(|(key, value)| vec![key.to_owned(), value.clone()]))
+    format_table(&rows.map(|(key, value)| vec![key.to_owned(), value.clone()]))
 }
 
 /// Formats variable assignments for a shell's `source` command.
-fn env(credential: &Credential) -> String {
+fn format_env(credential: &Credential) -> String {
     let quoted = |value: &str| format!("'{}'", value.replace('\'', r"'\''"));
     let lines = [
         ("MYSQL_USER", &credential.user),
@@ -101,7 +108,7 @@ fn env(credential: &Credential) -> String {
 
 /// Formats a MySQL option file. Inside quotes, `#` does not start a comment and a backslash is the
 /// escape character.
-fn my_cnf(credential: &Credential) -> String {
+fn format_my_cnf(credential: &Credential) -> String {
     let quoted = |value: &str| format!("\"{}\"", value.replace('\\', r"\\").replace('"', "\\\""));
     format!(
         "[client]\nuser={}\npassword={}\nhost={}\nport={}\nssl-mode=REQUIRED\n[mysql]\ndatabase={}\n",
@@ -118,19 +125,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_password_keeps_its_quotes() {
+    fn escapes_special_characters_in_password() {
         let keys = [
             "user", "password", "host", "port", "database", "uri", "ca.crt",
         ];
         let data = keys.map(|key| (key.to_owned(), format!("{key}'\"\\#")));
-        let credential = read("shop-app", data.into()).unwrap();
-        assert!(env(&credential).contains("MYSQL_PASSWORD='password'\\''\"\\#'\n"));
-        assert!(my_cnf(&credential).contains("password=\"password'\\\"\\\\#\"\n"));
+        let credential = parse_secret("shop-app", data.into()).unwrap();
+        assert!(format_env(&credential).contains("MYSQL_PASSWORD='password'\\''\"\\#'\n"));
+        assert!(format_my_cnf(&credential).contains("password=\"password'\\\"\\\\#\"\n"));
     }
 
     #[test]
-    fn a_secret_that_lacks_something_is_told() {
-        let problem = read("shop-app", BTreeMap::new()).unwrap_err();
-        assert!(problem.to_string().contains("Secret shop-app has no user"));
+    fn reports_missing_secret_key() {
+        let error = parse_secret("shop-app", BTreeMap::new()).unwrap_err();
+        assert!(error.to_string().contains("Secret shop-app has no user"));
     }
 }

@@ -4,7 +4,7 @@
 
 use std::fmt::Write;
 
-use api::{MySQLCluster, Policy};
+use api::{DeletionPolicy, MySQLCluster};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt;
 use manifests::labels::{self, PROTECTED};
@@ -12,50 +12,50 @@ use serde::Serialize;
 use serde_json::Value;
 use tokio::io::AsyncWrite;
 
-use crate::Problem;
-use crate::command::{Asked, say, say_json};
-use crate::exit::Exit;
+use crate::PluginError;
+use crate::backend::Backend;
+use crate::command::{Invocation, print_json, print_text};
+use crate::exit::ExitStatus;
 use crate::game_day;
-use crate::text::table;
-use crate::world::World;
+use crate::text::format_table;
 
 /// The mode selected by `--dry-run` and `--yes`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Wanted {
+pub(crate) enum DeleteMode {
     /// Print the preview.
-    Told,
+    DryRun,
     /// Print the preview, then fail because `--yes` is missing.
-    Asked,
+    Unconfirmed,
     /// Print the preview and delete the cluster.
-    Done,
+    Confirmed,
 }
 
-impl Wanted {
-    pub(crate) fn of(dry_run: bool, yes: bool) -> Self {
+impl DeleteMode {
+    pub(crate) fn from_flags(dry_run: bool, yes: bool) -> Self {
         match (dry_run, yes) {
-            (true, _) => Self::Told,
-            (false, false) => Self::Asked,
-            (false, true) => Self::Done,
+            (true, _) => Self::DryRun,
+            (false, false) => Self::Unconfirmed,
+            (false, true) => Self::Confirmed,
         }
     }
 }
 
 /// The effect of the deletion on one PVC.
 #[derive(Debug, Serialize, PartialEq, Eq)]
-struct Volume {
+struct PvcPreview {
     #[serde(rename = "claim")]
-    claim: String,
+    pvc: String,
     size: String,
     role: String,
     #[serde(rename = "stays")]
-    stays: bool,
+    retained: bool,
     #[serde(rename = "why")]
-    why: String,
+    reason: String,
 }
 
 /// The effects of deleting a cluster.
 #[derive(Debug, Serialize, PartialEq, Eq)]
-struct Fate {
+struct DeletionPreview {
     cluster: String,
     namespace: String,
     protected: bool,
@@ -63,64 +63,64 @@ struct Fate {
     /// longer protected.
     still_protected: Vec<String>,
     #[serde(rename = "goes")]
-    goes: Vec<String>,
+    deleted_objects: Vec<String>,
     /// Game day RBAC objects, if the cluster allows game days. The namespace owner created them, so
     /// they outlive the cluster.
     #[serde(rename = "rights")]
-    rights: Vec<String>,
-    volumes: Vec<Volume>,
+    rbac_objects: Vec<String>,
+    volumes: Vec<PvcPreview>,
 }
 
 pub(crate) async fn run(
-    asked: &Asked<'_>,
-    world: &impl World,
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
     cluster: &str,
-    wanted: Wanted,
-) -> Result<Exit, Problem> {
-    let of = asked.named(cluster);
-    let resource = world.cluster(of).await?;
-    let rights = match resource.spec.game_days {
-        Some(_) => game_day::rights(of)?,
+    mode: DeleteMode,
+) -> Result<ExitStatus, PluginError> {
+    let target = invocation.object_ref(cluster);
+    let resource = backend.get_cluster(target).await?;
+    let rbac_objects = match resource.spec.game_days {
+        Some(_) => game_day::rbac_objects(target)?,
         None => Vec::new(),
     };
-    let fate = fate(&resource, &rights, &world.claims(of).await?);
-    match asked.is_json() {
-        true => say_json(out, &fate).await?,
-        false => say(out, &text(&fate)).await?,
+    let preview = preview_deletion(&resource, &rbac_objects, &backend.list_pvcs(target).await?);
+    match invocation.is_json() {
+        true => print_json(out, &preview).await?,
+        false => print_text(out, &format_preview(&preview)).await?,
     }
-    if fate.volumes.iter().any(|volume| !volume.stays) {
+    if preview.volumes.iter().any(|volume| !volume.retained) {
         let warning = format!(
             "Warning: deleting {cluster} permanently deletes the data on every PVC that is not retained."
         );
-        match asked.is_json() {
-            true => world.warn(&warning),
-            false => say(out, &format!("{warning}\n")).await?,
+        match invocation.is_json() {
+            true => backend.warn(&warning),
+            false => print_text(out, &format!("{warning}\n")).await?,
         }
     }
-    let namespace = &asked.namespace;
-    match (wanted, fate.hindrance()) {
-        (Wanted::Told, _) => Ok(Exit::Done),
-        (Wanted::Asked | Wanted::Done, Some(hindrance)) => Err(Problem::refused(format!(
-            "nothing was deleted: {hindrance}"
-        ))),
-        (Wanted::Asked, None) => Err(Problem::refused(format!(
+    let namespace = &invocation.namespace;
+    match (mode, preview.blocked_reason()) {
+        (DeleteMode::DryRun, _) => Ok(ExitStatus::Success),
+        (DeleteMode::Unconfirmed | DeleteMode::Confirmed, Some(reason)) => Err(
+            PluginError::refused(format!("nothing was deleted: {reason}")),
+        ),
+        (DeleteMode::Unconfirmed, None) => Err(PluginError::refused(format!(
             "nothing was deleted; to confirm, run: kubectl katazuke delete {cluster} \
              --namespace {namespace} --yes"
         ))),
-        (Wanted::Done, None) => {
-            world.delete(&resource).await?;
-            if !asked.is_json() {
-                say(out, &format!("{cluster} is being deleted\n")).await?;
+        (DeleteMode::Confirmed, None) => {
+            backend.delete_cluster(&resource).await?;
+            if !invocation.is_json() {
+                print_text(out, &format!("{cluster} is being deleted\n")).await?;
             }
-            Ok(Exit::Done)
+            Ok(ExitStatus::Success)
         }
     }
 }
 
-impl Fate {
+impl DeletionPreview {
     /// Explains why the cluster cannot be deleted now, and how to unblock it.
-    fn hindrance(&self) -> Option<String> {
+    fn blocked_reason(&self) -> Option<String> {
         let (cluster, namespace) = (&self.cluster, &self.namespace);
         if self.protected {
             return Some(format!(
@@ -129,52 +129,56 @@ impl Fate {
                  '{{\"spec\":{{\"deletion\":{{\"protection\":false}}}}}}'"
             ));
         }
-        let claims = &self.still_protected;
+        let pvcs = &self.still_protected;
         // The operator cannot remove the label once the cluster is deleted.
-        (!claims.is_empty()).then(|| {
+        (!pvcs.is_empty()).then(|| {
             format!(
                 "the label {PROTECTED} is still set on {}, which would block PVC and namespace \
                  deletion. The operator will remove it shortly. If the cluster is paused or no \
                  operator is running, run: kubectl --namespace {namespace} label pvc {} \
                  {PROTECTED}-",
-                claims.join(", "),
-                claims.join(" ")
+                pvcs.join(", "),
+                pvcs.join(" ")
             )
         })
     }
 }
 
-fn fate(resource: &MySQLCluster, rights: &[Value], claims: &[PersistentVolumeClaim]) -> Fate {
+fn preview_deletion(
+    resource: &MySQLCluster,
+    rbac_objects: &[Value],
+    pvcs: &[PersistentVolumeClaim],
+) -> DeletionPreview {
     let policy = resource.spec.deletion.policy;
-    let goes = [
+    let deleted = [
         "all Pods",
         "Services",
         "ConfigMap",
         "Secrets (including the application's, if Katazuke created it)",
         "PodDisruptionBudget",
     ];
-    let volumes: Vec<Volume> = claims
+    let volumes: Vec<PvcPreview> = pvcs
         .iter()
-        .map(|claim| volume(resource, policy, claim))
+        .map(|pvc| preview_pvc(resource, policy, pvc))
         .collect();
     let protected = resource.spec.deletion.protection;
-    let are_protected = claims.iter().zip(&volumes).filter(|(claim, volume)| {
-        let goes = !volume.stays && claim.metadata.deletion_timestamp.is_none();
-        let label = claim.labels().get(PROTECTED);
-        goes && !protected && label.is_some_and(|value| value == "true")
+    let protected_pvcs = pvcs.iter().zip(&volumes).filter(|(pvc, volume)| {
+        let deleted = !volume.retained && pvc.metadata.deletion_timestamp.is_none();
+        let label = pvc.labels().get(PROTECTED);
+        deleted && !protected && label.is_some_and(|value| value == "true")
     });
-    Fate {
+    DeletionPreview {
         cluster: resource.name_any(),
         namespace: resource.namespace().unwrap_or_default(),
         protected,
-        still_protected: are_protected.map(|(claim, _)| claim.name_any()).collect(),
-        goes: goes.map(str::to_owned).to_vec(),
-        rights: rights.iter().map(object).collect(),
+        still_protected: protected_pvcs.map(|(pvc, _)| pvc.name_any()).collect(),
+        deleted_objects: deleted.map(str::to_owned).to_vec(),
+        rbac_objects: rbac_objects.iter().map(kind_and_name).collect(),
         volumes,
     }
 }
 
-fn object(object: &Value) -> String {
+fn kind_and_name(object: &Value) -> String {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let (kind, name) = (text(&object["kind"]), text(&object["metadata"]["name"]));
     format!("{kind} {name}")
@@ -182,68 +186,69 @@ fn object(object: &Value) -> String {
 
 /// Garbage collection follows the PVC's owner reference, which may be out of date shortly after a
 /// policy change.
-fn volume(resource: &MySQLCluster, policy: Policy, claim: &PersistentVolumeClaim) -> Volume {
-    let label = |key: &str| claim.labels().get(key).cloned().unwrap_or_default();
+fn preview_pvc(
+    resource: &MySQLCluster,
+    policy: DeletionPolicy,
+    pvc: &PersistentVolumeClaim,
+) -> PvcPreview {
+    let label = |key: &str| pvc.labels().get(key).cloned().unwrap_or_default();
     let uid = resource.uid().unwrap_or_default();
-    let owned = claim
-        .owner_references()
-        .iter()
-        .any(|owner| owner.uid == uid);
-    let ours = label(labels::CLUSTER_UID) == uid;
-    let ends = "the PVC is terminating and is removed with the last Pod that uses it";
-    let (stays, why) = match (ours, owned, policy) {
-        _ if claim.metadata.deletion_timestamp.is_some() => (false, ends),
+    let owned = pvc.owner_references().iter().any(|owner| owner.uid == uid);
+    let same_cluster = label(labels::CLUSTER_UID) == uid;
+    let terminating = "the PVC is terminating and is removed with the last Pod that uses it";
+    let (retained, reason) = match (same_cluster, owned, policy) {
+        _ if pvc.metadata.deletion_timestamp.is_some() => (false, terminating),
         (false, false, _) => (true, "belongs to another cluster with the same name"),
-        (_, true, Policy::Delete) => (false, "spec.deletion.policy is Delete"),
-        (_, true, Policy::Retain) => (
+        (_, true, DeletionPolicy::Delete) => (false, "spec.deletion.policy is Delete"),
+        (_, true, DeletionPolicy::Retain) => (
             false,
             "spec.deletion.policy is Retain, but the operator has not removed the owner \
              reference yet",
         ),
-        (true, false, Policy::Retain) => (true, "spec.deletion.policy is Retain"),
-        (true, false, Policy::Delete) => (
+        (true, false, DeletionPolicy::Retain) => (true, "spec.deletion.policy is Retain"),
+        (true, false, DeletionPolicy::Delete) => (
             true,
             "spec.deletion.policy is Delete, but the operator has not added the owner reference \
              yet",
         ),
     };
-    let size = claim.spec.as_ref().and_then(|spec| {
+    let size = pvc.spec.as_ref().and_then(|spec| {
         let requests = spec.resources.as_ref()?.requests.as_ref()?;
         Some(requests.get("storage")?.0.clone())
     });
-    Volume {
-        claim: claim.name_any(),
+    PvcPreview {
+        pvc: pvc.name_any(),
         size: size.unwrap_or_default(),
         role: label(labels::ROLE),
-        stays,
-        why: why.to_owned(),
+        retained,
+        reason: reason.to_owned(),
     }
 }
 
-fn text(fate: &Fate) -> String {
-    let Fate {
+fn format_preview(preview: &DeletionPreview) -> String {
+    let DeletionPreview {
         cluster,
         namespace,
         protected,
         still_protected: _,
-        goes,
-        rights,
+        deleted_objects,
+        rbac_objects,
         volumes,
-    } = fate;
+    } = preview;
     let mut text = format!(
         "Deleting {cluster} in {namespace} also deletes {}\n",
-        goes.join(", ")
+        deleted_objects.join(", ")
     );
     if *protected {
         text.push_str(
             "The API server will reject the deletion: spec.deletion.protection is true\n",
         );
     }
-    if !rights.is_empty() {
-        let rights = rights.join(", ");
+    if !rbac_objects.is_empty() {
+        let rbac_objects = rbac_objects.join(", ");
         let _ = writeln!(
             text,
-            "Game day RBAC objects remain, if applied: {rights}. To remove them, run: kubectl \
+            "Game day RBAC objects remain, if applied: {rbac_objects}. To remove them, run: kubectl \
              katazuke gameday allow {cluster} --namespace {namespace} | kubectl delete \
              --filename -"
         );
@@ -252,21 +257,25 @@ fn text(fate: &Fate) -> String {
         text.push_str("The cluster has no PVCs\n");
         return text;
     }
-    let heads = ["PVC", "SIZE", "ROLE", "DATA", "REASON"]
+    let header = ["PVC", "SIZE", "ROLE", "DATA", "REASON"]
         .map(str::to_owned)
         .to_vec();
     let rows = volumes.iter().map(|volume| {
-        let data = if volume.stays { "retained" } else { "deleted" };
+        let data = if volume.retained {
+            "retained"
+        } else {
+            "deleted"
+        };
         let role = if volume.role.is_empty() {
             "–"
         } else {
             &volume.role
         };
-        [&volume.claim, &volume.size, role, data, &volume.why]
+        [&volume.pvc, &volume.size, role, data, &volume.reason]
             .map(str::to_owned)
             .to_vec()
     });
-    let rows: Vec<Vec<String>> = std::iter::once(heads).chain(rows).collect();
-    text.push_str(&table(&rows));
+    let rows: Vec<Vec<String>> = std::iter::once(header).chain(rows).collect();
+    text.push_str(&format_table(&rows));
     text
 }

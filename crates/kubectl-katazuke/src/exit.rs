@@ -4,40 +4,40 @@ use std::process::ExitCode;
 
 /// The result of a subcommand.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Exit {
+pub enum ExitStatus {
     /// The command succeeded or had nothing to do.
-    Done,
+    Success,
     /// An API request, an exec or an I/O operation failed.
     Failed,
     /// Nothing changed: the request was rejected, was ambiguous or lacked `--yes`.
     Refused,
     /// The cluster, instance or archive does not exist.
-    NotThere,
+    NotFound,
     /// The Pod's image has no mysqlbinlog.
     NoMysqlbinlog,
     /// `status --check`: the cluster is not Ready.
     NotReady,
     /// `mysql`: the exit code of the client.
-    Passed(u8),
+    ClientExit(u8),
 }
 
-impl Exit {
+impl ExitStatus {
     /// Returns the process exit code. clap uses 2 for usage errors.
     pub fn code(self) -> u8 {
         match self {
-            Self::Done => 0,
+            Self::Success => 0,
             Self::Failed => 1,
             Self::Refused => 3,
-            Self::NotThere => 4,
+            Self::NotFound => 4,
             Self::NoMysqlbinlog => 5,
             Self::NotReady => 6,
-            Self::Passed(code) => code,
+            Self::ClientExit(code) => code,
         }
     }
 }
 
-impl From<Exit> for ExitCode {
-    fn from(exit: Exit) -> Self {
+impl From<ExitStatus> for ExitCode {
+    fn from(exit: ExitStatus) -> Self {
         Self::from(exit.code())
     }
 }

@@ -7,22 +7,22 @@ use std::time::Duration;
 use tokio::io::AsyncWrite;
 use tokio::time::timeout;
 
-use crate::Problem;
-use crate::command::{Asked, say, say_json};
-use crate::exit::Exit;
-use crate::picture::LINE;
-use crate::world::{Container, Input, Named, World};
+use crate::PluginError;
+use crate::backend::{Backend, ContainerRef, ExecInput, NamespacedName};
+use crate::command::{Invocation, print_json, print_text};
+use crate::exit::ExitStatus;
+use crate::snapshot::OUTCOME_SEPARATOR;
 
 /// The operator's Lease, container and binary path must match `deploy/`.
-const LEASE: &str = "katazuke-operator";
-pub(crate) const CONTAINER: &str = "operator";
-const PROGRAM: &str = "/usr/bin/katazuke";
+const OPERATOR_LEASE: &str = "katazuke-operator";
+pub(crate) const OPERATOR_CONTAINER: &str = "operator";
+const OPERATOR_BINARY: &str = "/usr/bin/katazuke";
 /// Keeps an unresponsive operator from blocking `status` and `topology`.
-const PATIENCE: Duration = Duration::from_secs(5);
+const EXPLAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The output of `katazuke explain`.
 #[derive(Debug)]
-pub(crate) struct Told {
+pub(crate) struct ExplainResponse {
     /// The name of the leading operator's Pod.
     pub(crate) leader: String,
     /// The snapshot, a separator line and the outcome.
@@ -30,66 +30,71 @@ pub(crate) struct Told {
 }
 
 #[derive(Debug, serde::Serialize)]
-struct Explained<'a> {
+struct ExplainJson<'a> {
     #[serde(rename = "picture")]
-    picture: &'a str,
+    snapshot: &'a str,
     outcome: &'a str,
 }
 
 pub(crate) async fn run(
-    asked: &Asked<'_>,
-    world: &impl World,
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
     (cluster, operator_namespace): (&str, &str),
-) -> Result<Exit, Problem> {
-    let of = asked.named(cluster);
+) -> Result<ExitStatus, PluginError> {
+    let target = invocation.object_ref(cluster);
     // Report a mistyped name as "not found" instead of as an operator error.
-    world.cluster(of).await?;
-    let Told { leader: _, text } = ask(world, of, operator_namespace).await?;
-    if asked.is_json() {
-        let (picture, outcome) = text.split_once(LINE).unwrap_or((&text, ""));
-        say_json(out, &Explained { picture, outcome }).await?;
+    backend.get_cluster(target).await?;
+    let ExplainResponse { leader: _, text } =
+        query_operator(backend, target, operator_namespace).await?;
+    if invocation.is_json() {
+        let (snapshot, outcome) = text.split_once(OUTCOME_SEPARATOR).unwrap_or((&text, ""));
+        print_json(out, &ExplainJson { snapshot, outcome }).await?;
     } else {
-        say(out, &text).await?;
+        print_text(out, &text).await?;
     }
-    Ok(Exit::Done)
+    Ok(ExitStatus::Success)
 }
 
 /// Runs `katazuke explain` in the leading operator's Pod, with a timeout.
-pub(crate) async fn ask(
-    world: &impl World,
-    of: Named<'_>,
+pub(crate) async fn query_operator(
+    backend: &impl Backend,
+    target: NamespacedName<'_>,
     operator_namespace: &str,
-) -> Result<Told, Problem> {
-    let lease = Named {
+) -> Result<ExplainResponse, PluginError> {
+    let lease = NamespacedName {
         namespace: operator_namespace,
-        name: LEASE,
+        name: OPERATOR_LEASE,
     };
-    match timeout(PATIENCE, ask_leader(world, of, lease)).await {
-        Ok(told) => told,
-        Err(_) => Err(Problem::failed(format!(
+    match timeout(EXPLAIN_TIMEOUT, exec_in_leader(backend, target, lease)).await {
+        Ok(response) => response,
+        Err(_) => Err(PluginError::failed(format!(
             "the operator in namespace {operator_namespace} did not respond within {} s",
-            PATIENCE.as_secs()
+            EXPLAIN_TIMEOUT.as_secs()
         ))),
     }
 }
 
-async fn ask_leader(world: &impl World, of: Named<'_>, lease: Named<'_>) -> Result<Told, Problem> {
-    let leader = world.leader(lease).await?;
-    let container = Container {
+async fn exec_in_leader(
+    backend: &impl Backend,
+    target: NamespacedName<'_>,
+    lease: NamespacedName<'_>,
+) -> Result<ExplainResponse, PluginError> {
+    let leader = backend.lease_holder(lease).await?;
+    let container = ContainerRef {
         namespace: lease.namespace,
         pod: &leader,
-        name: CONTAINER,
+        name: OPERATOR_CONTAINER,
     };
-    let command = [PROGRAM, "explain", of.namespace, of.name];
-    let mut answer = Vec::new();
-    let ended = world
-        .exec(container, &command, Input::Nothing, &mut answer)
+    let command = [OPERATOR_BINARY, "explain", target.namespace, target.name];
+    let mut response = Vec::new();
+    let exec_result = backend
+        .exec(container, &command, ExecInput::Closed, &mut response)
         .await?;
-    if ended.code != 0 {
-        let why = format!("operator Pod {leader}: {}", ended.stderr);
-        return Err(Problem::failed(why));
+    if exec_result.code != 0 {
+        let reason = format!("operator Pod {leader}: {}", exec_result.stderr);
+        return Err(PluginError::failed(reason));
     }
-    let text = String::from_utf8_lossy(&answer).into_owned();
-    Ok(Told { leader, text })
+    let text = String::from_utf8_lossy(&response).into_owned();
+    Ok(ExplainResponse { leader, text })
 }

@@ -3,23 +3,28 @@
 use api::{InstanceStatus, MySQLCluster};
 use kube::ResourceExt;
 
-use crate::problem::Problem;
+use crate::error::PluginError;
 
 /// Returns the status of the named instance, or an error that lists the existing ones.
-pub(crate) fn instance_of<'a>(
+pub(crate) fn find_instance<'a>(
     resource: &'a MySQLCluster,
     instance: &str,
-) -> Result<&'a InstanceStatus, Problem> {
+) -> Result<&'a InstanceStatus, PluginError> {
     let status = resource.status.as_ref();
     let instances = status.map_or(&[][..], |status| status.instances.as_slice());
-    let found = instances.iter().find(|one| one.name == instance);
+    let found = instances
+        .iter()
+        .find(|candidate| candidate.name == instance);
     found.ok_or_else(|| {
-        let names: Vec<&str> = instances.iter().map(|one| one.name.as_str()).collect();
+        let names: Vec<&str> = instances
+            .iter()
+            .map(|candidate| candidate.name.as_str())
+            .collect();
         let names = match names.is_empty() {
             true => "none yet".to_owned(),
             false => names.join(", "),
         };
-        Problem::not_there(format!(
+        PluginError::not_found(format!(
             "{} has no instance {instance}; available: {names}",
             resource.name_any()
         ))

@@ -7,86 +7,86 @@
 //! Formatting is pure ([`text`]) and I/O goes through the `Backend` trait, which lets the
 //! transcripts in docs/kubectl-plugin.md run as tests.
 
+pub mod backend;
 pub mod cli;
 mod command;
-mod connect;
 mod credential;
 mod delete;
+mod error;
 pub mod exit;
 mod explain;
 mod fence;
 mod game_day;
 mod instance;
+mod kubernetes;
 mod logs;
 mod mysql;
 mod pause;
-mod picture;
-mod problem;
 mod rebuild;
 mod report;
+mod rolled_back;
+mod snapshot;
 mod status;
 mod switchover;
-mod tail;
 pub mod text;
 mod timeline;
 mod topology;
-pub mod world;
 
 use std::io::IsTerminal;
 use std::process::ExitCode;
 
 use clap::Parser;
 
-pub use command::{Asked, run};
-pub use problem::Problem;
+pub use command::{Invocation, run};
+pub use error::PluginError;
 
 use cli::Cli;
-use exit::Exit;
+use exit::ExitStatus;
 
 /// Runs the plugin with the process's arguments.
 pub fn main() -> ExitCode {
     // kube needs a process-wide crypto provider. An error means that it is already installed.
-    let _same = rustls::crypto::ring::default_provider().install_default();
+    let _installed = rustls::crypto::ring::default_provider().install_default();
     let cli = Cli::parse();
-    let done = match tokio::runtime::Builder::new_current_thread()
+    let result = match tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
     {
         Ok(runtime) => {
-            let done = runtime.block_on(connected(&cli));
+            let result = runtime.block_on(connect_and_run(&cli));
             // Do not wait for a thread that is blocked reading standard input.
             runtime.shutdown_background();
-            done
+            result
         }
-        Err(error) => Err(Problem::failed(format!(
+        Err(error) => Err(PluginError::failed(format!(
             "failed to start the async runtime: {error}"
         ))),
     };
-    match done {
+    match result {
         Ok(exit) => exit.into(),
         Err(problem) => {
-            let sentence = problem.to_string();
-            if !sentence.is_empty() {
-                eprintln!("{sentence}");
+            let message = problem.to_string();
+            if !message.is_empty() {
+                eprintln!("{message}");
             }
-            problem.exit().into()
+            problem.exit_status().into()
         }
     }
 }
 
-async fn connected(cli: &Cli) -> Result<Exit, Problem> {
+async fn connect_and_run(cli: &Cli) -> Result<ExitStatus, PluginError> {
     let mut stdout = tokio::io::stdout();
     if let cli::Command::Completion { shell } = cli.command {
-        return command::completion(shell, &mut stdout).await;
+        return command::print_completion(shell, &mut stdout).await;
     }
-    let (world, namespace) = connect::connect(cli.context.as_deref()).await?;
-    let asked = command::Asked {
+    let (backend, namespace) = kubernetes::connect(cli.context.as_deref()).await?;
+    let invocation = command::Invocation {
         cli,
         namespace: cli.namespace.clone().unwrap_or(namespace),
-        colour: text::Colour::of(
+        color: text::ColorMode::detect(
             std::io::stdout().is_terminal(),
             std::env::var_os("NO_COLOR").as_deref(),
         ),
     };
-    run(&asked, &world, &mut stdout).await
+    run(&invocation, &backend, &mut stdout).await
 }

@@ -3,77 +3,77 @@
 
 pub(crate) mod line;
 
-use manifests::labels::pods_of;
+use manifests::labels::pod_selector_string;
 use serde_json::Value;
 use tokio::io::AsyncWrite;
 
-use crate::Problem;
-use crate::cli::Logs;
-use crate::command::{Asked, say, say_json};
-use crate::exit::Exit;
+use crate::PluginError;
+use crate::backend::{Backend, ContainerRef, LogOptions, ResourceKind};
+use crate::cli::LogsArgs;
+use crate::command::{Invocation, print_json, print_text};
+use crate::exit::ExitStatus;
 use crate::explain;
-use crate::instance::instance_of;
-use crate::text::{Hue, table};
-use crate::world::{Container, Kind, LogAsked, World};
-use line::Line;
+use crate::instance::find_instance;
+use crate::text::{Severity, format_table};
+use line::LogLine;
 
 /// Selects the operator's Pods. Must match the labels in `deploy/`.
-pub(crate) const OPERATORS: &str =
+pub(crate) const OPERATOR_SELECTOR: &str =
     "app.kubernetes.io/name=katazuke,app.kubernetes.io/component=operator";
 /// The limit per container.
-pub(crate) const LINES_MAX: i64 = 10_000;
+pub(crate) const MAX_LOG_LINES: i64 = 10_000;
 /// The container that runs the agent and mysqld.
-pub(crate) const MYSQLD: &str = "mysqld";
+pub(crate) const MYSQLD_CONTAINER: &str = "mysqld";
 
 /// A container whose log is read.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Source {
+pub(crate) struct LogSource {
     pub(crate) namespace: String,
     pub(crate) pod: String,
     pub(crate) container: &'static str,
 }
 
 pub(crate) async fn run(
-    asked: &Asked<'_>,
-    world: &impl World,
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
-    asks: &Logs,
-) -> Result<Exit, Problem> {
-    let of = asked.named(&asks.cluster);
-    let resource = world.cluster(of).await?;
-    if let Some(instance) = &asks.instance {
-        instance_of(&resource, instance)?;
+    args: &LogsArgs,
+) -> Result<ExitStatus, PluginError> {
+    let target = invocation.object_ref(&args.cluster);
+    let resource = backend.get_cluster(target).await?;
+    if let Some(instance) = &args.instance {
+        find_instance(&resource, instance)?;
     }
-    let mut unread: Vec<String> = Vec::new();
-    let mut lines: Vec<Line> = Vec::new();
-    for source in sources(asked, world, asks, &mut unread).await {
-        let wanted = LogAsked {
-            previous: asks.previous && source.container == MYSQLD,
-            since_seconds: asks.since,
-            lines_max: LINES_MAX,
+    let mut errors: Vec<String> = Vec::new();
+    let mut lines: Vec<LogLine> = Vec::new();
+    for source in select_sources(invocation, backend, args, &mut errors).await {
+        let options = LogOptions {
+            previous: args.previous && source.container == MYSQLD_CONTAINER,
+            since_seconds: args.since,
+            max_lines: MAX_LOG_LINES,
         };
-        match world.log(source.container(), wanted).await {
-            Ok(text) => lines.extend(read(asked, &asks.cluster, &source, &text)),
-            Err(problem) => unread.push(problem.to_string()),
+        match backend.get_log(source.container(), options).await {
+            Ok(text) => lines.extend(parse_log(invocation, &args.cluster, &source, &text)),
+            Err(error) => errors.push(error.to_string()),
         }
     }
     lines.sort_by_key(|line| line.at);
-    match asked.is_json() {
-        true => say_json(out, &lines).await?,
-        false => say(out, &text(asked, &lines)).await?,
+    match invocation.is_json() {
+        true => print_json(out, &lines).await?,
+        false => print_text(out, &format_lines(invocation, &lines)).await?,
     }
-    match unread.is_empty() {
-        true => Ok(Exit::Done),
-        false => Err(Problem::failed(format!(
+    match errors.is_empty() {
+        true => Ok(ExitStatus::Success),
+        false => Err(PluginError::failed(format!(
             "the logs are incomplete: {}",
-            unread.join("; ")
+            errors.join("; ")
         ))),
     }
 }
 
-impl Source {
-    pub(crate) fn container(&self) -> Container<'_> {
-        Container {
+impl LogSource {
+    pub(crate) fn container(&self) -> ContainerRef<'_> {
+        ContainerRef {
             namespace: &self.namespace,
             pod: &self.pod,
             name: self.container,
@@ -82,63 +82,81 @@ impl Source {
 }
 
 /// Returns the containers selected by `--instance` and `--operator`, or all of them by default.
-async fn sources(
-    asked: &Asked<'_>,
-    world: &impl World,
-    asks: &Logs,
-    unread: &mut Vec<String>,
-) -> Vec<Source> {
-    let everybody = asks.instance.is_none() && !asks.operator;
+async fn select_sources(
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
+    args: &LogsArgs,
+    errors: &mut Vec<String>,
+) -> Vec<LogSource> {
+    let select_all = args.instance.is_none() && !args.operator;
     let mut sources = Vec::new();
-    if everybody || asks.operator {
-        match pods(world, &asks.operator_namespace, OPERATORS).await {
-            Ok(pods) => sources.extend(pods.into_iter().map(|pod| Source {
-                namespace: asks.operator_namespace.clone(),
+    if select_all || args.operator {
+        match list_pod_names(backend, &args.operator_namespace, OPERATOR_SELECTOR).await {
+            Ok(pods) => sources.extend(pods.into_iter().map(|pod| LogSource {
+                namespace: args.operator_namespace.clone(),
                 pod,
-                container: explain::CONTAINER,
+                container: explain::OPERATOR_CONTAINER,
             })),
-            Err(problem) => unread.push(problem.to_string()),
+            Err(error) => errors.push(error.to_string()),
         }
     }
-    let instances = match &asks.instance {
+    let instances = match &args.instance {
         Some(instance) => Ok(vec![instance.clone()]),
-        None if everybody => pods(world, &asked.namespace, &pods_of(&asks.cluster)).await,
+        None if select_all => {
+            list_pod_names(
+                backend,
+                &invocation.namespace,
+                &pod_selector_string(&args.cluster),
+            )
+            .await
+        }
         None => Ok(Vec::new()),
     };
     match instances {
-        Ok(pods) => sources.extend(pods.into_iter().map(|pod| Source {
-            namespace: asked.namespace.clone(),
+        Ok(pods) => sources.extend(pods.into_iter().map(|pod| LogSource {
+            namespace: invocation.namespace.clone(),
             pod,
-            container: MYSQLD,
+            container: MYSQLD_CONTAINER,
         })),
-        Err(problem) => unread.push(problem.to_string()),
+        Err(error) => errors.push(error.to_string()),
     }
     sources
 }
 
 /// Returns the sorted names of the matching Pods.
-async fn pods(world: &impl World, namespace: &str, selector: &str) -> Result<Vec<String>, Problem> {
-    let pods = world.objects(Kind::Pod, namespace, selector).await?;
-    let mut names: Vec<String> = pods.iter().map(name).collect();
+async fn list_pod_names(
+    backend: &impl Backend,
+    namespace: &str,
+    selector: &str,
+) -> Result<Vec<String>, PluginError> {
+    let pods = backend
+        .list_objects(ResourceKind::Pod, namespace, selector)
+        .await?;
+    let mut names: Vec<String> = pods.iter().map(object_name).collect();
     names.sort();
     Ok(names)
 }
 
 /// Returns `metadata.name`.
-pub(crate) fn name(object: &Value) -> String {
+pub(crate) fn object_name(object: &Value) -> String {
     let name = object.pointer("/metadata/name").and_then(Value::as_str);
     name.unwrap_or_default().to_owned()
 }
 
-fn read(asked: &Asked<'_>, cluster: &str, source: &Source, text: &str) -> Vec<Line> {
-    let lines = text.lines().map(|line| Line::read(&source.pod, line));
-    let of_the_operator = source.container == explain::CONTAINER;
+fn parse_log(
+    invocation: &Invocation<'_>,
+    cluster: &str,
+    source: &LogSource,
+    text: &str,
+) -> Vec<LogLine> {
+    let lines = text.lines().map(|line| LogLine::parse(&source.pod, line));
+    let is_operator = source.container == explain::OPERATOR_CONTAINER;
     lines
-        .filter(|line| !of_the_operator || line.is_about(&asked.namespace, cluster))
+        .filter(|line| !is_operator || line.matches_cluster(&invocation.namespace, cluster))
         .collect()
 }
 
-fn text(asked: &Asked<'_>, lines: &[Line]) -> String {
+fn format_lines(invocation: &Invocation<'_>, lines: &[LogLine]) -> String {
     if lines.is_empty() {
         return "No log entries found\n".to_owned();
     }
@@ -148,21 +166,21 @@ fn text(asked: &Asked<'_>, lines: &[Line]) -> String {
         vec![at, line.pod.clone(), line.level.clone(), text]
     });
     let rows: Vec<Vec<String>> = rows.collect();
-    let written = table(&rows);
-    let painted = written.lines().zip(lines).map(|(text, line)| {
+    let rendered = format_table(&rows);
+    let colored = rendered.lines().zip(lines).map(|(text, line)| {
         let text = match line.level.as_str() {
-            "ERROR" => asked.colour.paint(text, Hue::Bad),
-            "WARN" => asked.colour.paint(text, Hue::Worrying),
+            "ERROR" => invocation.color.colorize(text, Severity::Error),
+            "WARN" => invocation.color.colorize(text, Severity::Warning),
             _ => text.to_owned(),
         };
         text + "\n"
     });
-    painted.collect()
+    colored.collect()
 }
 
 /// Parses a duration such as `90s`, `30m`, `2h` or `1d` into seconds.
-pub(crate) fn since(text: &str) -> Result<i64, String> {
-    let seconds = api::period_seconds(text).and_then(|seconds| i64::try_from(seconds).ok());
+pub(crate) fn parse_duration(text: &str) -> Result<i64, String> {
+    let seconds = api::parse_duration_seconds(text).and_then(|seconds| i64::try_from(seconds).ok());
     let seconds = seconds.filter(|seconds| *seconds > 0);
     seconds
         .ok_or_else(|| format!("invalid duration `{text}`; use a value such as 90s, 30m, 2h or 1d"))
@@ -170,15 +188,15 @@ pub(crate) fn since(text: &str) -> Result<i64, String> {
 
 #[cfg(test)]
 mod tests {
-    use super::since;
+    use super::parse_duration;
 
     #[test]
-    fn a_duration_has_a_unit() {
-        assert_eq!(since("90s"), Ok(90));
-        assert_eq!(since("2h"), Ok(7_200));
-        assert_eq!(since("1d"), Ok(86_400));
+    fn duration_requires_unit() {
+        assert_eq!(parse_duration("90s"), Ok(90));
+        assert_eq!(parse_duration("2h"), Ok(7_200));
+        assert_eq!(parse_duration("1d"), Ok(86_400));
         for wrong in ["", "h", "90", "0s", "-1h", "1.5h", "1w"] {
-            assert!(since(wrong).is_err(), "{wrong}");
+            assert!(parse_duration(wrong).is_err(), "{wrong}");
         }
     }
 }

@@ -3,101 +3,108 @@
 //! Statements are sent on standard input, because exec arguments appear in the API server's audit
 //! log. The password never leaves the Pod.
 
-mod rows;
+mod result_set;
 
 use api::{MySQLCluster, Role};
 use tokio::io::AsyncWrite;
 use wire::layout;
 
-use crate::Problem;
-use crate::cli::Client;
-use crate::command::{Asked, say_json};
-use crate::exit::Exit;
-use crate::instance::instance_of;
-use crate::tail::mysqld;
-use crate::world::{Ended, Input, World};
+use crate::PluginError;
+use crate::backend::{Backend, ExecInput, ExecResult};
+use crate::cli::MysqlArgs;
+use crate::command::{Invocation, print_json};
+use crate::exit::ExitStatus;
+use crate::instance::find_instance;
+use crate::rolled_back::mysqld_container;
 
 /// Client options that supply a password, which would appear in the audit log.
-const REFUSED: [&str; 3] = ["-p", "--pass", "--login-path"];
+const PASSWORD_OPTIONS: [&str; 3] = ["-p", "--pass", "--login-path"];
 
 pub(crate) async fn run(
-    asked: &Asked<'_>,
-    world: &impl World,
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
-    asks: &Client,
-) -> Result<Exit, Problem> {
-    let Client {
+    args: &MysqlArgs,
+) -> Result<ExitStatus, PluginError> {
+    let MysqlArgs {
         cluster,
         execute,
         arguments,
         ..
-    } = asks;
-    if let Some(argument) = arguments.iter().find(|argument| is_refused(argument)) {
+    } = args;
+    if let Some(argument) = arguments
+        .iter()
+        .find(|argument| is_password_option(argument))
+    {
         let name = argument.split('=').next().unwrap_or_default();
-        return Err(Problem::refused(format!(
+        return Err(PluginError::refused(format!(
             "{name} is not allowed because client arguments appear in the API server's audit \
              log; the password is supplied automatically in the Pod"
         )));
     }
-    let interactive = execute.is_none() && world.has_terminal();
-    if interactive && asked.is_json() {
-        return Err(Problem::refused(
+    let interactive = execute.is_none() && backend.has_terminal();
+    if interactive && invocation.is_json() {
+        return Err(PluginError::refused(
             "--output json requires --execute or statements on standard input",
         ));
     }
-    let resource = world.cluster(asked.named(cluster)).await?;
-    let instance = choose(&resource, asks)?;
-    let form = match (asked.is_json(), interactive, world.has_terminal()) {
+    let resource = backend.get_cluster(invocation.object_ref(cluster)).await?;
+    let instance = select_instance(&resource, args)?;
+    let format_flag = match (invocation.is_json(), interactive, backend.has_terminal()) {
         (true, _, _) => Some("--xml"),
         (false, false, true) => Some("--table"),
         (false, _, _) => None,
     };
     let mut command = vec![layout::AGENT_BIN, "agent", "mysql"];
-    command.extend(asks.admin.then_some("--admin"));
+    command.extend(args.admin.then_some("--admin"));
     command.push("--");
-    command.extend(form);
+    command.extend(format_flag);
     command.extend(arguments.iter().map(String::as_str));
-    let container = mysqld(asked, &instance);
+    let container = mysqld_container(invocation, &instance);
     if interactive {
         eprintln!(
             "Connecting to {instance} of cluster {cluster} in namespace {}",
-            asked.namespace
+            invocation.namespace
         );
-        let ended = world.exec_on_terminal(container, &command).await?;
-        return ended_as(&instance, ended);
+        let ended = backend.exec_on_terminal(container, &command).await?;
+        return client_exit_status(&instance, ended);
     }
     let input = match execute {
-        Some(statement) => Input::Bytes(statement.as_bytes()),
-        None => Input::Ours,
+        Some(statement) => ExecInput::Bytes(statement.as_bytes()),
+        None => ExecInput::Inherit,
     };
-    if !asked.is_json() {
-        let ended = world.exec(container, &command, input, out).await?;
-        return ended_as(&instance, ended);
+    if !invocation.is_json() {
+        let ended = backend.exec(container, &command, input, out).await?;
+        return client_exit_status(&instance, ended);
     }
     let mut answer = Vec::new();
-    let ended = world.exec(container, &command, input, &mut answer).await?;
-    let exit = ended_as(&instance, ended)?;
-    let results = rows::read(&String::from_utf8_lossy(&answer)).ok_or_else(|| {
-        Problem::failed(format!("failed to parse the result set from {instance}"))
+    let ended = backend
+        .exec(container, &command, input, &mut answer)
+        .await?;
+    let exit = client_exit_status(&instance, ended)?;
+    let results = result_set::parse_xml(&String::from_utf8_lossy(&answer)).ok_or_else(|| {
+        PluginError::failed(format!("failed to parse the result set from {instance}"))
     })?;
-    say_json(out, &results).await?;
+    print_json(out, &results).await?;
     Ok(exit)
 }
 
-fn is_refused(argument: &str) -> bool {
-    REFUSED.iter().any(|refused| argument.starts_with(refused))
+fn is_password_option(argument: &str) -> bool {
+    PASSWORD_OPTIONS
+        .iter()
+        .any(|option| argument.starts_with(option))
 }
 
 /// Selects the primary, unless `--instance` or `--replica` is given.
-fn choose(resource: &MySQLCluster, asks: &Client) -> Result<String, Problem> {
-    let Client {
+fn select_instance(resource: &MySQLCluster, args: &MysqlArgs) -> Result<String, PluginError> {
+    let MysqlArgs {
         cluster,
         replica,
         instance,
         ..
-    } = asks;
+    } = args;
     if let Some(instance) = instance {
-        instance_of(resource, instance)?;
+        find_instance(resource, instance)?;
         return Ok(instance.clone());
     }
     let status = resource.status.clone().unwrap_or_default();
@@ -105,22 +112,25 @@ fn choose(resource: &MySQLCluster, asks: &Client) -> Result<String, Problem> {
         let mut instances = status.instances.into_iter();
         let found = instances.find(|instance| instance.role == Some(Role::Replica));
         return found.map(|instance| instance.name).ok_or_else(|| {
-            Problem::not_there(format!(
+            PluginError::not_found(format!(
                 "{cluster} has no replica that serves reads; select one with --instance"
             ))
         });
     }
     status.primary.ok_or_else(|| {
-        let why = status.why.unwrap_or_default();
-        Problem::not_there(format!(
-            "{cluster} has no primary ({why}); select an instance with --instance"
+        let reason = status.why.unwrap_or_default();
+        PluginError::not_found(format!(
+            "{cluster} has no primary ({reason}); select an instance with --instance"
         ))
     })
 }
 
 /// Passes on the client's exit code and standard error.
-fn ended_as(instance: &str, Ended { code, stderr }: Ended) -> Result<Exit, Problem> {
-    let said = match (code, stderr.contains("unrecognized subcommand")) {
+fn client_exit_status(
+    instance: &str,
+    ExecResult { code, stderr }: ExecResult,
+) -> Result<ExitStatus, PluginError> {
+    let message = match (code, stderr.contains("unrecognized subcommand")) {
         (2, true) => format!(
             "the agent on {instance} is too old for this command; it is upgraded the next time \
              the Pod restarts"
@@ -129,21 +139,21 @@ fn ended_as(instance: &str, Ended { code, stderr }: Ended) -> Result<Exit, Probl
     };
     match code {
         0 => {
-            if !said.is_empty() {
-                eprintln!("{said}");
+            if !message.is_empty() {
+                eprintln!("{message}");
             }
-            Ok(Exit::Done)
+            Ok(ExitStatus::Success)
         }
-        code => Err(Problem::new(Exit::Passed(code), said)),
+        code => Err(PluginError::new(ExitStatus::ClientExit(code), message)),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::is_refused;
+    use super::is_password_option;
 
     #[test]
-    fn a_password_is_not_handed_on() {
+    fn rejects_password_options() {
         for argument in [
             "-p",
             "-psecret",
@@ -151,10 +161,10 @@ mod tests {
             "--passw",
             "--login-path=a",
         ] {
-            assert!(is_refused(argument), "{argument}");
+            assert!(is_password_option(argument), "{argument}");
         }
         for argument in ["--table", "-N", "--prompt=x", "--protocol=SOCKET"] {
-            assert!(!is_refused(argument), "{argument}");
+            assert!(!is_password_option(argument), "{argument}");
         }
     }
 }

@@ -3,44 +3,44 @@
 use serde_json::json;
 use tokio::io::AsyncWrite;
 
-use crate::Problem;
-use crate::command::{Asked, say};
-use crate::exit::Exit;
-use crate::world::World;
+use crate::PluginError;
+use crate::backend::Backend;
+use crate::command::{Invocation, print_text};
+use crate::exit::ExitStatus;
 
 /// The desired reconciliation state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Wanted {
+pub(crate) enum PauseState {
     /// The operator observes the cluster and reports its status.
     Paused,
     /// The operator reconciles the cluster.
-    Acting,
+    Active,
 }
 
 pub(crate) async fn run(
-    asked: &Asked<'_>,
-    world: &impl World,
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
     cluster: &str,
-    wanted: Wanted,
-) -> Result<Exit, Problem> {
-    let of = asked.named(cluster);
-    let is_paused = world.cluster(of).await?.spec.paused;
-    let wants_pause = wanted == Wanted::Paused;
+    desired: PauseState,
+) -> Result<ExitStatus, PluginError> {
+    let target = invocation.object_ref(cluster);
+    let is_paused = backend.get_cluster(target).await?.spec.paused;
+    let wants_pause = desired == PauseState::Paused;
     if is_paused != wants_pause {
         let patch = json!({"spec": {"paused": wants_pause}});
-        world.patch(of, &patch).await?;
+        backend.patch_cluster(target, &patch).await?;
     }
-    let sentence = match (wanted, is_paused) {
-        (Wanted::Paused, false) => format!(
+    let message = match (desired, is_paused) {
+        (PauseState::Paused, false) => format!(
             "{cluster} is paused: reconciliation and automatic failover are disabled. To \
              resume: kubectl katazuke resume {cluster} --namespace {}\n",
-            asked.namespace
+            invocation.namespace
         ),
-        (Wanted::Paused, true) => format!("{cluster} is already paused\n"),
-        (Wanted::Acting, true) => format!("{cluster} is resumed\n"),
-        (Wanted::Acting, false) => format!("{cluster} is not paused\n"),
+        (PauseState::Paused, true) => format!("{cluster} is already paused\n"),
+        (PauseState::Active, true) => format!("{cluster} is resumed\n"),
+        (PauseState::Active, false) => format!("{cluster} is not paused\n"),
     };
-    say(out, &sentence).await?;
-    Ok(Exit::Done)
+    print_text(out, &message).await?;
+    Ok(ExitStatus::Success)
 }

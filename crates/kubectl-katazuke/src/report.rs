@@ -1,7 +1,7 @@
 //! `report`: writes a support bundle and lists its contents and any collection errors. It reads no
 //! Secrets, and collected data passes through `redact`.
 
-mod gather;
+mod collect;
 mod redact;
 
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -11,20 +11,20 @@ use flate2::write::GzEncoder;
 use serde::Serialize;
 use tokio::io::AsyncWrite;
 
-use crate::Problem;
-use crate::command::{Asked, say, say_json};
-use crate::exit::Exit;
-use crate::text::{size, table};
-use crate::world::{Kind, World};
+use crate::PluginError;
+use crate::backend::{Backend, ResourceKind};
+use crate::command::{Invocation, print_json, print_text};
+use crate::exit::ExitStatus;
+use crate::text::{format_size, format_table};
 
-const BEWARE: &str = "\
+const REDACTION_NOTICE: &str = "\
 No Secrets were read. Environment values, third-party annotations and container arguments, and\n\
 anything resembling a password, key or token were redacted. MySQL messages may contain data:\n\
 review the bundle before sharing it.\n";
 
 /// The collected files and collection errors.
 #[derive(Debug, Default)]
-pub(crate) struct Bundle {
+pub(crate) struct SupportBundle {
     /// File names and contents.
     files: Vec<(String, String)>,
     /// File names and the errors that prevented collecting them.
@@ -32,104 +32,106 @@ pub(crate) struct Bundle {
 }
 
 #[derive(Debug, Serialize)]
-struct Told<'a> {
+struct BundleSummary<'a> {
     file: &'a str,
     #[serde(rename = "holds")]
-    holds: Vec<Held<'a>>,
-    missing: Vec<Missing<'a>>,
+    contents: Vec<CollectedFile<'a>>,
+    missing: Vec<MissingFile<'a>>,
 }
 
 #[derive(Debug, Serialize)]
-struct Held<'a> {
+struct CollectedFile<'a> {
     name: &'a str,
     bytes: usize,
 }
 
 #[derive(Debug, Serialize)]
-struct Missing<'a> {
+struct MissingFile<'a> {
     name: &'a str,
     why: &'a str,
 }
 
 pub(crate) async fn run(
-    asked: &Asked<'_>,
-    world: &impl World,
+    asked: &Invocation<'_>,
+    world: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
     (cluster, to, operator_namespace): (&str, Option<&str>, &str),
-) -> Result<Exit, Problem> {
-    let of = asked.named(cluster);
+) -> Result<ExitStatus, PluginError> {
+    let of = asked.object_ref(cluster);
     // Read untyped, so that a resource that fails to deserialize can still be reported.
-    let resources = world.objects(Kind::Cluster, of.namespace, "").await?;
+    let resources = world
+        .list_objects(ResourceKind::Cluster, of.namespace, "")
+        .await?;
     if !resources
         .iter()
-        .any(|one| crate::logs::name(one) == cluster)
+        .any(|resource| crate::logs::object_name(resource) == cluster)
     {
         let namespace = of.namespace;
-        return Err(Problem::not_there(format!(
+        return Err(PluginError::not_found(format!(
             "MySQLCluster {cluster} not found in namespace {namespace}"
         )));
     }
-    let mut bundle = gather::all(asked, world, (cluster, operator_namespace)).await;
-    let contents = text(&bundle);
+    let mut bundle = collect::collect_bundle(asked, world, (cluster, operator_namespace)).await;
+    let contents = format_contents(&bundle);
     bundle
         .files
         .insert(0, ("README.txt".to_owned(), contents.clone()));
     let folder = format!("{cluster}-report");
     let file = to.map_or_else(|| format!("{folder}.tar.gz"), str::to_owned);
-    let packed = pack(&folder, &bundle.files)
-        .map_err(|error| Problem::failed(format!("failed to create {file}: {error}")))?;
-    world.write_new(&file, &packed)?;
+    let packed = create_tarball(&folder, &bundle.files)
+        .map_err(|error| PluginError::failed(format!("failed to create {file}: {error}")))?;
+    world.create_file(&file, &packed)?;
     if asked.is_json() {
-        say_json(out, &told(&file, &bundle)).await?;
+        print_json(out, &summarize_bundle(&file, &bundle)).await?;
     } else {
-        say(out, &format!("{file}\n\n{contents}")).await?;
+        print_text(out, &format!("{file}\n\n{contents}")).await?;
     }
-    Ok(Exit::Done)
+    Ok(ExitStatus::Success)
 }
 
-fn told<'a>(file: &'a str, bundle: &'a Bundle) -> Told<'a> {
-    let Bundle { files, missing } = bundle;
-    Told {
+fn summarize_bundle<'a>(file: &'a str, bundle: &'a SupportBundle) -> BundleSummary<'a> {
+    let SupportBundle { files, missing } = bundle;
+    BundleSummary {
         file,
-        holds: files
+        contents: files
             .iter()
-            .map(|(name, text)| Held {
+            .map(|(name, text)| CollectedFile {
                 name,
                 bytes: text.len(),
             })
             .collect(),
         missing: missing
             .iter()
-            .map(|(name, why)| Missing { name, why })
+            .map(|(name, why)| MissingFile { name, why })
             .collect(),
     }
 }
 
-fn text(bundle: &Bundle) -> String {
-    let Bundle { files, missing } = bundle;
-    let row = |name: &str, what: String| vec![name.to_owned(), what];
+fn format_contents(bundle: &SupportBundle) -> String {
+    let SupportBundle { files, missing } = bundle;
+    let row = |name: &str, detail: String| vec![name.to_owned(), detail];
     let mut rows = vec![row("FILE", "SIZE".to_owned())];
     rows.extend(
         files
             .iter()
-            .map(|(name, text)| row(name, size(text.len() as u64))),
+            .map(|(name, text)| row(name, format_size(text.len() as u64))),
     );
-    let mut text = table(&rows);
+    let mut text = format_table(&rows);
     if !missing.is_empty() {
         text.push_str("\nNot collected:\n");
         let rows: Vec<Vec<String>> = missing
             .iter()
-            .map(|(name, why)| row(name, why.clone()))
+            .map(|(name, reason)| row(name, reason.clone()))
             .collect();
-        text.push_str(&table(&rows));
+        text.push_str(&format_table(&rows));
     }
     text.push('\n');
-    text.push_str(BEWARE);
+    text.push_str(REDACTION_NOTICE);
     text
 }
 
 /// Builds a gzipped tar archive with all files in one top-level directory.
-fn pack(folder: &str, files: &[(String, String)]) -> std::io::Result<Vec<u8>> {
+fn create_tarball(folder: &str, files: &[(String, String)]) -> std::io::Result<Vec<u8>> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH);
     let now = now.map_or(0, |since| since.as_secs());
     let mut archive = tar::Builder::new(GzEncoder::new(Vec::new(), Compression::default()));

@@ -3,36 +3,38 @@
 //! Replication lag and the next action change too often to be stored there, so they come from the
 //! leading operator. If it is unreachable, only these two are reported as unavailable.
 
-use api::{Change, HaRecord, InstanceStatus, MySQLCluster, MySQLClusterStatus, RetainedVolume};
+use api::{
+    HaRecord, InstanceStatus, MySQLCluster, MySQLClusterStatus, PrimaryChangeStatus, RetainedVolume,
+};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use tokio::io::AsyncWrite;
 
-use crate::command::{Asked, say, say_json};
-use crate::exit::Exit;
-use crate::explain::{self, Told};
-use crate::picture::Picture;
-use crate::problem::Problem;
-use crate::text::{self, Colour, Hue, or_dash, table};
-use crate::world::World;
+use crate::backend::Backend;
+use crate::command::{Invocation, print_json, print_text};
+use crate::error::PluginError;
+use crate::exit::ExitStatus;
+use crate::explain::{self, ExplainResponse};
+use crate::snapshot::ClusterSnapshot;
+use crate::text::{self, ColorMode, Severity, format_table, or_dash};
 
 pub(crate) async fn run(
-    asked: &Asked<'_>,
-    world: &impl World,
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
     (cluster, operator_namespace, check): (&str, &str, bool),
-) -> Result<Exit, Problem> {
-    let of = asked.named(cluster);
-    let resource = world.cluster(of).await?;
-    if asked.is_json() {
-        say_json(out, &resource.status).await?;
+) -> Result<ExitStatus, PluginError> {
+    let target = invocation.object_ref(cluster);
+    let resource = backend.get_cluster(target).await?;
+    if invocation.is_json() {
+        print_json(out, &resource.status).await?;
     } else {
-        let told = explain::ask(world, of, operator_namespace).await;
-        say(out, &screen(&resource, &told, asked.colour)).await?;
+        let response = explain::query_operator(backend, target, operator_namespace).await;
+        print_text(out, &format_status(&resource, &response, invocation.color)).await?;
     }
     Ok(match check && !is_ready(&resource) {
-        true => Exit::NotReady,
-        false => Exit::Done,
+        true => ExitStatus::NotReady,
+        false => ExitStatus::Success,
     })
 }
 
@@ -46,7 +48,11 @@ fn is_ready(resource: &MySQLCluster) -> bool {
         && status.conditions.iter().any(is_ready)
 }
 
-fn screen(resource: &MySQLCluster, told: &Result<Told, Problem>, colour: Colour) -> String {
+fn format_status(
+    resource: &MySQLCluster,
+    response: &Result<ExplainResponse, PluginError>,
+    color: ColorMode,
+) -> String {
     let (name, namespace) = (
         resource.name_any(),
         resource.namespace().unwrap_or_default(),
@@ -60,43 +66,54 @@ fn screen(resource: &MySQLCluster, told: &Result<Told, Problem>, colour: Colour)
     let situation = or_dash(status.situation.as_deref());
     let mut text = format!(
         "{name} in {namespace}: {}{}\n",
-        colour.paint(&situation, hue(resource)),
-        staleness(resource, status)
+        color.colorize(&situation, health_severity(resource)),
+        stale_status_note(resource, status)
     );
-    let mut line = |what: &str, value: &str| {
-        text.extend(["  ", &format!("{what:<12}"), value, "\n"]);
+    let mut line = |label: &str, value: &str| {
+        text.extend(["  ", &format!("{label:<12}"), value, "\n"]);
     };
     line("why", &or_dash(status.why.as_deref()));
     line("primary", &or_dash(status.primary.as_deref()));
     if let Some(record) = &status.ha {
-        line("HA record", &record_words(&name, record));
+        line("HA record", &format_ha_state(&name, record));
     }
-    for (what, change) in [
+    for (label, change) in [
         ("failover", &status.last_failover),
         ("switchover", &status.last_switchover),
     ] {
         line(
-            what,
+            label,
             &change
                 .as_ref()
-                .map_or_else(|| "never".to_owned(), change_words),
+                .map_or_else(|| "never".to_owned(), format_primary_change),
         );
     }
-    let picture = told.as_ref().map(|told| Picture::read(&told.text));
+    let picture = response
+        .as_ref()
+        .map(|response| ClusterSnapshot::parse(&response.text));
     match &picture {
-        Ok(picture) => line("next", &or_dash(Some(&picture.next.replace('\n', "; ")))),
-        Err(why) => line("lag", &format!("unavailable, as is the next action: {why}")),
+        Ok(picture) => line(
+            "next",
+            &or_dash(Some(&picture.next_action.replace('\n', "; "))),
+        ),
+        Err(reason) => line(
+            "lag",
+            &format!("unavailable, as is the next action: {reason}"),
+        ),
     }
     text.push('\n');
-    text.push_str(&table(&instances(&status.instances, picture.as_ref().ok())));
-    text.push_str(&messages(&status.instances));
-    text.push_str(&not_as_wanted(&status.conditions));
-    text.push_str(&kept(&status.retained_volumes));
+    text.push_str(&format_table(&instance_rows(
+        &status.instances,
+        picture.as_ref().ok(),
+    )));
+    text.push_str(&format_instance_messages(&status.instances));
+    text.push_str(&format_abnormal_conditions(&status.conditions));
+    text.push_str(&format_retained_pvcs(&status.retained_volumes));
     text
 }
 
 /// Lists retained PVCs, which cost money and appear nowhere else in the output.
-fn kept(volumes: &[RetainedVolume]) -> String {
+fn format_retained_pvcs(volumes: &[RetainedVolume]) -> String {
     let lines = volumes.iter().map(|volume| {
         let RetainedVolume {
             name,
@@ -117,37 +134,38 @@ fn kept(volumes: &[RetainedVolume]) -> String {
     }
 }
 
-fn hue(resource: &MySQLCluster) -> Hue {
+fn health_severity(resource: &MySQLCluster) -> Severity {
     let status = resource.status.as_ref();
-    let holds = |kind: &str| {
+    let is_true = |kind: &str| {
         let mut conditions = status.into_iter().flat_map(|status| &status.conditions);
         conditions.any(|condition| condition.type_ == kind && condition.status == "True")
     };
-    match (holds("Healthy"), holds("Available")) {
-        (true, _) => Hue::Good,
-        (false, true) => Hue::Worrying,
-        (false, false) => Hue::Bad,
+    match (is_true("Healthy"), is_true("Available")) {
+        (true, _) => Severity::Normal,
+        (false, true) => Severity::Warning,
+        (false, false) => Severity::Error,
     }
 }
 
 /// Returns a note if the status does not describe the current generation.
-fn staleness(resource: &MySQLCluster, status: &MySQLClusterStatus) -> String {
-    let (Some(wanted), seen) = (resource.metadata.generation, status.observed_generation) else {
+fn stale_status_note(resource: &MySQLCluster, status: &MySQLClusterStatus) -> String {
+    let (Some(desired), observed) = (resource.metadata.generation, status.observed_generation)
+    else {
         return String::new();
     };
-    match seen {
-        Some(seen) if seen == wanted => String::new(),
-        Some(seen) => {
+    match observed {
+        Some(observed) if observed == desired => String::new(),
+        Some(observed) => {
             format!(
-                " (observed generation {seen}; the operator has not processed generation \
-                 {wanted} yet)"
+                " (observed generation {observed}; the operator has not processed generation \
+                 {desired} yet)"
             )
         }
         None => " (the operator has not processed the spec yet)".to_owned(),
     }
 }
 
-fn record_words(cluster: &str, record: &HaRecord) -> String {
+fn format_ha_state(cluster: &str, record: &HaRecord) -> String {
     let ackers: Vec<String> = record
         .ackers
         .iter()
@@ -162,16 +180,19 @@ fn record_words(cluster: &str, record: &HaRecord) -> String {
     let HaRecord {
         epoch, version, k, ..
     } = *record;
-    format!("{}{change}", text::record(epoch, version, k, &ackers))
+    format!(
+        "{}{change}",
+        text::format_ha_record(epoch, version, k, &ackers)
+    )
 }
 
-fn change_words(change: &Change) -> String {
+fn format_primary_change(change: &PrimaryChangeStatus) -> String {
     let gap = change
         .write_gap_milliseconds
         .map_or_else(String::new, |gap| {
             format!(", write downtime {}.{:02} s", gap / 1000, gap % 1000 / 10)
         });
-    let Change {
+    let PrimaryChangeStatus {
         at,
         from,
         to,
@@ -181,16 +202,19 @@ fn change_words(change: &Change) -> String {
     format!("{}: {from} → {to}{gap}: {reason}", at.0)
 }
 
-fn instances(all: &[InstanceStatus], picture: Option<&Picture<'_>>) -> Vec<Vec<String>> {
-    let head = ["INSTANCE", "ROLE", "SITUATION", "LAG", "PVC", "ROLLBACKS"];
+fn instance_rows(
+    statuses: &[InstanceStatus],
+    picture: Option<&ClusterSnapshot<'_>>,
+) -> Vec<Vec<String>> {
+    let header = ["INSTANCE", "ROLE", "SITUATION", "LAG", "PVC", "ROLLBACKS"];
     let lag = |name: &str| {
-        let mut seen = picture.into_iter().flat_map(|picture| &picture.instances);
-        let (_, words) = seen.find(|(seen, _)| *seen == name)?;
-        Some(format!("{} s", words.number::<u64>("lag")?))
+        let mut observed = picture.into_iter().flat_map(|picture| &picture.instances);
+        let (_, tokens) = observed.find(|(observed, _)| *observed == name)?;
+        Some(format!("{} s", tokens.number::<u64>("lag")?))
     };
-    let mut rows = vec![head.map(str::to_owned).to_vec()];
-    rows.extend(all.iter().map(|instance| {
-        let role = instance.role.map(text::role);
+    let mut rows = vec![header.map(str::to_owned).to_vec()];
+    rows.extend(statuses.iter().map(|instance| {
+        let role = instance.role.map(text::role_name);
         let archives = instance.archives.as_ref();
         vec![
             instance.name.clone(),
@@ -204,24 +228,24 @@ fn instances(all: &[InstanceStatus], picture: Option<&Picture<'_>>) -> Vec<Vec<S
     rows
 }
 
-fn messages(all: &[InstanceStatus]) -> String {
-    let told = all.iter().filter_map(|instance| {
+fn format_instance_messages(statuses: &[InstanceStatus]) -> String {
+    let lines = statuses.iter().filter_map(|instance| {
         let message = instance.message.as_ref()?;
         Some(format!("\n{}: {message}\n", instance.name))
     });
-    told.collect()
+    lines.collect()
 }
 
 /// Lists the conditions whose status differs from that of a healthy cluster.
-fn not_as_wanted(conditions: &[Condition]) -> String {
-    let bad = conditions.iter().filter(|condition| {
-        let wanted = match api::is_wanted_false(&condition.type_) {
+fn format_abnormal_conditions(conditions: &[Condition]) -> String {
+    let abnormal = conditions.iter().filter(|condition| {
+        let desired = match api::has_negative_polarity(&condition.type_) {
             true => "False",
             false => "True",
         };
-        condition.status != wanted
+        condition.status != desired
     });
-    let lines: Vec<String> = bad
+    let lines: Vec<String> = abnormal
         .map(|condition| {
             let Condition {
                 type_,

@@ -6,46 +6,46 @@ use api::Role;
 
 /// Whether to color the output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Colour {
+pub enum ColorMode {
     /// Use ANSI colors.
-    Yes,
+    Enabled,
     /// Print plain text.
-    No,
+    Disabled,
 }
 
-impl Colour {
+impl ColorMode {
     /// Enables color on a terminal, unless `NO_COLOR` is set and not empty (no-color.org).
-    pub fn of(is_terminal: bool, no_color: Option<&OsStr>) -> Self {
+    pub fn detect(is_terminal: bool, no_color: Option<&OsStr>) -> Self {
         match (is_terminal, no_color) {
-            (true, Some(forbids)) if !forbids.is_empty() => Self::No,
-            (true, Some(_) | None) => Self::Yes,
-            (false, _) => Self::No,
+            (true, Some(value)) if !value.is_empty() => Self::Disabled,
+            (true, Some(_) | None) => Self::Enabled,
+            (false, _) => Self::Disabled,
         }
     }
 
-    pub(crate) fn paint(self, text: &str, hue: Hue) -> String {
-        let code = match hue {
-            Hue::Good => 32,
-            Hue::Worrying => 33,
-            Hue::Bad => 31,
+    pub(crate) fn colorize(self, text: &str, severity: Severity) -> String {
+        let code = match severity {
+            Severity::Normal => 32,
+            Severity::Warning => 33,
+            Severity::Error => 31,
         };
         match self {
-            Self::Yes => format!("\u{1b}[{code}m{text}\u{1b}[0m"),
-            Self::No => text.to_owned(),
+            Self::Enabled => format!("\u{1b}[{code}m{text}\u{1b}[0m"),
+            Self::Disabled => text.to_owned(),
         }
     }
 }
 
 /// Determines the color of highlighted text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Hue {
-    Good,
-    Worrying,
-    Bad,
+pub(crate) enum Severity {
+    Normal,
+    Warning,
+    Error,
 }
 
 /// Returns the role as it is spelled in labels and Service names.
-pub(crate) fn role(role: Role) -> &'static str {
+pub(crate) fn role_name(role: Role) -> &'static str {
     match role {
         Role::Primary => "primary",
         Role::Replica => "replica",
@@ -53,19 +53,19 @@ pub(crate) fn role(role: Role) -> &'static str {
 }
 
 /// Summarizes the HA record.
-pub(crate) fn record(epoch: u64, version: u64, k: u32, ackers: &[String]) -> String {
-    let whose = match ackers.is_empty() {
+pub(crate) fn format_ha_record(epoch: u64, version: u64, k: u32, ackers: &[String]) -> String {
+    let replicas = match ackers.is_empty() {
         true => "none".to_owned(),
         false => ackers.join(", "),
     };
     format!(
         "epoch {epoch}, version {version}; required acknowledgements: {k}; semi-sync replicas: \
-         {whose}"
+         {replicas}"
     )
 }
 
 /// Formats left-aligned columns separated by two spaces.
-pub(crate) fn table(rows: &[Vec<String>]) -> String {
+pub(crate) fn format_table(rows: &[Vec<String>]) -> String {
     let columns = rows.iter().map(Vec::len).max().unwrap_or_default();
     let width = |column: usize| {
         let cells = rows.iter().filter_map(|row| row.get(column));
@@ -85,7 +85,7 @@ pub(crate) fn table(rows: &[Vec<String>]) -> String {
 }
 
 /// Formats a byte count, such as `845 B` or `12.4 KiB`.
-pub(crate) fn size(bytes: u64) -> String {
+pub(crate) fn format_size(bytes: u64) -> String {
     const UNITS: [&str; 4] = ["KiB", "MiB", "GiB", "TiB"];
     if bytes < 1024 {
         return format!("{bytes} B");
@@ -111,17 +111,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn colour_is_for_terminals_of_people_who_want_it() {
-        let of = |terminal, no: Option<&str>| Colour::of(terminal, no.map(OsStr::new));
-        assert_eq!(of(true, None), Colour::Yes);
-        assert_eq!(of(true, Some("")), Colour::Yes);
-        assert_eq!(of(true, Some("1")), Colour::No);
-        assert_eq!(of(false, None), Colour::No);
+    fn color_requires_terminal_and_respects_no_color() {
+        let detect = |terminal, no: Option<&str>| ColorMode::detect(terminal, no.map(OsStr::new));
+        assert_eq!(detect(true, None), ColorMode::Enabled);
+        assert_eq!(detect(true, Some("")), ColorMode::Enabled);
+        assert_eq!(detect(true, Some("1")), ColorMode::Disabled);
+        assert_eq!(detect(false, None), ColorMode::Disabled);
     }
 
     #[test]
-    fn a_size_has_a_unit_that_fits() {
-        let sizes = [0, 1023, 1024, 12_700, 3 << 20, 5 << 40].map(size);
+    fn formats_sizes_with_binary_units() {
+        let sizes = [0, 1023, 1024, 12_700, 3 << 20, 5 << 40].map(format_size);
         assert_eq!(
             sizes,
             ["0 B", "1023 B", "1.0 KiB", "12.4 KiB", "3.0 MiB", "5.0 TiB"]
@@ -129,9 +129,9 @@ mod tests {
     }
 
     #[test]
-    fn columns_stand_under_each_other() {
+    fn aligns_table_columns() {
         let row = |cells: [&str; 2]| cells.map(str::to_owned).to_vec();
-        let text = table(&[row(["A", "B"]), row(["long", "–"]), row(["x", ""])]);
+        let text = format_table(&[row(["A", "B"]), row(["long", "–"]), row(["x", ""])]);
         assert_eq!(text, "A     B\nlong  –\nx\n");
     }
 }

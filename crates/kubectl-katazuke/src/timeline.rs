@@ -6,16 +6,16 @@ use k8s_openapi::jiff::Timestamp;
 use serde::Serialize;
 use tokio::io::AsyncWrite;
 
-use crate::Problem;
-use crate::command::{Asked, say, say_json};
-use crate::exit::Exit;
-use crate::text::{Colour, Hue, table};
-use crate::world::World;
+use crate::PluginError;
+use crate::backend::Backend;
+use crate::command::{Invocation, print_json, print_text};
+use crate::exit::ExitStatus;
+use crate::text::{ColorMode, Severity, format_table};
 
 /// An event or a series of repeated events.
 #[derive(Debug, Serialize, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
-struct Told {
+struct TimelineEntry {
     at: Option<Timestamp>,
     /// The last occurrence of a repeated event.
     last: Option<Timestamp>,
@@ -27,50 +27,52 @@ struct Told {
 }
 
 pub(crate) async fn run(
-    asked: &Asked<'_>,
-    world: &impl World,
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
     cluster: &str,
-) -> Result<Exit, Problem> {
-    let of = asked.named(cluster);
+) -> Result<ExitStatus, PluginError> {
+    let target = invocation.object_ref(cluster);
     // Do not require the cluster to exist: its events outlive it.
-    let told = read_all(&world.events(of).await?, cluster);
-    if asked.is_json() {
-        say_json(out, &told).await?;
-    } else if told.is_empty() {
-        let namespace = of.namespace;
-        say(
+    let entries = timeline_entries(&backend.list_events(target).await?, cluster);
+    if invocation.is_json() {
+        print_json(out, &entries).await?;
+    } else if entries.is_empty() {
+        let namespace = target.namespace;
+        print_text(
             out,
             &format!("No recent events for {cluster} in namespace {namespace}\n"),
         )
         .await?;
     } else {
-        say(out, &text(asked.colour, &told)).await?;
+        print_text(out, &format_entries(invocation.color, &entries)).await?;
     }
-    Ok(Exit::Done)
+    Ok(ExitStatus::Success)
 }
 
 /// Returns the cluster's events, sorted by first occurrence.
-fn read_all(events: &[Event], cluster: &str) -> Vec<Told> {
-    let about = events.iter().filter(|event| is_about(event, cluster));
-    let mut told: Vec<Told> = about.map(read).collect();
-    told.sort_by(|a, b| (a.at, &a.object).cmp(&(b.at, &b.object)));
-    told
+fn timeline_entries(events: &[Event], cluster: &str) -> Vec<TimelineEntry> {
+    let matching = events
+        .iter()
+        .filter(|event| is_cluster_event(event, cluster));
+    let mut entries: Vec<TimelineEntry> = matching.map(entry_from_event).collect();
+    entries.sort_by(|a, b| (a.at, &a.object).cmp(&(b.at, &b.object)));
+    entries
 }
 
 /// Renders the timeline without color, for a support bundle.
-pub(crate) fn story(events: &[Event], cluster: &str) -> String {
-    text(Colour::No, &read_all(events, cluster))
+pub(crate) fn format_timeline(events: &[Event], cluster: &str) -> String {
+    format_entries(ColorMode::Disabled, &timeline_entries(events, cluster))
 }
 
 /// Whether the event concerns the MySQLCluster or one of its Pods or PVCs.
-pub(crate) fn is_about(event: &Event, cluster: &str) -> bool {
+pub(crate) fn is_cluster_event(event: &Event, cluster: &str) -> bool {
     let Some(object) = &event.regarding else {
         return false;
     };
     let name = object.name.as_deref().unwrap_or_default();
     let is_number = |text: &str| !text.is_empty() && text.chars().all(|c| c.is_ascii_digit());
-    let of_an_instance = |name: &str| {
+    let is_instance_name = |name: &str| {
         let number = name.strip_prefix(cluster);
         number
             .and_then(|rest| rest.strip_prefix('-'))
@@ -78,28 +80,28 @@ pub(crate) fn is_about(event: &Event, cluster: &str) -> bool {
     };
     match object.kind.as_deref() {
         Some(api::KIND) => name == cluster,
-        Some("Pod") => of_an_instance(name),
+        Some("Pod") => is_instance_name(name),
         Some("PersistentVolumeClaim") => {
             let instance = name
                 .strip_prefix("data-")
                 .and_then(|rest| rest.rsplit_once('-'));
             instance.is_some_and(|(instance, generation)| {
-                of_an_instance(instance) && is_number(generation)
+                is_instance_name(instance) && is_number(generation)
             })
         }
         Some(_) | None => false,
     }
 }
 
-fn read(event: &Event) -> Told {
+fn entry_from_event(event: &Event) -> TimelineEntry {
     let series = event.series.as_ref();
     let first = event.event_time.as_ref().map(|time| time.0);
-    let older = event.deprecated_first_timestamp.as_ref().map(|time| time.0);
+    let legacy_first = event.deprecated_first_timestamp.as_ref().map(|time| time.0);
     let last = series.map(|series| series.last_observed_time.0);
     let counted = series.map(|series| series.count).or(event.deprecated_count);
     let object = event.regarding.clone().unwrap_or_default();
-    Told {
-        at: first.or(older),
+    TimelineEntry {
+        at: first.or(legacy_first),
         last: last.or(event.deprecated_last_timestamp.as_ref().map(|time| time.0)),
         times: counted.unwrap_or(1).max(1),
         object: object.name.unwrap_or_default(),
@@ -109,35 +111,37 @@ fn read(event: &Event) -> Told {
     }
 }
 
-fn text(colour: Colour, told: &[Told]) -> String {
-    let head = ["TIME", "OBJECT", "REASON", "MESSAGE"];
-    let mut rows = vec![head.map(str::to_owned).to_vec()];
-    rows.extend(told.iter().map(|entry| {
-        let at = entry.at.map_or("–".to_owned(), milliseconds);
-        let again = match (entry.times, entry.last) {
+fn format_entries(color: ColorMode, entries: &[TimelineEntry]) -> String {
+    let header = ["TIME", "OBJECT", "REASON", "MESSAGE"];
+    let mut rows = vec![header.map(str::to_owned).to_vec()];
+    rows.extend(entries.iter().map(|entry| {
+        let at = entry.at.map_or("–".to_owned(), format_timestamp);
+        let repeats = match (entry.times, entry.last) {
             (1, _) | (_, None) => String::new(),
-            (times, Some(last)) => format!(" ({times} times, last {})", milliseconds(last)),
+            (times, Some(last)) => format!(" ({times} times, last {})", format_timestamp(last)),
         };
         vec![
             at,
             entry.object.clone(),
             entry.reason.clone(),
-            format!("{}{again}", entry.note),
+            format!("{}{repeats}", entry.note),
         ]
     }));
-    let lines = table(&rows);
+    let lines = format_table(&rows);
     // Color whole lines: escape codes inside a cell would count towards its width.
-    let mut painted = lines.lines();
-    let head = painted.next().unwrap_or_default().to_owned();
-    let rest = painted.zip(told).map(|(line, entry)| match entry.warning {
-        true => colour.paint(line, Hue::Worrying),
-        false => line.to_owned(),
-    });
-    let all: Vec<String> = std::iter::once(head).chain(rest).collect();
+    let mut rendered = lines.lines();
+    let header = rendered.next().unwrap_or_default().to_owned();
+    let rest = rendered
+        .zip(entries)
+        .map(|(line, entry)| match entry.warning {
+            true => color.colorize(line, Severity::Warning),
+            false => line.to_owned(),
+        });
+    let all: Vec<String> = std::iter::once(header).chain(rest).collect();
     format!("{}\n", all.join("\n"))
 }
 
 /// Uses millisecond precision, because a failover can take less than a second.
-fn milliseconds(time: Timestamp) -> String {
+fn format_timestamp(time: Timestamp) -> String {
     format!("{time:.3}")
 }

@@ -7,16 +7,16 @@ use kube::ResourceExt;
 use serde::Serialize;
 use tokio::io::AsyncWrite;
 
-use crate::Problem;
-use crate::command::{Asked, say, say_json};
-use crate::exit::Exit;
-use crate::explain::{self, Told};
-use crate::picture::{Picture, Words};
-use crate::text::{self, or_dash, table};
-use crate::world::World;
+use crate::PluginError;
+use crate::backend::Backend;
+use crate::command::{Invocation, print_json, print_text};
+use crate::exit::ExitStatus;
+use crate::explain::{self, ExplainResponse};
+use crate::snapshot::{ClusterSnapshot, LineTokens};
+use crate::text::{self, format_table, or_dash};
 
 /// The snapshot keywords shown in the STATE column. Positions and versions are left to `explain`.
-const TOLD: [&str; 29] = [
+const STATE_KEYWORDS: [&str; 29] = [
     "writes",
     "reads",
     "opening",
@@ -60,113 +60,116 @@ struct Topology {
     seen_at: Option<String>,
     /// The error from querying the operator.
     #[serde(rename = "unheard")]
-    unheard: Option<String>,
+    operator_error: Option<String>,
     epoch: Option<u64>,
     version: Option<u64>,
     /// The number of acknowledgements that a commit requires.
     k: Option<u32>,
     ackers: Vec<String>,
     next: Option<String>,
-    instances: Vec<Node>,
+    instances: Vec<TopologyNode>,
 }
 
 /// One instance.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Node {
+struct TopologyNode {
     name: String,
     role: Option<String>,
     /// The replication source: an instance name, or the UUID of a server outside the cluster.
     source: Option<String>,
     lag_seconds: Option<u64>,
     #[serde(rename = "does")]
-    does: String,
+    state: String,
     executed: Option<String>,
 }
 
 pub(crate) async fn run(
-    asked: &Asked<'_>,
-    world: &impl World,
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
     (cluster, operator_namespace): (&str, &str),
-) -> Result<Exit, Problem> {
-    let of = asked.named(cluster);
-    let resource = world.cluster(of).await?;
-    let topology = match explain::ask(world, of, operator_namespace).await {
-        Ok(told) => seen(&resource, &told),
-        Err(why) => written(&resource, &why.to_string()),
+) -> Result<ExitStatus, PluginError> {
+    let target = invocation.object_ref(cluster);
+    let resource = backend.get_cluster(target).await?;
+    let topology = match explain::query_operator(backend, target, operator_namespace).await {
+        Ok(response) => topology_from_snapshot(&resource, &response),
+        Err(reason) => topology_from_status(&resource, &reason.to_string()),
     };
-    match asked.is_json() {
-        true => say_json(out, &topology).await?,
-        false => say(out, &screen(&topology)).await?,
+    match invocation.is_json() {
+        true => print_json(out, &topology).await?,
+        false => print_text(out, &format_topology(&topology)).await?,
     }
-    Ok(Exit::Done)
+    Ok(ExitStatus::Success)
 }
 
-fn seen(resource: &MySQLCluster, Told { leader, text }: &Told) -> Topology {
-    let picture = Picture::read(text);
+fn topology_from_snapshot(
+    resource: &MySQLCluster,
+    ExplainResponse { leader, text }: &ExplainResponse,
+) -> Topology {
+    let snapshot = ClusterSnapshot::parse(text);
     let cluster = resource.name_any();
-    let named = |ordinal: &str| format!("{cluster}-{ordinal}");
-    let members = picture.members();
+    let instance_name = |ordinal: &str| format!("{cluster}-{ordinal}");
+    let members = snapshot.ha_members();
     let name_of = |server: &str| {
-        let mut running = picture.instances.iter();
-        let runs = running.find(|(_, words)| words.value("running") == Some(server));
+        let mut running = snapshot.instances.iter();
+        let runs = running.find(|(_, tokens)| tokens.value("running") == Some(server));
         let recorded = members.iter().find(|(_, uuid)| *uuid == server);
         let runs = runs.map(|(name, _)| (*name).to_owned());
-        runs.or_else(|| recorded.map(|(ordinal, _)| named(ordinal)))
+        runs.or_else(|| recorded.map(|(ordinal, _)| instance_name(ordinal)))
             .unwrap_or_else(|| server.to_owned())
     };
-    let node = |(name, words): &(&str, Words<'_>)| Node {
+    let node = |(name, tokens): &(&str, LineTokens<'_>)| TopologyNode {
         name: (*name).to_owned(),
-        role: words.value("role").map(str::to_owned),
-        source: words.value("from").map(name_of),
-        lag_seconds: words.number("lag"),
-        does: does(words),
-        executed: words.value("executed").map(str::to_owned),
+        role: tokens.value("role").map(str::to_owned),
+        source: tokens.value("from").map(name_of),
+        lag_seconds: tokens.number("lag"),
+        state: format_instance_state(tokens),
+        executed: tokens.value("executed").map(str::to_owned),
     };
-    let ackers = picture.record.value("ackers").unwrap_or_default();
+    let ackers = snapshot.record.value("ackers").unwrap_or_default();
     let ackers = ackers
         .split(',')
         .filter_map(|acker| acker.split('/').next());
     Topology {
-        situation: picture.situation.to_owned(),
+        situation: snapshot.situation.to_owned(),
         operator: Some(leader.clone()),
-        seen_at: picture.at.map(str::to_owned),
-        unheard: None,
-        epoch: picture.record.number("e"),
-        version: picture.record.number("v"),
-        k: picture.record.number("k"),
+        seen_at: snapshot.observed_at.map(str::to_owned),
+        operator_error: None,
+        epoch: snapshot.record.number("e"),
+        version: snapshot.record.number("v"),
+        k: snapshot.record.number("k"),
         ackers: ackers
             .filter(|ordinal| !ordinal.is_empty())
-            .map(named)
+            .map(instance_name)
             .collect(),
-        next: Some(picture.next.to_owned()).filter(|next| !next.is_empty()),
-        instances: picture.instances.iter().map(node).collect(),
+        next: Some(snapshot.next_action.to_owned()).filter(|next| !next.is_empty()),
+        instances: snapshot.instances.iter().map(node).collect(),
         namespace: resource.namespace().unwrap_or_default(),
         cluster,
     }
 }
 
-fn does(words: &Words<'_>) -> String {
-    let told = words
+fn format_instance_state(tokens: &LineTokens<'_>) -> String {
+    let states = tokens
         .iter()
-        .filter(|word| {
-            let key = word.split_once('=').map_or(*word, |(key, _)| key);
-            TOLD.contains(&key)
+        .filter(|token| {
+            let key = token.split_once('=').map_or(*token, |(key, _)| key);
+            STATE_KEYWORDS.contains(&key)
         })
         .map(str::to_owned);
-    let mut told: Vec<String> = told.collect();
+    let mut states: Vec<String> = states.collect();
     let open = ["writes", "reads", "opening"]
         .iter()
-        .any(|word| words.has(word));
-    if words.value("running").is_some() && !open {
-        told.insert(0, "closed".to_owned());
+        .any(|token| tokens.contains(token));
+    if tokens.value("running").is_some() && !open {
+        states.insert(0, "closed".to_owned());
     }
-    told.join(" ")
+    states.join(" ")
 }
 
 /// Builds the fallback topology, without sources or lag.
-fn written(resource: &MySQLCluster, why: &str) -> Topology {
+fn topology_from_status(resource: &MySQLCluster, reason: &str) -> Topology {
     let status = resource.status.clone().unwrap_or_default();
     let cluster = resource.name_any();
     let record = status.ha.as_ref();
@@ -176,19 +179,19 @@ fn written(resource: &MySQLCluster, why: &str) -> Topology {
     let ackers = ackers
         .iter()
         .map(|acker| format!("{cluster}-{}", acker.ordinal));
-    let nodes = status.instances.iter().map(|instance| Node {
+    let nodes = status.instances.iter().map(|instance| TopologyNode {
         name: instance.name.clone(),
-        role: instance.role.map(|role| text::role(role).to_owned()),
+        role: instance.role.map(|role| text::role_name(role).to_owned()),
         source: None,
         lag_seconds: None,
-        does: instance.situation.clone(),
+        state: instance.situation.clone(),
         executed: None,
     });
     Topology {
         situation: or_dash(status.situation.as_deref()),
         operator: None,
         seen_at: None,
-        unheard: Some(why.to_owned()),
+        operator_error: Some(reason.to_owned()),
         epoch: record.map(|record| record.epoch),
         version: record.map(|record| record.version),
         k: record.map(|record| record.k),
@@ -200,14 +203,14 @@ fn written(resource: &MySQLCluster, why: &str) -> Topology {
     }
 }
 
-fn screen(topology: &Topology) -> String {
+fn format_topology(topology: &Topology) -> String {
     let Topology {
         cluster,
         namespace,
         situation,
         operator,
         seen_at,
-        unheard,
+        operator_error,
         epoch,
         version,
         k,
@@ -215,35 +218,35 @@ fn screen(topology: &Topology) -> String {
         next,
         instances,
     } = topology;
-    let whence = match operator {
+    let origin = match operator {
         Some(operator) => format!(
             "observed by operator Pod {operator} at {}",
             or_dash(seen_at.as_deref())
         ),
         None => "according to its status".to_owned(),
     };
-    let mut lines = vec![format!("{cluster} in {namespace}: {situation}, {whence}")];
+    let mut lines = vec![format!("{cluster} in {namespace}: {situation}, {origin}")];
     if let (Some(epoch), Some(version), Some(k)) = (epoch, version, k) {
-        let record = text::record(*epoch, *version, *k, ackers);
+        let record = text::format_ha_record(*epoch, *version, *k, ackers);
         lines.push(format!("  HA record  {record}"));
     }
     for (number, line) in next.iter().flat_map(|next| next.lines().enumerate()) {
-        let what = if number == 0 { "next" } else { "" };
-        lines.push(format!("  {what:<9}  {line}"));
+        let label = if number == 0 { "next" } else { "" };
+        lines.push(format!("  {label:<9}  {line}"));
     }
-    lines.push(format!("\n{}", rows(instances, ackers)));
-    if let Some(why) = unheard {
+    lines.push(format!("\n{}", format_instances(instances, ackers)));
+    if let Some(reason) = operator_error {
         lines.push(format!(
-            "Replication sources and lag are unavailable: {why}\n"
+            "Replication sources and lag are unavailable: {reason}\n"
         ));
     }
     lines.join("\n")
 }
 
-fn rows(instances: &[Node], ackers: &[String]) -> String {
-    let head = ["INSTANCE", "ROLE", "SEMI-SYNC", "LAG", "STATE", "EXECUTED"];
-    let mut rows = vec![head.map(str::to_owned).to_vec()];
-    rows.extend(tree(instances).iter().map(|(branch, node)| {
+fn format_instances(instances: &[TopologyNode], ackers: &[String]) -> String {
+    let header = ["INSTANCE", "ROLE", "SEMI-SYNC", "LAG", "STATE", "EXECUTED"];
+    let mut rows = vec![header.map(str::to_owned).to_vec()];
+    rows.extend(replication_tree(instances).iter().map(|(branch, node)| {
         let acker = if ackers.contains(&node.name) {
             "yes"
         } else {
@@ -255,54 +258,59 @@ fn rows(instances: &[Node], ackers: &[String]) -> String {
             acker.to_owned(),
             node.lag_seconds
                 .map_or_else(|| or_dash(None), |seconds| format!("{seconds} s")),
-            or_dash(Some(&node.does)),
+            or_dash(Some(&node.state)),
             or_dash(node.executed.as_deref()),
         ]
     }));
-    table(&rows)
+    format_table(&rows)
 }
 
 /// Places each instance below its source. The roots are instances without a source in the cluster,
 /// and one member of each replication cycle.
-fn tree(nodes: &[Node]) -> Vec<(String, &Node)> {
-    let is_here = |name: &str| nodes.iter().any(|node| node.name == name);
-    let has_source = |node: &Node| node.source.as_deref().is_some_and(is_here);
-    let mut lines: Vec<(String, &Node)> = Vec::new();
+fn replication_tree(nodes: &[TopologyNode]) -> Vec<(String, &TopologyNode)> {
+    let is_member = |name: &str| nodes.iter().any(|node| node.name == name);
+    let has_source = |node: &TopologyNode| node.source.as_deref().is_some_and(is_member);
+    let mut lines: Vec<(String, &TopologyNode)> = Vec::new();
     for node in nodes.iter().filter(|node| !has_source(node)).chain(nodes) {
         if !lines.iter().any(|(_, seen)| seen.name == node.name) {
-            lines.push((foreign(node, &is_here), node));
-            below(nodes, node, "", &mut lines);
+            lines.push((external_source_prefix(node, &is_member), node));
+            append_replicas(nodes, node, "", &mut lines);
         }
     }
     lines
 }
 
 /// Returns a prefix that names the source if it is outside the cluster.
-fn foreign(node: &Node, is_here: &impl Fn(&str) -> bool) -> String {
+fn external_source_prefix(node: &TopologyNode, is_member: &impl Fn(&str) -> bool) -> String {
     match node.source.as_deref() {
-        Some(source) if !is_here(source) => format!("({source}) ─ "),
+        Some(source) if !is_member(source) => format!("({source}) ─ "),
         Some(_) | None => String::new(),
     }
 }
 
-fn below<'a>(nodes: &'a [Node], of: &Node, indent: &str, lines: &mut Vec<(String, &'a Node)>) {
-    let is_new = |lines: &[(String, &Node)], node: &Node| {
+fn append_replicas<'a>(
+    nodes: &'a [TopologyNode],
+    parent: &TopologyNode,
+    indent: &str,
+    lines: &mut Vec<(String, &'a TopologyNode)>,
+) {
+    let is_new = |lines: &[(String, &TopologyNode)], node: &TopologyNode| {
         !lines.iter().any(|(_, seen)| seen.name == node.name)
     };
-    let follows = |node: &&Node| node.source.as_deref() == Some(of.name.as_str());
-    let followers: Vec<&Node> = nodes
+    let is_replica = |node: &&TopologyNode| node.source.as_deref() == Some(parent.name.as_str());
+    let replicas: Vec<&TopologyNode> = nodes
         .iter()
-        .filter(follows)
+        .filter(is_replica)
         .filter(|node| is_new(lines, node))
         .collect();
-    for (number, node) in followers.iter().enumerate() {
-        let is_last = number + 1 == followers.len();
+    for (number, node) in replicas.iter().enumerate() {
+        let is_last = number + 1 == replicas.len();
         let (branch, deeper) = match is_last {
             true => ("└─ ", "   "),
             false => ("├─ ", "│  "),
         };
         lines.push((format!("{indent}{branch}"), node));
-        below(nodes, node, &format!("{indent}{deeper}"), lines);
+        append_replicas(nodes, node, &format!("{indent}{deeper}"), lines);
     }
 }
 
@@ -310,19 +318,19 @@ fn below<'a>(nodes: &'a [Node], of: &Node, indent: &str, lines: &mut Vec<(String
 mod tests {
     use super::*;
 
-    fn drawn(sources: &[(&str, Option<&str>)]) -> Vec<String> {
-        let nodes: Vec<Node> = sources
+    fn render_tree(sources: &[(&str, Option<&str>)]) -> Vec<String> {
+        let nodes: Vec<TopologyNode> = sources
             .iter()
-            .map(|(name, source)| Node {
+            .map(|(name, source)| TopologyNode {
                 name: (*name).to_owned(),
                 role: None,
                 source: source.map(str::to_owned),
                 lag_seconds: None,
-                does: String::new(),
+                state: String::new(),
                 executed: None,
             })
             .collect();
-        let lines = tree(&nodes);
+        let lines = replication_tree(&nodes);
         lines
             .iter()
             .map(|(branch, node)| format!("{branch}{}", node.name))
@@ -330,18 +338,21 @@ mod tests {
     }
 
     #[test]
-    fn everybody_stands_once_below_its_source() {
+    fn lists_each_instance_once_below_its_source() {
         let chain = [
             ("a", Some("b")),
             ("b", None),
             ("c", Some("a")),
             ("d", Some("b")),
         ];
-        assert_eq!(drawn(&chain), ["b", "├─ a", "│  └─ c", "└─ d"]);
-        assert_eq!(drawn(&[("a", Some("b")), ("b", Some("a"))]), ["a", "└─ b"]);
-        assert_eq!(drawn(&[("a", Some("a"))]), ["a"]);
+        assert_eq!(render_tree(&chain), ["b", "├─ a", "│  └─ c", "└─ d"]);
         assert_eq!(
-            drawn(&[("a", Some("e")), ("b", Some("a"))]),
+            render_tree(&[("a", Some("b")), ("b", Some("a"))]),
+            ["a", "└─ b"]
+        );
+        assert_eq!(render_tree(&[("a", Some("a"))]), ["a"]);
+        assert_eq!(
+            render_tree(&[("a", Some("e")), ("b", Some("a"))]),
             ["(e) ─ a", "└─ b"]
         );
     }

@@ -4,21 +4,21 @@
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests panic on failure")]
 
 mod baseline;
-mod world;
+mod fake_backend;
 
 use std::fmt::Write as _;
 use std::io::Read as _;
 use std::path::Path;
 
 use clap::Parser;
+use fake_backend::FakeBackend;
 use kubectl_katazuke::cli::Cli;
-use kubectl_katazuke::text::Colour;
-use kubectl_katazuke::{Asked, run};
+use kubectl_katazuke::text::ColorMode;
+use kubectl_katazuke::{Invocation, run};
 use serde_json::Value;
-use world::Fixtures;
 
 /// Splits a command line like a shell, supporting only single quotes.
-fn words(command: &str) -> Vec<String> {
+fn split_arguments(command: &str) -> Vec<String> {
     let mut words = Vec::new();
     for (number, part) in command.split('\'').enumerate() {
         match number % 2 {
@@ -30,68 +30,68 @@ fn words(command: &str) -> Vec<String> {
 }
 
 /// Runs a command. Returns its standard output followed by standard error, and its exit code.
-async fn terminal(world: &Fixtures, command: &str) -> (String, u8) {
-    let cli = Cli::try_parse_from(words(command).iter().skip(1)).expect(command);
-    let asked = Asked {
+async fn run_command(backend: &FakeBackend, command: &str) -> (String, u8) {
+    let cli = Cli::try_parse_from(split_arguments(command).iter().skip(1)).expect(command);
+    let invocation = Invocation {
         namespace: cli.namespace.clone().unwrap(),
         cli: &cli,
-        colour: Colour::No,
+        color: ColorMode::Disabled,
     };
     let mut out = Vec::new();
-    let (code, stderr) = match run(&asked, world, &mut out).await {
+    let (code, stderr) = match run(&invocation, backend, &mut out).await {
         Ok(exit) => (exit.code(), String::new()),
-        Err(problem) => (problem.exit().code(), format!("{problem}\n")),
+        Err(error) => (error.exit_status().code(), format!("{error}\n")),
     };
-    let warned = world.warned.take().concat();
-    (String::from_utf8(out).unwrap() + &warned + &stderr, code)
+    let warnings = backend.warnings.take().concat();
+    (String::from_utf8(out).unwrap() + &warnings + &stderr, code)
 }
 
 #[tokio::test]
-async fn the_page_says_what_the_program_says() {
+async fn documented_transcripts_match_output() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/kubectl-plugin.md");
     let page = std::fs::read_to_string(&path).unwrap();
-    let mut written = String::new();
+    let mut rendered = String::new();
     let mut commands = 0;
-    let world = Fixtures::default();
+    let backend = FakeBackend::default();
     let mut code = 0;
     let mut inside = false;
     for line in page.lines() {
         if line.starts_with("```") {
             inside = line == "```console";
-            writeln!(written, "{line}").unwrap();
+            writeln!(rendered, "{line}").unwrap();
             continue;
         }
         let Some(command) = line.strip_prefix("$ ").filter(|_| inside) else {
             if !inside {
-                writeln!(written, "{line}").unwrap();
+                writeln!(rendered, "{line}").unwrap();
             }
             continue;
         };
-        writeln!(written, "{line}").unwrap();
+        writeln!(rendered, "{line}").unwrap();
         if command == "echo $?" {
-            writeln!(written, "{code}").unwrap();
+            writeln!(rendered, "{code}").unwrap();
             continue;
         }
         assert!(command.starts_with("kubectl katazuke "), "{command}");
-        let (text, ended) = terminal(&world, command).await;
-        code = ended;
+        let (text, exit_code) = run_command(&backend, command).await;
+        code = exit_code;
         commands += 1;
-        written.push_str(&text);
+        rendered.push_str(&text);
     }
     assert!(commands > 10, "the page has only {commands} commands");
     if std::env::var_os("KATAZUKE_UPDATE_TRANSCRIPTS").is_some() {
-        std::fs::write(&path, &written).unwrap();
+        std::fs::write(&path, &rendered).unwrap();
         return;
     }
     assert_eq!(
-        written, page,
+        rendered, page,
         "set KATAZUKE_UPDATE_TRANSCRIPTS=1 to regenerate the page"
     );
 }
 
 #[tokio::test]
-async fn what_is_changed_is_what_was_asked_for_and_nothing_else() {
-    let world = Fixtures::default();
+async fn commands_send_expected_patches() {
+    let backend = FakeBackend::default();
     for (command, patch) in [
         (
             "kubectl katazuke switchover shop --id m2 --to shop-2 -n db",
@@ -130,9 +130,9 @@ async fn what_is_changed_is_what_was_asked_for_and_nothing_else() {
             serde_json::json!({"spec": {"paused": false}}),
         ),
     ] {
-        let (text, code) = terminal(&world, command).await;
+        let (text, code) = run_command(&backend, command).await;
         assert_eq!(code, 0, "{command}: {text}");
-        assert_eq!(world.patches.borrow().last(), Some(&patch), "{command}");
+        assert_eq!(backend.patches.borrow().last(), Some(&patch), "{command}");
     }
 }
 
@@ -146,10 +146,10 @@ async fn tail_is_an_alias_of_rolled_back() {
         ("drop till --yes", 0),
     ] {
         let command = format!("kubectl katazuke rolled-back {arguments} -n db");
-        let expected = terminal(&Fixtures::default(), &command).await;
+        let expected = run_command(&FakeBackend::default(), &command).await;
         assert_eq!(expected.1, exit_code, "{command}");
         let alias = format!("kubectl katazuke tail {arguments} -n db");
-        assert_eq!(terminal(&Fixtures::default(), &alias).await, expected);
+        assert_eq!(run_command(&FakeBackend::default(), &alias).await, expected);
     }
 }
 
@@ -163,26 +163,26 @@ async fn warns_when_data_can_be_lost() {
         ("delete shop --yes", false),
     ] {
         let command = format!("kubectl katazuke {arguments} -n db");
-        let (output, _) = terminal(&Fixtures::default(), &command).await;
+        let (output, _) = run_command(&FakeBackend::default(), &command).await;
         assert_eq!(output.contains("\nWarning: "), warns, "{command}: {output}");
     }
 }
 
 /// Users need the output to remove the RBAC objects after deleting the cluster.
 #[tokio::test]
-async fn the_rights_of_game_days_are_printed_without_their_cluster_too() {
-    let world = Fixtures::default();
+async fn prints_game_day_rbac_for_missing_cluster() {
+    let backend = FakeBackend::default();
     let allow = "kubectl katazuke gameday allow shop -n db";
-    let (with, _) = terminal(&world, allow).await;
-    let (without, code) = terminal(&world, &allow.replace("shop", "gone")).await;
-    let word = "no cluster gone; printing its RBAC objects anyway\n";
-    assert_eq!((without, code), (with.replace("shop", "gone") + word, 0));
+    let (with, _) = run_command(&backend, allow).await;
+    let (without, code) = run_command(&backend, &allow.replace("shop", "gone")).await;
+    let warning = "no cluster gone; printing its RBAC objects anyway\n";
+    assert_eq!((without, code), (with.replace("shop", "gone") + warning, 0));
 }
 
 #[tokio::test]
-async fn nothing_is_changed_by_what_is_refused_or_needs_nothing() {
-    let world = Fixtures::default();
-    for (command, wanted) in [
+async fn refused_and_no_op_commands_change_nothing() {
+    let backend = FakeBackend::default();
+    for (command, expected) in [
         (
             "kubectl katazuke switchover shop --id maintenance-1 -n db",
             3,
@@ -222,22 +222,26 @@ async fn nothing_is_changed_by_what_is_refused_or_needs_nothing() {
         ("kubectl katazuke delete till -n db --yes", 3),
         ("kubectl katazuke delete none -n db --yes", 4),
     ] {
-        let (text, code) = terminal(&world, command).await;
-        assert_eq!(code, wanted, "{command}: {text}");
+        let (text, code) = run_command(&backend, command).await;
+        assert_eq!(code, expected, "{command}: {text}");
     }
-    assert_eq!(*world.patches.borrow(), [] as [Value; 0]);
-    assert_eq!(*world.dropped.borrow(), [] as [String; 0]);
-    assert_eq!(*world.deleted.borrow(), [] as [String; 0]);
-    let (text, code) = terminal(&world, "kubectl katazuke delete shop -n db --yes").await;
+    assert_eq!(*backend.patches.borrow(), [] as [Value; 0]);
+    assert_eq!(*backend.dropped.borrow(), [] as [String; 0]);
+    assert_eq!(*backend.deleted.borrow(), [] as [String; 0]);
+    let (text, code) = run_command(&backend, "kubectl katazuke delete shop -n db --yes").await;
     assert_eq!(code, 0, "{text}");
-    assert_eq!(*world.deleted.borrow(), ["shop"]);
-    let (text, code) = terminal(&world, "kubectl katazuke rolled-back drop till -n db --yes").await;
-    assert_eq!((code, world.dropped.borrow().len()), (0, 1), "{text}");
+    assert_eq!(*backend.deleted.borrow(), ["shop"]);
+    let (text, code) = run_command(
+        &backend,
+        "kubectl katazuke rolled-back drop till -n db --yes",
+    )
+    .await;
+    assert_eq!((code, backend.dropped.borrow().len()), (0, 1), "{text}");
 }
 
 #[tokio::test]
-async fn a_statement_goes_by_standard_input_to_the_instance_that_is_meant() {
-    let world = Fixtures::default();
+async fn sends_statement_on_stdin_to_selected_instance() {
+    let backend = FakeBackend::default();
     for (command, pod) in [
         ("", "shop-1 "),
         ("--replica", "shop-0 "),
@@ -245,45 +249,45 @@ async fn a_statement_goes_by_standard_input_to_the_instance_that_is_meant() {
     ] {
         let command =
             format!("kubectl katazuke mysql shop -n db -e 'SELECT @@hostname, NULL' {command}");
-        let (text, code) = terminal(&world, &command).await;
+        let (text, code) = run_command(&backend, &command).await;
         assert_eq!(code, 0, "{text}");
-        let seen = world.statements.borrow().last().cloned();
+        let seen = backend.statements.borrow().last().cloned();
         let statement = "SELECT @@hostname, NULL".to_owned();
         assert_eq!(seen, Some((pod.to_owned(), statement)), "{command}");
     }
-    for (command, wanted) in [
+    for (command, expected) in [
         ("mysql shop -n db --instance shop-9 -e x", 4),
         ("mysql none -n db -e x", 4),
         ("mysql shop -n db -e x -- --password=x", 3),
     ] {
-        let (text, code) = terminal(&world, &format!("kubectl katazuke {command}")).await;
-        assert_eq!(code, wanted, "{command}: {text}");
+        let (text, code) = run_command(&backend, &format!("kubectl katazuke {command}")).await;
+        assert_eq!(code, expected, "{command}: {text}");
     }
-    assert_eq!(world.statements.borrow().len(), 3);
+    assert_eq!(backend.statements.borrow().len(), 3);
 }
 
 /// The fixtures contain `PLANTED` wherever a secret could appear.
 #[tokio::test]
-async fn no_secret_is_in_a_report() {
-    let indiscreet = serde_json::json!({
+async fn support_bundle_contains_no_secrets() {
+    let event = serde_json::json!({
         "reason": "FailedMount", "note": "mount with password=PLANTED failed",
         "metadata": {"name": "e11", "namespace": "db"},
         "regarding": {"kind": "Pod", "name": "shop-2"}, "eventTime": null});
-    let world = Fixtures {
-        indiscreet: Some(serde_json::from_value(indiscreet).unwrap()),
-        ..Fixtures::default()
+    let backend = FakeBackend {
+        event_with_secret: Some(serde_json::from_value(event).unwrap()),
+        ..FakeBackend::default()
     };
     let command = "kubectl katazuke report shop -n db --to here.tar.gz";
-    let (text, code) = terminal(&world, command).await;
+    let (text, code) = run_command(&backend, command).await;
     assert_eq!(code, 0, "{text}");
-    let files = world.files.borrow();
+    let files = backend.files.borrow();
     let [(name, bytes)] = files.as_slice() else {
         panic!("expected one file, got {}", files.len())
     };
     assert_eq!(name, "here.tar.gz");
     let mut archive = tar::Archive::new(flate2::read::GzDecoder::new(bytes.as_slice()));
     let mut names = Vec::new();
-    let mut left_out = 0;
+    let mut redactions = 0;
     for entry in archive.entries().unwrap() {
         let mut entry = entry.unwrap();
         let name = entry.path().unwrap().to_string_lossy().into_owned();
@@ -292,21 +296,21 @@ async fn no_secret_is_in_a_report() {
         assert!(!text.contains("PLANTED"), "{name}: {text}");
         // The password in the application's Secret, which `report` must not read.
         assert!(!text.contains("open sesame"), "{name}: {text}");
-        left_out += text.matches("(redacted)").count();
+        redactions += text.matches("(redacted)").count();
         names.push(name);
     }
     // Three in each of three logs, those in the objects, and the event's in two files.
-    assert!(left_out >= 15, "only {left_out} values were redacted");
-    for wanted in [
+    assert!(redactions >= 15, "only {redactions} values were redacted");
+    for expected in [
         "README.txt",
         "cluster.json",
         "logs/shop-1.log",
         "metrics/shop-1.txt",
     ] {
-        let wanted = format!("shop-report/{wanted}");
+        let expected = format!("shop-report/{expected}");
         assert!(
-            names.contains(&wanted),
-            "{wanted} is missing from {names:?}"
+            names.contains(&expected),
+            "{expected} is missing from {names:?}"
         );
     }
 }

@@ -16,53 +16,54 @@ use kube::{Api, Client};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-const LEASE_SECONDS: i32 = 6;
+const LEASE_DURATION_SECONDS: i32 = 6;
 /// How often the leader renews the Lease and a standby polls it.
-const RENEW: Duration = Duration::from_millis(1500);
+const RENEW_INTERVAL: Duration = Duration::from_millis(1500);
 /// Short enough to retry a slow request.
-const REQUEST: Duration = Duration::from_secs(2);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 /// The leader stops this long before a standby may take over.
-const MARGIN: Duration = Duration::from_secs(1);
+const EXPIRY_MARGIN: Duration = Duration::from_secs(1);
 
 /// One period of leadership, checked before every side effect.
 #[derive(Debug, Clone)]
-pub struct Term {
-    began: Instant,
+pub struct LeaderTerm {
+    started_at: Instant,
     /// When the term expires, in milliseconds after `started_at`.
-    until: Arc<AtomicU64>,
+    expires_after_ms: Arc<AtomicU64>,
     ended: CancellationToken,
 }
 
 /// This process is not the leader, or can no longer be sure that it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("this process does not hold the leader Lease")]
-pub struct NotLeading;
+pub struct NotLeader;
 
-impl Term {
+impl LeaderTerm {
     /// An inactive term, which allows no writes.
-    pub fn none() -> Self {
+    pub fn inactive() -> Self {
         Self {
-            began: Instant::now(),
-            until: Arc::default(),
+            started_at: Instant::now(),
+            expires_after_ms: Arc::default(),
             ended: CancellationToken::new(),
         }
     }
 
     /// A term that does not expire, for tests and single-replica development.
     pub fn unlimited() -> Self {
-        let term = Self::none();
-        term.until.store(u64::MAX, Ordering::SeqCst);
+        let term = Self::inactive();
+        term.expires_after_ms.store(u64::MAX, Ordering::SeqCst);
         term
     }
 
     /// Fails if another replica may hold the Lease. Reads the clock, so a process that was
     /// suspended also detects the expiry.
-    pub fn check(&self) -> Result<(), NotLeading> {
-        let held = millis(self.began.elapsed()) < self.until.load(Ordering::SeqCst);
-        if held && !self.ended.is_cancelled() {
+    pub fn check(&self) -> Result<(), NotLeader> {
+        let conflicting =
+            millis(self.started_at.elapsed()) < self.expires_after_ms.load(Ordering::SeqCst);
+        if conflicting && !self.ended.is_cancelled() {
             Ok(())
         } else {
-            Err(NotLeading)
+            Err(NotLeader)
         }
     }
 
@@ -71,15 +72,15 @@ impl Term {
         self.ended.clone()
     }
 
-    fn extend(&self, asked: Instant) {
-        let held =
-            Duration::from_secs(u64::from(LEASE_SECONDS.unsigned_abs())).saturating_sub(MARGIN);
-        let until = asked.duration_since(self.began) + held;
-        self.until.store(millis(until), Ordering::SeqCst);
+    fn extend(&self, requested_at: Instant) {
+        let conflicting = Duration::from_secs(u64::from(LEASE_DURATION_SECONDS.unsigned_abs()))
+            .saturating_sub(EXPIRY_MARGIN);
+        let until = requested_at.duration_since(self.started_at) + conflicting;
+        self.expires_after_ms.store(millis(until), Ordering::SeqCst);
     }
 
     fn end(&self) {
-        self.until.store(0, Ordering::SeqCst);
+        self.expires_after_ms.store(0, Ordering::SeqCst);
         self.ended.cancel();
     }
 }
@@ -89,46 +90,46 @@ fn millis(duration: Duration) -> u64 {
 }
 
 /// Acquires, renews and releases the leader Lease.
-pub struct Elector {
+pub struct LeaderElector {
     api: Api<Lease>,
     name: String,
     identity: String,
     /// The Lease's last resource version, and when this standby first saw it.
-    seen: Option<(String, Instant)>,
+    last_change: Option<(String, Instant)>,
 }
 
 /// The result of trying to acquire or renew the Lease.
-enum Look {
-    Ours,
-    Others(String),
+enum LeaseOutcome {
+    Acquired,
+    HeldBy(String),
 }
 
-impl Elector {
+impl LeaderElector {
     /// `identity` must be unique across replicas and their restarts.
     pub fn new(client: Client, namespace: &str, name: &str, identity: String) -> Self {
         Self {
             api: Api::namespaced(client, namespace),
             name: name.to_owned(),
             identity,
-            seen: None,
+            last_change: None,
         }
     }
 
     /// Waits until this process is the leader. Returns `None` if `stop` is cancelled first.
-    pub async fn acquire(&mut self, stop: &CancellationToken) -> Option<Term> {
+    pub async fn acquire(&mut self, stop: &CancellationToken) -> Option<LeaderTerm> {
         loop {
-            let asked = Instant::now();
-            match tokio::time::timeout(REQUEST, self.look()).await {
-                Ok(Ok(Look::Ours)) => {
-                    let term = Term {
-                        began: asked,
-                        ..Term::none()
+            let requested_at = Instant::now();
+            match tokio::time::timeout(REQUEST_TIMEOUT, self.try_acquire_or_renew()).await {
+                Ok(Ok(LeaseOutcome::Acquired)) => {
+                    let term = LeaderTerm {
+                        started_at: requested_at,
+                        ..LeaderTerm::inactive()
                     };
-                    term.extend(asked);
+                    term.extend(requested_at);
                     tracing::info!(identity = self.identity, "acquired the leader Lease");
                     return Some(term);
                 }
-                Ok(Ok(Look::Others(holder))) => {
+                Ok(Ok(LeaseOutcome::HeldBy(holder))) => {
                     tracing::debug!(holder, "waiting for the leader Lease");
                 }
                 Ok(Err(error)) => tracing::warn!(%error, "failed to acquire the leader Lease"),
@@ -137,29 +138,29 @@ impl Elector {
             tokio::select! {
                 biased;
                 () = stop.cancelled() => return None,
-                () = tokio::time::sleep(RENEW) => {}
+                () = tokio::time::sleep(RENEW_INTERVAL) => {}
             }
         }
     }
 
     /// Renews the Lease until it is lost or `stop` is cancelled, then ends the term.
-    pub async fn hold(&mut self, term: &Term, stop: &CancellationToken) {
+    pub async fn keep_renewing(&mut self, term: &LeaderTerm, stop: &CancellationToken) {
         loop {
             tokio::select! {
                 biased;
                 () = stop.cancelled() => break,
-                () = tokio::time::sleep(RENEW) => {}
+                () = tokio::time::sleep(RENEW_INTERVAL) => {}
             }
-            let asked = Instant::now();
-            match tokio::time::timeout(REQUEST, self.look()).await {
-                Ok(Ok(Look::Ours)) => {
+            let requested_at = Instant::now();
+            match tokio::time::timeout(REQUEST_TIMEOUT, self.try_acquire_or_renew()).await {
+                Ok(Ok(LeaseOutcome::Acquired)) => {
                     if term.check().is_err() {
                         tracing::warn!("lost leadership: the Lease was renewed too late");
                         break;
                     }
-                    term.extend(asked);
+                    term.extend(requested_at);
                 }
-                Ok(Ok(Look::Others(holder))) => {
+                Ok(Ok(LeaseOutcome::HeldBy(holder))) => {
                     tracing::warn!(holder, "lost leadership: another replica holds the Lease");
                     break;
                 }
@@ -177,7 +178,7 @@ impl Elector {
     /// Releases the Lease so that a standby need not wait for it to expire. Call this only after
     /// all tasks of the term have stopped.
     pub async fn release(&mut self) {
-        let given = async {
+        let releasing = async {
             let mut lease = self.api.get(&self.name).await?;
             let spec = lease.spec.get_or_insert_default();
             if spec.holder_identity.as_deref() != Some(&self.identity) {
@@ -189,7 +190,7 @@ impl Elector {
                 .await
                 .map(|_| ())
         };
-        match tokio::time::timeout(REQUEST, given).await {
+        match tokio::time::timeout(REQUEST_TIMEOUT, releasing).await {
             Ok(Ok(())) => tracing::info!("released the leader Lease"),
             Ok(Err(error)) => {
                 let error: kube::Error = error;
@@ -200,30 +201,30 @@ impl Elector {
     }
 
     /// Acquires or renews the Lease unless another replica holds it and it has not expired.
-    async fn look(&mut self) -> Result<Look, kube::Error> {
+    async fn try_acquire_or_renew(&mut self) -> Result<LeaseOutcome, kube::Error> {
         let Some(mut lease) = self.api.get_opt(&self.name).await? else {
             let lease = Lease {
                 metadata: ObjectMeta {
                     name: Some(self.name.clone()),
                     ..ObjectMeta::default()
                 },
-                spec: Some(self.spec(0)),
+                spec: Some(self.lease_spec(0)),
             };
-            return Self::won(self.api.create(&PostParams::default(), &lease).await);
+            return Self::outcome_of_write(self.api.create(&PostParams::default(), &lease).await);
         };
         let spec = lease.spec.clone().unwrap_or_default();
         let holder = spec.holder_identity.clone().unwrap_or_default();
-        let ours = holder == self.identity;
-        if !ours && !holder.is_empty() && !self.ran_out(&lease, &spec) {
-            return Ok(Look::Others(holder));
+        let is_holder = holder == self.identity;
+        if !is_holder && !holder.is_empty() && !self.has_expired(&lease, &spec) {
+            return Ok(LeaseOutcome::HeldBy(holder));
         }
-        let changes = spec.lease_transitions.unwrap_or(0) + i32::from(!ours);
-        let acquired = spec.acquire_time.filter(|_| ours);
+        let transitions = spec.lease_transitions.unwrap_or(0) + i32::from(!is_holder);
+        let acquired = spec.acquire_time.filter(|_| is_holder);
         lease.spec = Some(LeaseSpec {
             acquire_time: acquired.or(Some(now())),
-            ..self.spec(changes)
+            ..self.lease_spec(transitions)
         });
-        Self::won(
+        Self::outcome_of_write(
             self.api
                 .replace(&self.name, &PostParams::default(), &lease)
                 .await,
@@ -231,38 +232,40 @@ impl Elector {
     }
 
     /// A conflict means that another replica wrote first. The next attempt reads its identity.
-    fn won(answer: Result<Lease, kube::Error>) -> Result<Look, kube::Error> {
-        match answer {
-            Ok(_) => Ok(Look::Ours),
-            Err(kube::Error::Api(status)) if status.code == 409 => {
-                Ok(Look::Others("unknown (concurrent update)".to_owned()))
-            }
+    fn outcome_of_write(response: Result<Lease, kube::Error>) -> Result<LeaseOutcome, kube::Error> {
+        match response {
+            Ok(_) => Ok(LeaseOutcome::Acquired),
+            Err(kube::Error::Api(status)) if status.code == 409 => Ok(LeaseOutcome::HeldBy(
+                "unknown (concurrent update)".to_owned(),
+            )),
             Err(error) => Err(error),
         }
     }
 
     /// Whether the Lease has been unchanged for its full duration, by the local clock.
-    fn ran_out(&mut self, lease: &Lease, spec: &LeaseSpec) -> bool {
+    fn has_expired(&mut self, lease: &Lease, spec: &LeaseSpec) -> bool {
         let version = lease.metadata.resource_version.clone().unwrap_or_default();
-        match &self.seen {
+        match &self.last_change {
             Some((seen, since)) if *seen == version => {
-                let length = spec.lease_duration_seconds.unwrap_or(LEASE_SECONDS);
+                let length = spec
+                    .lease_duration_seconds
+                    .unwrap_or(LEASE_DURATION_SECONDS);
                 since.elapsed() >= Duration::from_secs(u64::from(length.unsigned_abs()))
             }
             Some(_) | None => {
-                self.seen = Some((version, Instant::now()));
+                self.last_change = Some((version, Instant::now()));
                 false
             }
         }
     }
 
-    fn spec(&self, changes: i32) -> LeaseSpec {
+    fn lease_spec(&self, transitions: i32) -> LeaseSpec {
         LeaseSpec {
             holder_identity: Some(self.identity.clone()),
-            lease_duration_seconds: Some(LEASE_SECONDS),
+            lease_duration_seconds: Some(LEASE_DURATION_SECONDS),
             acquire_time: Some(now()),
             renew_time: Some(now()),
-            lease_transitions: Some(changes),
+            lease_transitions: Some(transitions),
             ..LeaseSpec::default()
         }
     }
@@ -278,26 +281,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_term_that_never_began_or_has_ended_allows_nothing() {
-        assert_eq!(Term::none().check(), Err(NotLeading));
-        let term = Term::unlimited();
+    fn inactive_or_ended_term_fails_check() {
+        assert_eq!(LeaderTerm::inactive().check(), Err(NotLeader));
+        let term = LeaderTerm::unlimited();
         assert_eq!(term.check(), Ok(()));
         term.end();
-        assert_eq!(term.check(), Err(NotLeading));
+        assert_eq!(term.check(), Err(NotLeader));
     }
 
     #[test]
-    fn a_term_ends_before_others_may_take_over_even_if_nobody_says_so() {
-        let asked = Instant::now();
-        let earlier = asked.checked_sub(Duration::from_secs(5));
+    fn term_expires_before_standby_can_take_over() {
+        let requested_at = Instant::now();
+        let earlier = requested_at.checked_sub(Duration::from_secs(5));
         let earlier = earlier.expect("the machine has been up for 5 s");
-        let term = Term {
-            began: earlier,
-            ..Term::none()
+        let term = LeaderTerm {
+            started_at: earlier,
+            ..LeaderTerm::inactive()
         };
         term.extend(earlier);
-        assert_eq!(term.check(), Err(NotLeading));
-        term.extend(asked);
+        assert_eq!(term.check(), Err(NotLeader));
+        term.extend(requested_at);
         assert_eq!(term.check(), Ok(()));
     }
 }

@@ -2,11 +2,11 @@
 //! allows only the leader to write ([`leader_only`]), process startup and shutdown ([`process`])
 //! and Event formatting ([`events`]).
 
-pub mod gate;
+pub mod events;
+pub mod leader_only;
 pub mod lease;
 pub mod process;
-pub mod telling;
 
-pub use gate::{CurrentTerm, Gate, Witness};
-pub use lease::{Elector, NotLeading, Term};
+pub use leader_only::{CurrentTerm, LeaderOnlyLayer, WriteObserver};
+pub use lease::{LeaderElector, LeaderTerm, NotLeader};
 pub use process::ProcessError;

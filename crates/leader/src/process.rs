@@ -11,11 +11,11 @@ use kube::client::ClientBuilder;
 use kube::{Client, Config};
 use tokio_util::sync::CancellationToken;
 
-use crate::gate::{CurrentTerm, Gate, Witness};
+use crate::leader_only::{CurrentTerm, LeaderOnlyLayer, WriteObserver};
 
 /// How long to wait for remaining tasks on exit. A connection to a dead server could otherwise
 /// delay shutdown for minutes.
-const SHUTDOWN: Duration = Duration::from_secs(2);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A fatal startup error.
 #[derive(Debug, thiserror::Error)]
@@ -55,7 +55,7 @@ where
         tokio::spawn(stop_on_signal(stop.clone()));
         work(stop).await
     });
-    runtime.shutdown_timeout(SHUTDOWN);
+    runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
@@ -69,13 +69,13 @@ where
 pub async fn serve(
     address: SocketAddr,
     router: Router,
-    what: &'static str,
+    server_name: &'static str,
 ) -> Result<impl Future<Output = ()>, ProcessError> {
     let listener = tokio::net::TcpListener::bind(address).await;
     let listener = listener.map_err(|source| ProcessError::Listen { address, source })?;
     Ok(async move {
         if let Err(error) = axum::serve(listener, router).await {
-            tracing::warn!(server = what, %error, "HTTP server stopped");
+            tracing::warn!(server = server_name, %error, "HTTP server stopped");
         }
     })
 }
@@ -98,17 +98,21 @@ async fn stop_on_signal(stop: CancellationToken) {
 }
 
 /// Loads the kubeconfig or the in-cluster configuration.
-pub async fn config() -> Result<Config, ProcessError> {
+pub async fn load_kube_config() -> Result<Config, ProcessError> {
     let inferred = Config::infer().await;
     inferred.map_err(|error| ProcessError::Configure(error.to_string()))
 }
 
 /// Creates a client that writes only during `term` and reports each write to `observer`.
-pub async fn client(term: &CurrentTerm, witness: Arc<dyn Witness>) -> Result<Client, ProcessError> {
-    let gate = Gate {
+pub async fn leader_only_client(
+    term: &CurrentTerm,
+    observer: Arc<dyn WriteObserver>,
+) -> Result<Client, ProcessError> {
+    let layer = LeaderOnlyLayer {
         term: term.clone(),
-        witness,
+        observer,
     };
-    let builder = ClientBuilder::try_from(config().await?).map_err(ProcessError::Client)?;
-    Ok(builder.with_layer(&gate).build())
+    let builder =
+        ClientBuilder::try_from(load_kube_config().await?).map_err(ProcessError::Client)?;
+    Ok(builder.with_layer(&layer).build())
 }

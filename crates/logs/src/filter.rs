@@ -8,13 +8,13 @@ use tracing_subscriber::EnvFilter;
 /// Prepended to every filter. kube logs each failed request at ERROR, which Katazuke reserves for
 /// problems that need attention, and callers already log failures with context. A user directive
 /// for the same target takes precedence.
-const KEPT: &str = "kube_client::client::builder=off";
+const BASE_DIRECTIVE: &str = "kube_client::client::builder=off";
 /// Maximum length of a filter.
 const MAX_FILTER_BYTES: usize = 1000;
 
 /// Directives, `target=level` or `level`, separated by commas.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Filter(String);
+pub struct LogFilter(String);
 
 /// An invalid log filter.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -27,45 +27,45 @@ pub enum FilterError {
         "invalid directive `{directive}`: use `level` or `target=level`, where level is off, \
          error, warn, info, debug or trace"
     )]
-    Directive {
+    InvalidDirective {
         /// The malformed directive.
         directive: String,
     },
     /// The filter is too long.
     #[error("the filter is {bytes} bytes long; the limit is {MAX_FILTER_BYTES}")]
-    Long {
+    TooLong {
         /// Length of the filter.
         bytes: usize,
     },
 }
 
-impl Filter {
+impl LogFilter {
     pub(crate) fn to_env_filter(&self) -> EnvFilter {
-        EnvFilter::builder().parse_lossy(format!("{KEPT},{}", self.0))
+        EnvFilter::builder().parse_lossy(format!("{BASE_DIRECTIVE},{}", self.0))
     }
 }
 
-impl Default for Filter {
+impl Default for LogFilter {
     fn default() -> Self {
         Self("info".to_owned())
     }
 }
 
-impl FromStr for Filter {
+impl FromStr for LogFilter {
     type Err = FilterError;
 
-    fn from_str(given: &str) -> Result<Self, FilterError> {
-        if given.len() > MAX_FILTER_BYTES {
-            return Err(FilterError::Long { bytes: given.len() });
+    fn from_str(input: &str) -> Result<Self, FilterError> {
+        if input.len() > MAX_FILTER_BYTES {
+            return Err(FilterError::TooLong { bytes: input.len() });
         }
-        let directives: Vec<&str> = given.split(',').map(str::trim).collect();
+        let directives: Vec<&str> = input.split(',').map(str::trim).collect();
         if directives.iter().all(|directive| directive.is_empty()) {
             return Err(FilterError::Empty);
         }
         for directive in &directives {
             if !is_directive(directive) {
                 let directive = (*directive).to_owned();
-                return Err(FilterError::Directive { directive });
+                return Err(FilterError::InvalidDirective { directive });
             }
         }
         Ok(Self(directives.join(",")))
@@ -84,10 +84,10 @@ fn is_directive(directive: &str) -> bool {
         let plain = |b: u8| b.is_ascii_alphanumeric() || b"_:.-".contains(&b);
         !target.is_empty() && target.bytes().all(plain)
     };
-    LEVELS.iter().any(|one| one.eq_ignore_ascii_case(level)) && target.is_none_or(is_target)
+    LEVELS.iter().any(|name| name.eq_ignore_ascii_case(level)) && target.is_none_or(is_target)
 }
 
-impl fmt::Display for Filter {
+impl fmt::Display for LogFilter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
@@ -97,33 +97,33 @@ impl fmt::Display for Filter {
 mod tests {
     use super::*;
 
-    fn refused(given: &str) -> String {
-        given.parse::<Filter>().unwrap_err().to_string()
+    fn parse_error(input: &str) -> String {
+        input.parse::<LogFilter>().unwrap_err().to_string()
     }
 
     #[test]
-    fn what_is_taken_is_what_tracing_understands() {
-        for given in [
+    fn accepted_filters_are_valid_for_tracing() {
+        for input in [
             "info",
             "off",
             "info,operator=debug",
             "mysqld.slow=off, agent::mysqld=trace,warn",
         ] {
-            let filter: Filter = given.parse().unwrap();
+            let filter: LogFilter = input.parse().unwrap();
             let strict = EnvFilter::builder().parse(filter.to_string());
-            assert!(strict.is_ok(), "{given}: {strict:?}");
-            assert_eq!(filter.to_string(), given.replace(' ', ""));
+            assert!(strict.is_ok(), "{input}: {strict:?}");
+            assert_eq!(filter.to_string(), input.replace(' ', ""));
         }
     }
 
     #[test]
-    fn what_is_wrong_is_named() {
-        assert!(refused("").starts_with("the filter is empty"));
-        assert!(refused(" , ").starts_with("the filter is empty"));
-        assert!(refused("dbug").starts_with("invalid directive `dbug`"));
-        assert!(refused("info,operator=loud").starts_with("invalid directive `operator=loud`"));
-        assert!(refused("info,").starts_with("invalid directive ``"));
-        assert!(refused("=debug").starts_with("invalid directive `=debug`"));
-        assert!(refused(&"a".repeat(1001)).contains("1001 bytes"));
+    fn errors_name_the_invalid_directive() {
+        assert!(parse_error("").starts_with("the filter is empty"));
+        assert!(parse_error(" , ").starts_with("the filter is empty"));
+        assert!(parse_error("dbug").starts_with("invalid directive `dbug`"));
+        assert!(parse_error("info,operator=loud").starts_with("invalid directive `operator=loud`"));
+        assert!(parse_error("info,").starts_with("invalid directive ``"));
+        assert!(parse_error("=debug").starts_with("invalid directive `=debug`"));
+        assert!(parse_error(&"a".repeat(1001)).contains("1001 bytes"));
     }
 }

@@ -13,11 +13,11 @@ use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, FormattedFi
 use tracing_subscriber::registry::LookupSpan;
 
 /// Keys that start every line. A field with one of these names gets a `_` suffix.
-const OWN: [&str; 4] = ["timestamp", "level", "target", "message"];
+const RESERVED_KEYS: [&str; 4] = ["timestamp", "level", "target", "message"];
 
-pub(crate) struct Json;
+pub(crate) struct FlatJsonFormat;
 
-impl<S, N> FormatEvent<S, N> for Json
+impl<S, N> FormatEvent<S, N> for FlatJsonFormat
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
     N: for<'w> FormatFields<'w> + 'static,
@@ -28,8 +28,8 @@ where
         mut writer: Writer<'_>,
         event: &Event<'_>,
     ) -> fmt::Result {
-        let mut own = Fields::default();
-        event.record(&mut own);
+        let mut event_fields = JsonFieldVisitor::default();
+        event.record(&mut event_fields);
         let mut fields = Map::new();
         for span in context
             .event_scope()
@@ -37,12 +37,12 @@ where
             .flat_map(tracing_subscriber::registry::Scope::from_root)
         {
             if let Some(text) = span.extensions().get::<FormattedFields<N>>()
-                && let Ok(of_span) = serde_json::from_str::<Map<String, Value>>(&text.fields)
+                && let Ok(span_fields) = serde_json::from_str::<Map<String, Value>>(&text.fields)
             {
-                fields.extend(of_span);
+                fields.extend(span_fields);
             }
         }
-        fields.extend(own.0);
+        fields.extend(event_fields.0);
         let mut timestamp = String::new();
         SystemTime.format_time(&mut Writer::new(&mut timestamp))?;
         // Records from the `log` crate carry their real target in a field.
@@ -60,21 +60,25 @@ where
             write!(writer, ",\"message\":{message}")?;
         }
         for (name, value) in &fields {
-            let mark = if OWN.contains(&name.as_str()) {
+            let suffix = if RESERVED_KEYS.contains(&name.as_str()) {
                 "_"
             } else {
                 ""
             };
-            write!(writer, ",{}:{value}", Value::from(format!("{name}{mark}")))?;
+            write!(
+                writer,
+                ",{}:{value}",
+                Value::from(format!("{name}{suffix}"))
+            )?;
         }
         writeln!(writer, "}}")
     }
 }
 
 #[derive(Default)]
-struct Fields(Map<String, Value>);
+struct JsonFieldVisitor(Map<String, Value>);
 
-impl Fields {
+impl JsonFieldVisitor {
     fn insert(&mut self, field: &Field, value: impl Into<Value>) {
         let name = field.name();
         let name = name.strip_prefix("r#").unwrap_or(name);
@@ -82,7 +86,7 @@ impl Fields {
     }
 }
 
-impl Visit for Fields {
+impl Visit for JsonFieldVisitor {
     fn record_f64(&mut self, field: &Field, value: f64) {
         self.insert(field, value);
     }
@@ -113,12 +117,12 @@ mod tests {
     use std::sync::{Arc, Mutex};
 
     use super::*;
-    use crate::{Options, subscriber};
+    use crate::{LogOptions, subscriber};
 
     #[derive(Clone, Default)]
-    struct Kept(Arc<Mutex<Vec<u8>>>);
+    struct CapturedOutput(Arc<Mutex<Vec<u8>>>);
 
-    impl std::io::Write for Kept {
+    impl std::io::Write for CapturedOutput {
         fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
             self.0.lock().unwrap().write(bytes)
         }
@@ -128,12 +132,12 @@ mod tests {
     }
 
     /// Captures log lines and removes their timestamps.
-    fn lines(of: impl FnOnce()) -> Vec<Value> {
-        let kept = Kept::default();
-        let writer = kept.clone();
-        let (subscriber, _level) = subscriber(&Options::default(), move || writer.clone());
-        tracing::subscriber::with_default(subscriber, of);
-        let text = String::from_utf8(kept.0.lock().unwrap().clone()).unwrap();
+    fn capture_lines(emit: impl FnOnce()) -> Vec<Value> {
+        let output = CapturedOutput::default();
+        let writer = output.clone();
+        let (subscriber, _level) = subscriber(&LogOptions::default(), move || writer.clone());
+        tracing::subscriber::with_default(subscriber, emit);
+        let text = String::from_utf8(output.0.lock().unwrap().clone()).unwrap();
         let without_time = |line: &str| {
             let mut line: Value = serde_json::from_str(line).unwrap();
             let time = line.as_object_mut().unwrap().remove("timestamp");
@@ -144,8 +148,8 @@ mod tests {
     }
 
     #[test]
-    fn the_fields_of_all_spans_stand_beside_those_of_the_line() {
-        let lines = lines(|| {
+    fn flattens_span_fields() {
+        let lines = capture_lines(|| {
             let pass =
                 tracing::error_span!("pass", cluster = "shop", epoch = tracing::field::Empty);
             let _in_pass = pass.enter();
@@ -164,8 +168,8 @@ mod tests {
     }
 
     #[test]
-    fn a_field_does_not_hide_what_every_line_has() {
-        let lines = lines(|| tracing::info!(level = "high", target = true, "x"));
+    fn fields_do_not_overwrite_reserved_keys() {
+        let lines = capture_lines(|| tracing::info!(level = "high", target = true, "x"));
         assert_eq!(
             lines,
             [

@@ -8,38 +8,38 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tracing_subscriber::{EnvFilter, Registry, reload};
 
-use crate::filter::Filter;
+use crate::filter::LogFilter;
 
-pub(crate) const LONGEST: Duration = Duration::from_hours(24);
+pub(crate) const MAX_OVERRIDE_DURATION: Duration = Duration::from_hours(24);
 
 /// A handle for changing the process's log filter. Cheap to clone.
 #[derive(Clone)]
-pub struct Level(Arc<Inner>);
+pub struct LogLevelHandle(Arc<SharedFilterState>);
 
-struct Inner {
-    usual: Filter,
+struct SharedFilterState {
+    startup_filter: LogFilter,
     handle: reload::Handle<EnvFilter, Registry>,
-    present: Mutex<Present>,
+    state: Mutex<OverrideState>,
 }
 
 #[derive(Default)]
-struct Present {
-    changed: Option<Changed>,
+struct OverrideState {
+    active: Option<FilterOverride>,
     /// Keeps the expiry of an old override from reverting a newer one.
-    changes: u64,
+    generation: u64,
 }
 
-struct Changed {
-    filter: Filter,
+struct FilterOverride {
+    filter: LogFilter,
     until: Instant,
 }
 
 /// A failure to change the log filter.
 #[derive(Debug, thiserror::Error)]
-pub enum LevelError {
+pub enum LogLevelError {
     /// The duration is out of range.
     #[error("the duration must be at least 1 second and at most 24 hours, got {seconds} s")]
-    Time {
+    InvalidDuration {
         /// The requested duration.
         seconds: u64,
     },
@@ -48,41 +48,48 @@ pub enum LevelError {
     Reload(#[from] reload::Error),
 }
 
-impl Level {
-    pub(crate) fn new(usual: Filter, handle: reload::Handle<EnvFilter, Registry>) -> Self {
-        Self(Arc::new(Inner {
-            usual,
+impl LogLevelHandle {
+    pub(crate) fn new(
+        startup_filter: LogFilter,
+        handle: reload::Handle<EnvFilter, Registry>,
+    ) -> Self {
+        Self(Arc::new(SharedFilterState {
+            startup_filter,
             handle,
-            present: Mutex::default(),
+            state: Mutex::default(),
         }))
     }
 
     /// Returns the filter that the process started with.
-    pub fn usual(&self) -> &Filter {
-        &self.0.usual
+    pub fn startup_filter(&self) -> &LogFilter {
+        &self.0.startup_filter
     }
 
     /// Applies `filter` temporarily. Requires a Tokio runtime.
-    pub fn change(&self, filter: Filter, time: Duration) -> Result<(), LevelError> {
-        if time < Duration::from_secs(1) || time > LONGEST {
-            let seconds = time.as_secs();
-            return Err(LevelError::Time { seconds });
+    pub fn override_filter(
+        &self,
+        filter: LogFilter,
+        duration: Duration,
+    ) -> Result<(), LogLevelError> {
+        if duration < Duration::from_secs(1) || duration > MAX_OVERRIDE_DURATION {
+            let seconds = duration.as_secs();
+            return Err(LogLevelError::InvalidDuration { seconds });
         }
-        let mut present = self.present();
+        let mut state = self.lock_state();
         // Log first, because the new filter may suppress warnings.
-        tracing::warn!(%filter, seconds = time.as_secs(), startup_filter = %self.0.usual, "overriding the log filter");
+        tracing::warn!(%filter, seconds = duration.as_secs(), startup_filter = %self.0.startup_filter, "overriding the log filter");
         self.0.handle.reload(filter.to_env_filter())?;
-        present.changes += 1;
-        let changes = present.changes;
-        let until = Instant::now() + time;
-        present.changed = Some(Changed { filter, until });
-        drop(present);
+        state.generation += 1;
+        let generation = state.generation;
+        let until = Instant::now() + duration;
+        state.active = Some(FilterOverride { filter, until });
+        drop(state);
         let level = self.clone();
         tokio::spawn(async move {
             tokio::time::sleep_until(until).await;
-            let mut present = level.present();
-            if present.changes == changes
-                && let Err(error) = level.back(&mut present)
+            let mut state = level.lock_state();
+            if state.generation == generation
+                && let Err(error) = level.restore_startup_filter(&mut state)
             {
                 tracing::warn!(%error, "failed to restore the log filter");
             }
@@ -91,40 +98,39 @@ impl Level {
     }
 
     /// Restores the startup filter.
-    pub fn reset(&self) -> Result<(), LevelError> {
-        self.back(&mut self.present())
+    pub fn reset(&self) -> Result<(), LogLevelError> {
+        self.restore_startup_filter(&mut self.lock_state())
     }
 
-    fn back(&self, present: &mut Present) -> Result<(), LevelError> {
-        if present.changed.is_some() {
-            self.0.handle.reload(self.0.usual.to_env_filter())?;
-            present.changes += 1;
-            present.changed = None;
-            tracing::warn!(filter = %self.0.usual, "restored the log filter");
+    fn restore_startup_filter(&self, state: &mut OverrideState) -> Result<(), LogLevelError> {
+        if state.active.is_some() {
+            self.0
+                .handle
+                .reload(self.0.startup_filter.to_env_filter())?;
+            state.generation += 1;
+            state.active = None;
+            tracing::warn!(filter = %self.0.startup_filter, "restored the log filter");
         }
         Ok(())
     }
 
-    fn present(&self) -> MutexGuard<'_, Present> {
-        self.0
-            .present
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+    fn lock_state(&self) -> MutexGuard<'_, OverrideState> {
+        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Shows the active filter and the remaining time of an override.
-impl fmt::Display for Level {
+impl fmt::Display for LogLevelHandle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let usual = &self.0.usual;
-        match &self.present().changed {
-            None => write!(f, "{usual}"),
-            Some(Changed { filter, until }) => {
+        let startup_filter = &self.0.startup_filter;
+        match &self.lock_state().active {
+            None => write!(f, "{startup_filter}"),
+            Some(FilterOverride { filter, until }) => {
                 let left = until.saturating_duration_since(Instant::now()).as_secs();
                 let (minutes, seconds) = (left / 60, left % 60);
                 write!(
                     f,
-                    "{filter}, for another {minutes} min {seconds} s; then {usual}"
+                    "{filter}, for another {minutes} min {seconds} s; then {startup_filter}"
                 )
             }
         }
@@ -137,55 +143,63 @@ mod tests {
     use tracing::enabled;
 
     use super::*;
-    use crate::{Options, subscriber};
+    use crate::{LogOptions, subscriber};
 
-    fn level() -> (Level, DefaultGuard) {
-        let (subscriber, level) = subscriber(&Options::default(), std::io::sink);
+    fn level() -> (LogLevelHandle, DefaultGuard) {
+        let (subscriber, level) = subscriber(&LogOptions::default(), std::io::sink);
         (level, tracing::subscriber::set_default(subscriber))
     }
 
-    fn is_open() -> bool {
+    fn is_debug_enabled() -> bool {
         enabled!(tracing::Level::DEBUG)
     }
 
     const MINUTE: Duration = Duration::from_mins(1);
 
     #[tokio::test(start_paused = true)]
-    async fn a_changed_filter_falls_back_by_itself() {
+    async fn override_expires() {
         let (level, _guard) = level();
-        assert!(!is_open());
-        level.change("debug".parse().unwrap(), MINUTE * 15).unwrap();
-        assert!(is_open());
+        assert!(!is_debug_enabled());
+        level
+            .override_filter("debug".parse().unwrap(), MINUTE * 15)
+            .unwrap();
+        assert!(is_debug_enabled());
         let half_a_second = Duration::from_millis(500);
         tokio::time::sleep(MINUTE * 13 + half_a_second * 119).await;
-        assert!(is_open());
+        assert!(is_debug_enabled());
         assert_eq!(level.to_string(), "debug, for another 1 min 0 s; then info");
         tokio::time::sleep(MINUTE + 2 * half_a_second).await;
-        assert!(!is_open());
+        assert!(!is_debug_enabled());
         assert_eq!(level.to_string(), "info");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_end_of_an_older_change_does_not_undo_a_newer_one() {
+    async fn old_expiry_keeps_newer_override() {
         let (level, _guard) = level();
-        level.change("warn".parse().unwrap(), MINUTE).unwrap();
-        level.change("debug".parse().unwrap(), MINUTE * 3).unwrap();
+        level
+            .override_filter("warn".parse().unwrap(), MINUTE)
+            .unwrap();
+        level
+            .override_filter("debug".parse().unwrap(), MINUTE * 3)
+            .unwrap();
         tokio::time::sleep(MINUTE * 2).await;
-        assert!(is_open());
+        assert!(is_debug_enabled());
         level.reset().unwrap();
-        assert!(!is_open());
+        assert!(!is_debug_enabled());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn it_is_not_changed_for_ever_or_for_no_time() {
+    async fn rejects_out_of_range_duration() {
         let (level, _guard) = level();
-        for time in [Duration::ZERO, MINUTE * 60 * 25] {
-            let refused = level.change("debug".parse().unwrap(), time).unwrap_err();
+        for duration in [Duration::ZERO, MINUTE * 60 * 25] {
+            let refused = level
+                .override_filter("debug".parse().unwrap(), duration)
+                .unwrap_err();
             assert!(
                 refused.to_string().contains("at most 24 hours"),
                 "{refused}"
             );
         }
-        assert!(!is_open());
+        assert!(!is_debug_enabled());
     }
 }

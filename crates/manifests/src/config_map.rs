@@ -36,13 +36,13 @@ const DEFAULTS: [(&str, &str, &str); 4] = [
 
 /// Precedes the user's settings. It is stored in the ConfigMap and parsed again, so it must not be
 /// reworded.
-const CHOSEN: &str = "# From spec.config.";
+const USER_CONFIG_MARKER: &str = "# From spec.config.";
 
 /// The ConfigMap with my.cnf.
 pub fn config_map(cluster: &ValidatedCluster) -> ConfigMap {
-    let labels = labels::own(cluster, Component::Configuration);
+    let labels = labels::common_labels(cluster, Component::Configuration);
     ConfigMap {
-        metadata: owner::owned(cluster, names::config_map(&cluster.name), labels),
+        metadata: owner::owned_metadata(cluster, names::config_map(&cluster.name), labels),
         data: Some(BTreeMap::from([(
             layout::MY_CNF_FILE.to_owned(),
             my_cnf(cluster),
@@ -53,7 +53,11 @@ pub fn config_map(cluster: &ValidatedCluster) -> ConfigMap {
 
 /// Renders the cluster's my.cnf.
 pub fn my_cnf(cluster: &ValidatedCluster) -> String {
-    let chosen: Vec<String> = cluster.config.keys().map(|key| spelled(key)).collect();
+    let user_options: Vec<String> = cluster
+        .config
+        .keys()
+        .map(|key| normalize_option_name(key))
+        .collect();
     let mut file = format!(
         "# Made by Katazuke for MySQLCluster {}/{}. Change spec.config there, not this file.\n\
          # Settings on which durability and failover rest are given on mysqld's command\n\
@@ -61,28 +65,31 @@ pub fn my_cnf(cluster: &ValidatedCluster) -> String {
          [mysqld]\n\n# Defaults, unless spec.config says otherwise.\n",
         cluster.namespace, cluster.name
     );
-    for (name, value, why) in DEFAULTS {
-        if !chosen.contains(&spelled(name)) {
-            file.extend(["# ", why, "\n", name, " = ", value, "\n"]);
+    for (name, value, comment) in DEFAULTS {
+        if !user_options.contains(&normalize_option_name(name)) {
+            file.extend(["# ", comment, "\n", name, " = ", value, "\n"]);
         }
     }
-    file.extend(["\n", CHOSEN, "\n"]);
+    file.extend(["\n", USER_CONFIG_MARKER, "\n"]);
     for (key, value) in &cluster.config {
-        file.extend([key, " = ", &quoted(value), "\n"]);
+        file.extend([key, " = ", &quote_value(value), "\n"]);
     }
     file
 }
 
 /// Recovers `spec.config` from a generated my.cnf.
-pub fn config_in(my_cnf: &str) -> BTreeMap<String, String> {
-    let lines = my_cnf.lines().skip_while(|line| *line != CHOSEN).skip(1);
+pub fn parse_user_config(my_cnf: &str) -> BTreeMap<String, String> {
+    let lines = my_cnf
+        .lines()
+        .skip_while(|line| *line != USER_CONFIG_MARKER)
+        .skip(1);
     let settings = lines.filter_map(|line| line.split_once(" = "));
     settings
-        .map(|(key, value)| (key.to_owned(), unquoted(value)))
+        .map(|(key, value)| (key.to_owned(), unquote_value(value)))
         .collect()
 }
 
-fn spelled(key: &str) -> String {
+fn normalize_option_name(key: &str) -> String {
     let name = key.to_ascii_lowercase().replace('-', "_");
     name.strip_prefix("loose_")
         .map_or(name.clone(), str::to_owned)
@@ -90,7 +97,7 @@ fn spelled(key: &str) -> String {
 
 /// Quotes a value if needed. In an option file, `#` starts a comment and surrounding whitespace is
 /// trimmed.
-fn quoted(value: &str) -> String {
+fn quote_value(value: &str) -> String {
     let plain = |b: u8| b.is_ascii_alphanumeric() || b"_-+.,:;=/@%*".contains(&b);
     if value.bytes().all(plain) {
         return value.to_owned();
@@ -98,7 +105,7 @@ fn quoted(value: &str) -> String {
     format!("\"{}\"", value.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
-fn unquoted(value: &str) -> String {
+fn unquote_value(value: &str) -> String {
     let Some(inner) = value
         .strip_prefix('"')
         .and_then(|rest| rest.strip_suffix('"'))
@@ -106,11 +113,11 @@ fn unquoted(value: &str) -> String {
         return value.to_owned();
     };
     let mut plain = String::new();
-    let mut letters = inner.chars();
-    while let Some(letter) = letters.next() {
-        plain.extend(match letter {
-            '\\' => letters.next(),
-            letter => Some(letter),
+    let mut chars = inner.chars();
+    while let Some(character) = chars.next() {
+        plain.extend(match character {
+            '\\' => chars.next(),
+            character => Some(character),
         });
     }
     plain
@@ -121,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_is_quoted_where_the_file_would_change_it() {
+    fn quotes_special_characters() {
         for (value, written) in [
             ("1G", "1G"),
             ("", ""),
@@ -136,8 +143,8 @@ mod tests {
             ("a'b", "\"a'b\""),
             ("C:\\new", "\"C:\\\\new\""),
         ] {
-            assert_eq!(quoted(value), written);
-            assert_eq!(unquoted(written), value);
+            assert_eq!(quote_value(value), written);
+            assert_eq!(unquote_value(written), value);
         }
     }
 }

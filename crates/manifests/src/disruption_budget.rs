@@ -22,12 +22,12 @@ pub fn disruption_budget(
         return None;
     }
     let all_but_one = i32::try_from(instances - 1).unwrap_or(i32::MAX);
-    let labels = labels::own(cluster, Component::Disruption);
+    let labels = labels::common_labels(cluster, Component::Disruption);
     Some(PodDisruptionBudget {
-        metadata: owner::owned(cluster, names::disruption_budget(&cluster.name), labels),
+        metadata: owner::owned_metadata(cluster, names::disruption_budget(&cluster.name), labels),
         spec: Some(PodDisruptionBudgetSpec {
             min_available: Some(IntOrString::Int(all_but_one)),
-            selector: Some(labels::selector(labels::instances(cluster))),
+            selector: Some(labels::selector(labels::instance_selector(cluster))),
             ..PodDisruptionBudgetSpec::default()
         }),
         status: None,

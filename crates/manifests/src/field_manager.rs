@@ -30,20 +30,20 @@ pub enum FieldManager {
 
 /// How to resolve a conflict with another field manager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum OnConflict {
+pub enum ConflictPolicy {
     /// Take ownership of a safety-critical field and emit an Event that names the other manager.
     Take,
     /// Leave the field unchanged and set the condition `FieldConflict`.
     Yield,
 }
 
-const OURS: &str = "katazuke/";
+const MANAGER_PREFIX: &str = "katazuke/";
 
 /// Labels that route traffic to a Pod.
-const ROUTING: [&str; 2] = [labels::ROLE, labels::READS];
+const ROUTING_LABELS: [&str; 2] = [labels::ROLE, labels::READS];
 
 /// Labels that the operator and Services use to select objects.
-pub const IDENTITY: [&str; 6] = [
+pub const IDENTITY_LABELS: [&str; 6] = [
     labels::MANAGED_BY,
     labels::CLUSTER,
     labels::CLUSTER_UID,
@@ -70,27 +70,28 @@ impl FieldManager {
 
     /// Whether the manager belongs to any Katazuke version. Its fields move to the current manager
     /// without a reported conflict.
-    pub fn is_ours(manager: &str) -> bool {
-        manager.starts_with(OURS)
+    pub fn is_katazuke_manager(manager: &str) -> bool {
+        manager.starts_with(MANAGER_PREFIX)
     }
 
     /// Whether this is a Katazuke manager that is no longer used for this kind. The operator
     /// releases its fields.
-    pub fn is_former(manager: &str, kind: &str) -> bool {
-        let present = TABLE.iter().filter(|row| row.kind == kind);
-        let mut present = present.map(|row| row.manager.name());
-        Self::is_ours(manager) && present.all(|name| name != manager)
+    pub fn is_obsolete(manager: &str, kind: &str) -> bool {
+        let current = OWNED_FIELDS.iter().filter(|row| row.kind == kind);
+        let mut current = current.map(|row| row.manager.name());
+        Self::is_katazuke_manager(manager) && current.all(|name| name != manager)
     }
 }
 
-impl OnConflict {
+impl ConflictPolicy {
     /// Returns the policy for a field path from an API server conflict. Secret data is taken over
     /// because applied Secrets hold certificates that only the operator can issue. The application
     /// Secret does not use server-side apply.
-    pub fn of(kind: &str, field: &str) -> Self {
+    pub fn for_field(kind: &str, field: &str) -> Self {
         let label = field.strip_prefix(".metadata.labels.");
-        let identity =
-            label.is_some_and(|label| ROUTING.contains(&label) || IDENTITY.contains(&label));
+        let identity = label.is_some_and(|label| {
+            ROUTING_LABELS.contains(&label) || IDENTITY_LABELS.contains(&label)
+        });
         match identity
             || field.starts_with(".metadata.ownerReferences")
             || field.starts_with(".spec.selector")
@@ -104,7 +105,7 @@ impl OnConflict {
 
 /// The fields that one manager owns in one kind of object.
 #[derive(Debug, Clone, Copy)]
-pub struct Row {
+pub struct OwnedFields {
     /// The owning manager.
     pub manager: FieldManager,
     /// Kind of the objects.
@@ -112,7 +113,7 @@ pub struct Row {
     /// Field paths, including their subfields.
     pub fields: &'static [&'static str],
     /// Where the user configures these fields.
-    pub set_in: &'static str,
+    pub configured_in: &'static str,
 }
 
 const META: [&str; 3] = [
@@ -122,29 +123,29 @@ const META: [&str; 3] = [
 ];
 
 /// All fields that the operator writes, except in Events and the leader election Lease.
-pub const TABLE: &[Row] = &[
-    Row {
+pub const OWNED_FIELDS: &[OwnedFields] = &[
+    OwnedFields {
         manager: FieldManager::Pods,
         kind: "Pod",
         fields: &[META[0], META[1], META[2], ".spec"],
-        set_in: "the MySQLCluster: spec.image, spec.resources, spec.config, spec.podTemplate; written only at Pod creation",
+        configured_in: "the MySQLCluster: spec.image, spec.resources, spec.config, spec.podTemplate; written only at Pod creation",
     },
-    Row {
+    OwnedFields {
         manager: FieldManager::Routing,
         kind: "Pod",
         fields: &[
             ".metadata.labels.mysql.katazuke.dev/role",
             ".metadata.labels.mysql.katazuke.dev/reads",
         ],
-        set_in: "no field; use the MySQLCluster annotation mysql.katazuke.dev/switchover",
+        configured_in: "no field; use the MySQLCluster annotation mysql.katazuke.dev/switchover",
     },
-    Row {
+    OwnedFields {
         manager: FieldManager::Routing,
         kind: "EndpointSlice",
         fields: &[META[0], META[2], ".addressType", ".endpoints", ".ports"],
-        set_in: "no field; the fallback slice <cluster>-primary-katazuke exists while Kubernetes lags the role label by over a second",
+        configured_in: "no field; the fallback slice <cluster>-primary-katazuke exists while Kubernetes lags the role label by over a second",
     },
-    Row {
+    OwnedFields {
         manager: FieldManager::Services,
         kind: "Service",
         fields: &[
@@ -157,21 +158,21 @@ pub const TABLE: &[Row] = &[
             ".spec.selector",
             ".spec.type",
         ],
-        set_in: "the MySQLCluster: spec.primaryService, spec.replicaService",
+        configured_in: "the MySQLCluster: spec.primaryService, spec.replicaService",
     },
-    Row {
+    OwnedFields {
         manager: FieldManager::Config,
         kind: "ConfigMap",
         fields: &[META[0], META[1], META[2], ".data"],
-        set_in: "the MySQLCluster: spec.config",
+        configured_in: "the MySQLCluster: spec.config",
     },
-    Row {
+    OwnedFields {
         manager: FieldManager::Secrets,
         kind: "Secret",
         fields: &[META[0], META[1], META[2], ".data", ".type"],
-        set_in: "the Secret <cluster>-app itself: user, password, database; certificates are not configurable",
+        configured_in: "the Secret <cluster>-app itself: user, password, database; certificates are not configurable",
     },
-    Row {
+    OwnedFields {
         manager: FieldManager::Disruption,
         kind: "PodDisruptionBudget",
         fields: &[
@@ -181,9 +182,9 @@ pub const TABLE: &[Row] = &[
             ".spec.minAvailable",
             ".spec.selector",
         ],
-        set_in: "the MySQLCluster: spec.replicas",
+        configured_in: "the MySQLCluster: spec.replicas",
     },
-    Row {
+    OwnedFields {
         manager: FieldManager::Volumes,
         kind: "PersistentVolumeClaim",
         fields: &[
@@ -194,15 +195,15 @@ pub const TABLE: &[Row] = &[
             ".spec.resources.requests.storage",
             ".spec.storageClassName",
         ],
-        set_in: "the MySQLCluster: spec.storage, spec.deletion.policy, spec.deletion.protection; larger or unused PVCs keep their size",
+        configured_in: "the MySQLCluster: spec.storage, spec.deletion.policy, spec.deletion.protection; larger or unused PVCs keep their size",
     },
-    Row {
+    OwnedFields {
         manager: FieldManager::Routing,
         kind: "PersistentVolumeClaim",
         fields: &[".metadata.labels.mysql.katazuke.dev/role"],
-        set_in: "no field; records the instance's last role",
+        configured_in: "no field; records the instance's last role",
     },
-    Row {
+    OwnedFields {
         manager: FieldManager::Retention,
         kind: "PersistentVolumeClaim",
         fields: &[
@@ -212,52 +213,52 @@ pub const TABLE: &[Row] = &[
             ".metadata.annotations.mysql.katazuke.dev/retained-since",
             ".metadata.annotations.mysql.katazuke.dev/retained-gtids",
         ],
-        set_in: "no field; describes an unused PVC",
+        configured_in: "no field; describes an unused PVC",
     },
-    Row {
+    OwnedFields {
         manager: FieldManager::Status,
         kind: "MySQLCluster",
         fields: &[".status"],
-        set_in: "no field; reports observed state",
+        configured_in: "no field; reports observed state",
     },
 ];
 
 /// Returns the manager that creates objects of this kind.
 pub fn main_manager(kind: &str) -> Option<FieldManager> {
-    let row = TABLE.iter().find(|row| row.kind == kind)?;
+    let row = OWNED_FIELDS.iter().find(|row| row.kind == kind)?;
     Some(row.manager)
 }
 
 /// Describes where the user configures objects of this kind.
-pub fn set_in(kind: &str) -> Option<&'static str> {
-    let row = TABLE.iter().find(|row| row.kind == kind)?;
-    Some(row.set_in)
+pub fn configured_in(kind: &str) -> Option<&'static str> {
+    let row = OWNED_FIELDS.iter().find(|row| row.kind == kind)?;
+    Some(row.configured_in)
 }
 
 /// Renders docs/field-ownership.md.
-pub fn page() -> String {
-    let mut page = HEAD.to_owned();
-    for row in TABLE {
+pub fn render_ownership_page() -> String {
+    let mut page = PAGE_HEADER.to_owned();
+    for row in OWNED_FIELDS {
         let fields: Vec<String> = row
             .fields
             .iter()
             .map(|field| format!("`{field}`"))
             .collect();
         let (kind, manager) = (row.kind, row.manager.name());
-        let (fields, set_in) = (fields.join(" "), row.set_in);
+        let (fields, set_in) = (fields.join(" "), row.configured_in);
         // Writing to a String cannot fail.
         let _ = writeln!(page, "| {kind} | `{manager}` | {fields} | {set_in} |");
     }
-    let identity: Vec<String> = ROUTING
+    let identity: Vec<String> = ROUTING_LABELS
         .iter()
-        .chain(&IDENTITY)
+        .chain(&IDENTITY_LABELS)
         .map(|label| format!("`{label}`"))
         .collect();
-    page.push_str(&TAIL.replace("{identity}", &identity.join(", ")));
+    page.push_str(&PAGE_FOOTER.replace("{identity}", &identity.join(", ")));
     page
 }
 
-const HEAD: &str = "\
+const PAGE_HEADER: &str = "\
 <!-- Generated by `cargo xtask generate`; not to be edited. -->
 # Field ownership
 
@@ -269,7 +270,7 @@ restart. While `spec.paused` is true, it updates only status and Secrets.
 |---|---|---|---|
 ";
 
-const TAIL: &str = "
+const PAGE_FOOTER: &str = "
 ## Conflicts
 
 When another field manager owns one of these fields with a different value:
@@ -304,7 +305,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_fields_on_which_safety_rests_are_taken() {
+    fn takes_only_safety_critical_fields() {
         for taken in [
             ".spec.selector",
             ".metadata.ownerReferences",
@@ -313,8 +314,8 @@ mod tests {
             ".metadata.labels.app.kubernetes.io/managed-by",
         ] {
             assert_eq!(
-                OnConflict::of("Service", taken),
-                OnConflict::Take,
+                ConflictPolicy::for_field("Service", taken),
+                ConflictPolicy::Take,
                 "{taken}"
             );
         }
@@ -324,18 +325,28 @@ mod tests {
             ".metadata.labels.app.kubernetes.io/name",
             ".metadata.annotations.mysql.katazuke.dev/role",
         ] {
-            assert_eq!(OnConflict::of("Service", left), OnConflict::Yield, "{left}");
+            assert_eq!(
+                ConflictPolicy::for_field("Service", left),
+                ConflictPolicy::Yield,
+                "{left}"
+            );
         }
         let (key, line) = (".data.tls.key", ".data.my.cnf");
-        assert_eq!(OnConflict::of("Secret", key), OnConflict::Take);
-        assert_eq!(OnConflict::of("ConfigMap", line), OnConflict::Yield);
+        assert_eq!(
+            ConflictPolicy::for_field("Secret", key),
+            ConflictPolicy::Take
+        );
+        assert_eq!(
+            ConflictPolicy::for_field("ConfigMap", line),
+            ConflictPolicy::Yield
+        );
     }
 
     #[test]
-    fn a_manager_of_another_version_is_ours_and_has_nothing_left() {
-        assert!(FieldManager::is_former("katazuke/everything", "Service"));
-        assert!(FieldManager::is_former("katazuke/pods", "Service"));
-        assert!(!FieldManager::is_former("katazuke/services", "Service"));
-        assert!(!FieldManager::is_former("argocd", "Service"));
+    fn detects_obsolete_managers() {
+        assert!(FieldManager::is_obsolete("katazuke/everything", "Service"));
+        assert!(FieldManager::is_obsolete("katazuke/pods", "Service"));
+        assert!(!FieldManager::is_obsolete("katazuke/services", "Service"));
+        assert!(!FieldManager::is_obsolete("argocd", "Service"));
     }
 }

@@ -2,7 +2,7 @@
 //! that builder changes in a new operator version restart no database. Pods cannot be compared
 //! directly, because webhooks and API server defaults modify them.
 
-use api::{PodTemplate, Resources};
+use api::{ContainerResources, PodTemplate};
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde::Serialize;
@@ -10,13 +10,13 @@ use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use crate::pod::InstancePlace;
+use crate::pod::InstanceGeneration;
 use crate::quantity;
 use crate::validate::ValidatedCluster;
 
 /// Pod annotation with the builder version, which increases whenever the same spec yields a
 /// different Pod. An older version does not trigger a restart.
-pub const TEMPLATE: &str = "mysql.katazuke.dev/template";
+pub const TEMPLATE_ANNOTATION: &str = "mysql.katazuke.dev/template";
 /// The builder's version.
 pub(crate) const TEMPLATE_VERSION: u32 = 2;
 
@@ -30,10 +30,13 @@ pub(crate) const SPEC_HASH_VARIABLE: &str = "KATAZUKE_SPEC_HASH";
 /// annotation, which can be removed.
 pub fn spec_hash(pod: &Pod) -> Option<&str> {
     let containers = pod.spec.iter().flat_map(|spec| &spec.init_containers);
-    let mut variables = containers.flatten().flat_map(|one| &one.env).flatten();
-    let fixed = variables.find(|variable| variable.name == SPEC_HASH_VARIABLE);
+    let mut variables = containers
+        .flatten()
+        .flat_map(|container| &container.env)
+        .flatten();
+    let from_env = variables.find(|variable| variable.name == SPEC_HASH_VARIABLE);
     let annotations = pod.metadata.annotations.as_ref();
-    fixed
+    from_env
         .and_then(|variable| variable.value.as_deref())
         .or_else(|| Some(annotations?.get(SPEC_HASH)?.as_str()))
 }
@@ -41,43 +44,46 @@ pub fn spec_hash(pod: &Pod) -> Option<&str> {
 /// The spec fields that need a restart to take effect. A new field must be skipped while it has its
 /// default value, or every existing hash would change.
 #[derive(Serialize)]
-struct Asked<'c> {
+struct SpecHashInput<'c> {
     ordinal: u32,
     generation: u32,
     image: &'c str,
-    resources: Resources,
+    resources: ContainerResources,
     config: &'c BTreeMap<String, String>,
     pod_template: &'c PodTemplate,
 }
 
 /// Computes the spec hash of an instance's Pod. Returns `None` only if serialization fails, which
 /// cannot happen for a spec parsed from JSON.
-pub(crate) fn mark(cluster: &ValidatedCluster, place: InstancePlace) -> Option<String> {
+pub(crate) fn compute_spec_hash(
+    cluster: &ValidatedCluster,
+    instance: InstanceGeneration,
+) -> Option<String> {
     let mut resources = cluster.resources.clone();
-    by_value(&mut resources.requests);
-    by_value(&mut resources.limits);
-    let asked = Asked {
-        ordinal: place.ordinal,
-        generation: place.generation,
+    normalize_quantities(&mut resources.requests);
+    normalize_quantities(&mut resources.limits);
+    let input = SpecHashInput {
+        ordinal: instance.ordinal,
+        generation: instance.generation,
         image: &cluster.image,
         resources,
         config: &cluster.config,
         pod_template: &cluster.pod_template,
     };
     // Deterministic: fields serialize in declaration order and maps are sorted.
-    let bytes = serde_json::to_vec(&asked).ok()?;
-    Some(hex(&Sha256::digest(bytes)))
+    let bytes = serde_json::to_vec(&input).ok()?;
+    Some(to_hex(&Sha256::digest(bytes)))
 }
 
-fn by_value(amounts: &mut BTreeMap<String, Quantity>) {
-    for amount in amounts.values_mut() {
-        if let Some(nano) = quantity::nano(amount) {
+fn normalize_quantities(quantities: &mut BTreeMap<String, Quantity>) {
+    for amount in quantities.values_mut() {
+        if let Some(nano) = quantity::to_nano_units(amount) {
             *amount = Quantity(format!("{nano}n"));
         }
     }
 }
 
-fn hex(bytes: &[u8]) -> String {
+fn to_hex(bytes: &[u8]) -> String {
     bytes.iter().fold(String::new(), |mut text, byte| {
         // Writing to a String does not fail.
         let _ = write!(text, "{byte:02x}");

@@ -77,8 +77,8 @@ impl Component {
 /// The recommended label that groups an application's objects.
 const INSTANCE: &str = "app.kubernetes.io/instance";
 
-pub(crate) fn own(cluster: &ValidatedCluster, component: Component) -> Labels {
-    text([
+pub(crate) fn common_labels(cluster: &ValidatedCluster, component: Component) -> Labels {
+    from_pairs([
         ("app.kubernetes.io/name", "mysql"),
         (INSTANCE, &cluster.name),
         (COMPONENT, component.as_str()),
@@ -88,42 +88,45 @@ pub(crate) fn own(cluster: &ValidatedCluster, component: Component) -> Labels {
     ])
 }
 
-pub(crate) fn of_instance(
+pub(crate) fn instance_labels(
     cluster: &ValidatedCluster,
     component: Component,
     ordinal: u32,
 ) -> Labels {
-    let mut labels = own(cluster, component);
+    let mut labels = common_labels(cluster, component);
     labels.insert(ORDINAL.to_owned(), ordinal.to_string());
     labels
 }
 
 /// Omits `app.kubernetes.io/instance`. Tools such as Argo CD track objects by that label, and would
 /// prune a retained, ownerless PVC if an application has the cluster's name.
-pub(crate) fn of_volume(cluster: &ValidatedCluster, ordinal: u32, generation: u32) -> Labels {
-    let mut labels = of_instance(cluster, Component::Instance, ordinal);
+pub(crate) fn pvc_labels(cluster: &ValidatedCluster, ordinal: u32, generation: u32) -> Labels {
+    let mut labels = instance_labels(cluster, Component::Instance, ordinal);
     labels.remove(INSTANCE);
     labels.insert(GENERATION.to_owned(), generation.to_string());
     labels
 }
 
 /// Selects the cluster's instance Pods.
-pub(crate) fn instances(cluster: &ValidatedCluster) -> Labels {
-    text([
+pub(crate) fn instance_selector(cluster: &ValidatedCluster) -> Labels {
+    from_pairs([
         (CLUSTER, cluster.name.as_str()),
         (COMPONENT, Component::Instance.as_str()),
     ])
 }
 
 /// Selects the cluster's instance Pods that also have the given label.
-pub(crate) fn instances_with(cluster: &ValidatedCluster, (key, value): (&str, &str)) -> Labels {
-    let mut labels = instances(cluster);
+pub(crate) fn instance_selector_with(
+    cluster: &ValidatedCluster,
+    (key, value): (&str, &str),
+) -> Labels {
+    let mut labels = instance_selector(cluster);
     labels.insert(key.to_owned(), value.to_owned());
     labels
 }
 
 /// Returns the selector for a cluster's instance Pods in `kubectl get --selector` syntax.
-pub fn pods_of(cluster: &str) -> String {
+pub fn pod_selector_string(cluster: &str) -> String {
     let component = Component::Instance.as_str();
     format!("{CLUSTER}={cluster},{COMPONENT}={component}")
 }
@@ -136,13 +139,13 @@ pub(crate) fn selector(labels: Labels) -> LabelSelector {
 }
 
 /// Merges user labels with the operator's, which take precedence.
-pub(crate) fn with(added: &Labels, own: Labels) -> Labels {
-    let mut labels = added.clone();
-    labels.extend(own);
+pub(crate) fn merge(user_labels: &Labels, operator_labels: Labels) -> Labels {
+    let mut labels = user_labels.clone();
+    labels.extend(operator_labels);
     labels
 }
 
-fn text<const N: usize>(pairs: [(&str, &str); N]) -> Labels {
+fn from_pairs<const N: usize>(pairs: [(&str, &str); N]) -> Labels {
     pairs
         .into_iter()
         .map(|(key, value)| (key.to_owned(), value.to_owned()))

@@ -6,12 +6,12 @@ pub fn instance(cluster: &str, ordinal: u32) -> String {
 }
 
 /// PVC of an instance. PVCs cannot be renamed, so a rebuild uses a new generation.
-pub fn volume_claim(cluster: &str, ordinal: u32, generation: u32) -> String {
+pub fn pvc(cluster: &str, ordinal: u32, generation: u32) -> String {
     format!("data-{cluster}-{ordinal}-{generation}")
 }
 
 /// Headless Service that provides the instances' DNS names.
-pub fn headless(cluster: &str) -> String {
+pub fn headless_service(cluster: &str) -> String {
     cluster.to_owned()
 }
 
@@ -27,14 +27,14 @@ pub fn replica_service(cluster: &str) -> String {
 
 /// Returns the cluster names that would collide with this one in a namespace, each with the Service
 /// name that both need. Only Service names can collide.
-pub fn rivals(cluster: &str) -> Vec<(String, String)> {
+pub fn conflicting_clusters(cluster: &str) -> Vec<(String, String)> {
     let needed = [primary_service(cluster), replica_service(cluster)];
-    let theirs = needed.into_iter().map(|name| (name.clone(), name));
-    let fronts = ["-primary", "-replica"].into_iter();
-    let ours = fronts.filter_map(|end| cluster.strip_suffix(end));
-    let ours = ours.filter(|name| !name.is_empty());
-    theirs
-        .chain(ours.map(|name| (name.to_owned(), headless(cluster))))
+    let longer_names = needed.into_iter().map(|name| (name.clone(), name));
+    let suffixes = ["-primary", "-replica"].into_iter();
+    let shorter_names = suffixes.filter_map(|end| cluster.strip_suffix(end));
+    let shorter_names = shorter_names.filter(|name| !name.is_empty());
+    longer_names
+        .chain(shorter_names.map(|name| (name.to_owned(), headless_service(cluster))))
         .collect()
 }
 
@@ -69,11 +69,11 @@ pub fn disruption_budget(cluster: &str) -> String {
 }
 
 /// DNS name under which the other instances reach this one.
-pub fn advertised(namespace: &str, cluster: &str, ordinal: u32) -> String {
+pub fn instance_host(namespace: &str, cluster: &str, ordinal: u32) -> String {
     format!(
         "{}.{}.{namespace}.svc",
         instance(cluster, ordinal),
-        headless(cluster)
+        headless_service(cluster)
     )
 }
 
@@ -83,9 +83,13 @@ pub fn primary_host(namespace: &str, cluster: &str) -> String {
 }
 
 /// Subject alternative names of an instance's certificate, including the Service names.
-pub fn certificate(namespace: &str, cluster: &str, ordinal: u32) -> Vec<String> {
-    let own = format!("{}.{}", instance(cluster, ordinal), headless(cluster));
-    [own, primary_service(cluster), replica_service(cluster)]
+pub fn certificate_sans(namespace: &str, cluster: &str, ordinal: u32) -> Vec<String> {
+    let hostname = format!(
+        "{}.{}",
+        instance(cluster, ordinal),
+        headless_service(cluster)
+    );
+    [hostname, primary_service(cluster), replica_service(cluster)]
         .into_iter()
         .flat_map(|host| {
             [
@@ -105,9 +109,9 @@ mod tests {
     use std::collections::BTreeSet;
 
     /// All object names of a cluster, by kind, for ordinals and generations up to 2.
-    fn all(cluster: &str) -> BTreeSet<(&'static str, String)> {
+    fn object_names(cluster: &str) -> BTreeSet<(&'static str, String)> {
         let mut all = BTreeSet::from([
-            ("Service", headless(cluster)),
+            ("Service", headless_service(cluster)),
             ("Service", primary_service(cluster)),
             ("Service", replica_service(cluster)),
             ("ConfigMap", config_map(cluster)),
@@ -119,14 +123,14 @@ mod tests {
         for ordinal in 0..3 {
             all.insert(("Secret", tls_secret(cluster, ordinal)));
             all.insert(("Pod", instance(cluster, ordinal)));
-            let claims = (0..3).map(|generation| volume_claim(cluster, ordinal, generation));
-            all.extend(claims.map(|claim| ("PersistentVolumeClaim", claim)));
+            let pvcs = (0..3).map(|generation| pvc(cluster, ordinal, generation));
+            all.extend(pvcs.map(|name| ("PersistentVolumeClaim", name)));
         }
         all
     }
 
     #[test]
-    fn two_clusters_share_no_name_but_a_service_s_and_only_with_a_rival() {
+    fn reports_every_name_collision() {
         let clusters = [
             "x",
             "x-primary",
@@ -147,18 +151,18 @@ mod tests {
             "x-primary-replica",
         ];
         let mut shared = 0;
-        for one in clusters {
-            for other in clusters.into_iter().filter(|other| *other != one) {
-                let both = all(one)
-                    .intersection(&all(other))
+        for cluster in clusters {
+            for other in clusters.into_iter().filter(|other| *other != cluster) {
+                let both = object_names(cluster)
+                    .intersection(&object_names(other))
                     .cloned()
                     .collect::<Vec<_>>();
-                let rivals = rivals(one).into_iter();
-                let said: Vec<_> = rivals
-                    .filter(|(rival, _)| rival == other)
+                let conflicts = conflicting_clusters(cluster).into_iter();
+                let reported: Vec<_> = conflicts
+                    .filter(|(name, _)| name == other)
                     .map(|(_, service)| ("Service", service))
                     .collect();
-                assert_eq!(both, said, "{one} and {other}");
+                assert_eq!(both, reported, "{cluster} and {other}");
                 shared += both.len();
             }
         }

@@ -17,7 +17,11 @@ pub fn reference(cluster: &ValidatedCluster) -> OwnerReference {
 }
 
 /// Builds the metadata of an object owned by the cluster.
-pub(crate) fn owned(cluster: &ValidatedCluster, name: String, labels: Labels) -> ObjectMeta {
+pub(crate) fn owned_metadata(
+    cluster: &ValidatedCluster,
+    name: String,
+    labels: Labels,
+) -> ObjectMeta {
     ObjectMeta {
         name: Some(name),
         namespace: Some(cluster.namespace.clone()),

@@ -1,7 +1,7 @@
 //! Builds instance Pods, which meet the restricted Pod Security Standard and mount Secrets as
 //! files. The operator adds role labels later.
 
-use crate::hash::{self, SPEC_HASH, SPEC_HASH_VARIABLE, TEMPLATE, TEMPLATE_VERSION};
+use crate::hash::{self, SPEC_HASH, SPEC_HASH_VARIABLE, TEMPLATE_ANNOTATION, TEMPLATE_VERSION};
 use crate::labels::{self, Component};
 use crate::service::{PORT_AGENT, PORT_MYSQL, PORT_PROBES};
 use crate::validate::ValidatedCluster;
@@ -22,15 +22,15 @@ use std::collections::BTreeMap;
 use wire::layout;
 
 /// The container in which mysqld runs.
-pub const MYSQLD: &str = "mysqld";
+pub const MYSQLD_CONTAINER: &str = "mysqld";
 /// Time for a switchover and a clean shutdown when a Pod is deleted.
-const GRACE_SECONDS: i64 = 60;
+const TERMINATION_GRACE_SECONDS: i64 = 60;
 /// Readable by mysqld's group, but not world-readable.
 const SECRET_MODE: i32 = 0o440;
 
 /// Identifies an instance and its volume generation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct InstancePlace {
+pub struct InstanceGeneration {
     /// Instance ordinal.
     pub ordinal: u32,
     /// The generation of its volume.
@@ -38,22 +38,22 @@ pub struct InstancePlace {
 }
 
 /// The Pod of an instance; `agent_image` is the operator's own image.
-pub fn pod(cluster: &ValidatedCluster, place: InstancePlace, agent_image: &str) -> Pod {
+pub fn pod(cluster: &ValidatedCluster, instance: InstanceGeneration, agent_image: &str) -> Pod {
     let PodTemplate {
         labels,
         annotations,
         ..
     } = &cluster.pod_template;
-    let own = labels::of_instance(cluster, Component::Instance, place.ordinal);
-    let labels = labels::with(labels, own);
-    let mark = hash::mark(cluster, place);
-    let installs = agent(agent_image, mark.clone());
-    let spec = spec(cluster, place, installs);
+    let operator_labels = labels::instance_labels(cluster, Component::Instance, instance.ordinal);
+    let labels = labels::merge(labels, operator_labels);
+    let spec_hash = hash::compute_spec_hash(cluster, instance);
+    let init_container = agent_init_container(agent_image, spec_hash.clone());
+    let spec = pod_spec(cluster, instance, init_container);
     let mut annotations = annotations.clone();
-    annotations.extend(mark.map(|mark| (SPEC_HASH.to_owned(), mark)));
-    annotations.insert(TEMPLATE.to_owned(), TEMPLATE_VERSION.to_string());
-    let name = names::instance(&cluster.name, place.ordinal);
-    let mut metadata = owner::owned(cluster, name, labels);
+    annotations.extend(spec_hash.map(|spec_hash| (SPEC_HASH.to_owned(), spec_hash)));
+    annotations.insert(TEMPLATE_ANNOTATION.to_owned(), TEMPLATE_VERSION.to_string());
+    let name = names::instance(&cluster.name, instance.ordinal);
+    let mut metadata = owner::owned_metadata(cluster, name, labels);
     metadata.annotations = Some(annotations);
     Pod {
         metadata,
@@ -62,7 +62,11 @@ pub fn pod(cluster: &ValidatedCluster, place: InstancePlace, agent_image: &str) 
     }
 }
 
-fn spec(cluster: &ValidatedCluster, place: InstancePlace, installs: Container) -> PodSpec {
+fn pod_spec(
+    cluster: &ValidatedCluster,
+    instance: InstanceGeneration,
+    init_container: Container,
+) -> PodSpec {
     let PodTemplate {
         labels: _,
         annotations: _,
@@ -77,28 +81,28 @@ fn spec(cluster: &ValidatedCluster, place: InstancePlace, installs: Container) -
         fs_group,
     } = cluster.pod_template.clone();
     PodSpec {
-        hostname: Some(names::instance(&cluster.name, place.ordinal)),
-        subdomain: Some(names::headless(&cluster.name)),
+        hostname: Some(names::instance(&cluster.name, instance.ordinal)),
+        subdomain: Some(names::headless_service(&cluster.name)),
         restart_policy: Some("Always".to_owned()),
-        termination_grace_period_seconds: Some(GRACE_SECONDS),
+        termination_grace_period_seconds: Some(TERMINATION_GRACE_SECONDS),
         automount_service_account_token: Some(false),
         enable_service_links: Some(false),
         security_context: Some(pod_security(run_as_user, fs_group)),
-        init_containers: Some(vec![installs]),
-        containers: vec![mysqld(cluster, place)],
-        volumes: Some(volumes(cluster, place)),
+        init_containers: Some(vec![init_container]),
+        containers: vec![mysqld_container(cluster, instance)],
+        volumes: Some(volumes(cluster, instance)),
         node_selector: (!node_selector.is_empty()).then_some(node_selector),
-        affinity: Some(affinity.unwrap_or_else(|| apart(cluster))),
-        tolerations: some(tolerations),
-        topology_spread_constraints: some(topology_spread_constraints),
-        image_pull_secrets: some(image_pull_secrets),
+        affinity: Some(affinity.unwrap_or_else(|| default_anti_affinity(cluster))),
+        tolerations: non_empty(tolerations),
+        topology_spread_constraints: non_empty(topology_spread_constraints),
+        image_pull_secrets: non_empty(image_pull_secrets),
         priority_class_name,
         runtime_class_name,
         ..PodSpec::default()
     }
 }
 
-fn some<T>(items: Vec<T>) -> Option<Vec<T>> {
+fn non_empty<T>(items: Vec<T>) -> Option<Vec<T>> {
     (!items.is_empty()).then_some(items)
 }
 
@@ -118,7 +122,7 @@ fn pod_security(run_as_user: i64, fs_group: i64) -> PodSecurityContext {
     }
 }
 
-pub(crate) fn restricted() -> SecurityContext {
+pub(crate) fn restricted_security_context() -> SecurityContext {
     SecurityContext {
         allow_privilege_escalation: Some(false),
         capabilities: Some(Capabilities {
@@ -131,23 +135,23 @@ pub(crate) fn restricted() -> SecurityContext {
 }
 
 /// Copies the agent binary into the Pod.
-fn agent(image: &str, mark: Option<String>) -> Container {
-    let mark = mark.map(|mark| EnvVar {
+fn agent_init_container(image: &str, spec_hash: Option<String>) -> Container {
+    let spec_hash = spec_hash.map(|spec_hash| EnvVar {
         name: SPEC_HASH_VARIABLE.to_owned(),
-        value: Some(mark),
+        value: Some(spec_hash),
         value_from: None,
     });
     Container {
-        env: mark.map(|mark| vec![mark]),
+        env: spec_hash.map(|spec_hash| vec![spec_hash]),
         name: "agent".to_owned(),
         image: Some(image.to_owned()),
-        args: Some(strings(["agent", "install", layout::AGENT_BIN])),
+        args: Some(to_strings(["agent", "install", layout::AGENT_BIN])),
         resources: Some(ResourceRequirements {
-            requests: Some(amounts([("cpu", "10m"), ("memory", "16Mi")])),
-            limits: Some(amounts([("cpu", "1"), ("memory", "64Mi")])),
+            requests: Some(quantities([("cpu", "10m"), ("memory", "16Mi")])),
+            limits: Some(quantities([("cpu", "1"), ("memory", "64Mi")])),
             claims: None,
         }),
-        security_context: Some(restricted()),
+        security_context: Some(restricted_security_context()),
         volume_mounts: Some(vec![mount("bin", layout::BIN_DIR)]),
         ..Container::default()
     }
@@ -159,13 +163,13 @@ fn agent(image: &str, mark: Option<String>) -> Container {
 const UNREADY_AFTER_FAILURES: i32 = 4;
 
 /// Runs the agent as PID 1, with mysqld as its child.
-fn mysqld(cluster: &ValidatedCluster, place: InstancePlace) -> Container {
-    let api::Resources { requests, limits } = cluster.resources.clone();
+fn mysqld_container(cluster: &ValidatedCluster, instance: InstanceGeneration) -> Container {
+    let api::ContainerResources { requests, limits } = cluster.resources.clone();
     Container {
-        name: MYSQLD.to_owned(),
+        name: MYSQLD_CONTAINER.to_owned(),
         image: Some(cluster.image.clone()),
-        command: Some(strings([layout::AGENT_BIN])),
-        args: Some(arguments(cluster, place)),
+        command: Some(to_strings([layout::AGENT_BIN])),
+        args: Some(agent_args(cluster, instance)),
         ports: Some(vec![
             port(PORT_MYSQL, layout::MYSQL_PORT),
             port(PORT_AGENT, layout::AGENT_PORT),
@@ -176,7 +180,7 @@ fn mysqld(cluster: &ValidatedCluster, place: InstancePlace) -> Container {
             limits: (!limits.is_empty()).then_some(limits),
             claims: None,
         }),
-        security_context: Some(restricted()),
+        security_context: Some(restricted_security_context()),
         startup_probe: Some(probe("/startupz", 1, 60)),
         liveness_probe: Some(probe("/livez", 10, 6)),
         readiness_probe: Some(probe("/readyz", 1, UNREADY_AFTER_FAILURES)),
@@ -193,11 +197,11 @@ fn mysqld(cluster: &ValidatedCluster, place: InstancePlace) -> Container {
     }
 }
 
-fn arguments(cluster: &ValidatedCluster, place: InstancePlace) -> Vec<String> {
-    let InstancePlace {
+fn agent_args(cluster: &ValidatedCluster, instance: InstanceGeneration) -> Vec<String> {
+    let InstanceGeneration {
         ordinal,
         generation,
-    } = place;
+    } = instance;
     let named = [
         (
             layout::args::INSTANCE,
@@ -210,20 +214,23 @@ fn arguments(cluster: &ValidatedCluster, place: InstancePlace) -> Vec<String> {
         ),
         (
             layout::args::ADVERTISE,
-            names::advertised(&cluster.namespace, &cluster.name, ordinal),
+            names::instance_host(&cluster.namespace, &cluster.name, ordinal),
         ),
     ];
     let generation = (generation > 0).then(|| (layout::args::GENERATION, generation.to_string()));
     let named = named.into_iter().chain(generation);
     let named = named.map(|(name, value)| format!("--{name}={value}"));
-    strings(["agent", "run"]).into_iter().chain(named).collect()
+    to_strings(["agent", "run"])
+        .into_iter()
+        .chain(named)
+        .collect()
 }
 
-fn volumes(cluster: &ValidatedCluster, place: InstancePlace) -> Vec<Volume> {
-    let InstancePlace {
+fn volumes(cluster: &ValidatedCluster, instance: InstanceGeneration) -> Vec<Volume> {
+    let InstanceGeneration {
         ordinal,
         generation,
-    } = place;
+    } = instance;
     let named = |name: &str| Volume {
         name: name.to_owned(),
         ..Volume::default()
@@ -231,7 +238,7 @@ fn volumes(cluster: &ValidatedCluster, place: InstancePlace) -> Vec<Volume> {
     vec![
         Volume {
             persistent_volume_claim: Some(PersistentVolumeClaimVolumeSource {
-                claim_name: names::volume_claim(&cluster.name, ordinal, generation),
+                claim_name: names::pvc(&cluster.name, ordinal, generation),
                 read_only: None,
             }),
             ..named("data")
@@ -256,11 +263,14 @@ fn volumes(cluster: &ValidatedCluster, place: InstancePlace) -> Vec<Volume> {
             ..named("config")
         },
         Volume {
-            secret: Some(secret(names::tls_secret(&cluster.name, ordinal), None)),
+            secret: Some(secret_volume(
+                names::tls_secret(&cluster.name, ordinal),
+                None,
+            )),
             ..named("tls")
         },
         Volume {
-            secret: Some(secret(
+            secret: Some(secret_volume(
                 names::app_secret(&cluster.name),
                 Some(["user", "password", "database"]),
             )),
@@ -276,7 +286,7 @@ fn empty_dir(medium: Option<&str>, size: Option<&str>) -> EmptyDirVolumeSource {
     }
 }
 
-fn secret(name: String, only: Option<[&str; 3]>) -> SecretVolumeSource {
+fn secret_volume(name: String, only: Option<[&str; 3]>) -> SecretVolumeSource {
     let item = |key: &str| KeyToPath {
         key: key.to_owned(),
         path: key.to_owned(),
@@ -291,11 +301,11 @@ fn secret(name: String, only: Option<[&str; 3]>) -> SecretVolumeSource {
 }
 
 /// Prefers separate nodes and zones.
-fn apart(cluster: &ValidatedCluster) -> Affinity {
+fn default_anti_affinity(cluster: &ValidatedCluster) -> Affinity {
     let term = |key: &str, weight: i32| WeightedPodAffinityTerm {
         weight,
         pod_affinity_term: PodAffinityTerm {
-            label_selector: Some(labels::selector(labels::instances(cluster))),
+            label_selector: Some(labels::selector(labels::instance_selector(cluster))),
             topology_key: key.to_owned(),
             ..PodAffinityTerm::default()
         },
@@ -350,13 +360,13 @@ fn read_only(mount: VolumeMount) -> VolumeMount {
     }
 }
 
-pub(crate) fn amounts<const N: usize>(amounts: [(&str, &str); N]) -> BTreeMap<String, Quantity> {
+pub(crate) fn quantities<const N: usize>(amounts: [(&str, &str); N]) -> BTreeMap<String, Quantity> {
     amounts
         .into_iter()
         .map(|(name, amount)| (name.to_owned(), Quantity(amount.to_owned())))
         .collect()
 }
 
-pub(crate) fn strings<const N: usize>(texts: [&str; N]) -> Vec<String> {
+pub(crate) fn to_strings<const N: usize>(texts: [&str; N]) -> Vec<String> {
     texts.map(str::to_owned).to_vec()
 }

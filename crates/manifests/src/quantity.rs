@@ -7,7 +7,7 @@ const NANO: i128 = 1_000_000_000;
 
 /// Returns the value in units of 10⁻⁹, rounded toward zero, or `None` if it is malformed or out of
 /// range.
-pub fn nano(quantity: &Quantity) -> Option<i128> {
+pub fn to_nano_units(quantity: &Quantity) -> Option<i128> {
     let text = quantity.0.trim();
     let number = text
         .find(|letter: char| !(letter.is_ascii_digit() || matches!(letter, '.' | '+' | '-')))
@@ -17,13 +17,13 @@ pub fn nano(quantity: &Quantity) -> Option<i128> {
         Some(digits) => (true, digits),
         None => (false, number.strip_prefix('+').unwrap_or(number)),
     };
-    let magnitude = scale(digits, factor(suffix)?)?;
+    let magnitude = scale_decimal(digits, suffix_factor(suffix)?)?;
     Some(if negative { -magnitude } else { magnitude })
 }
 
 /// Whether two quantities have the same value. Malformed ones are compared as strings.
-pub fn same(a: &Quantity, b: &Quantity) -> bool {
-    match (nano(a), nano(b)) {
+pub fn is_equal(a: &Quantity, b: &Quantity) -> bool {
+    match (to_nano_units(a), to_nano_units(b)) {
         (Some(a), Some(b)) => a == b,
         (Some(_) | None, _) => a == b,
     }
@@ -31,14 +31,24 @@ pub fn same(a: &Quantity, b: &Quantity) -> bool {
 
 /// A factor as multiplier and divisor.
 #[derive(Clone, Copy)]
-struct Factor {
-    by: i128,
-    per: i128,
+struct ScaleFactor {
+    multiplier: i128,
+    divisor: i128,
 }
 
-fn factor(suffix: &str) -> Option<Factor> {
-    let whole = |by| Some(Factor { by, per: 1 });
-    let part = |per| Some(Factor { by: 1, per });
+fn suffix_factor(suffix: &str) -> Option<ScaleFactor> {
+    let whole = |multiplier| {
+        Some(ScaleFactor {
+            multiplier,
+            divisor: 1,
+        })
+    };
+    let part = |divisor| {
+        Some(ScaleFactor {
+            multiplier: 1,
+            divisor,
+        })
+    };
     match suffix {
         "n" => part(NANO),
         "u" => part(1_000_000),
@@ -56,21 +66,27 @@ fn factor(suffix: &str) -> Option<Factor> {
         "Ti" => whole(1 << 40),
         "Pi" => whole(1 << 50),
         "Ei" => whole(1 << 60),
-        _ => exponent(suffix.strip_prefix(['e', 'E'])?),
+        _ => exponent_factor(suffix.strip_prefix(['e', 'E'])?),
     }
 }
 
-fn exponent(text: &str) -> Option<Factor> {
+fn exponent_factor(text: &str) -> Option<ScaleFactor> {
     let exponent: i32 = text.parse().ok()?;
     let power = 10_i128.checked_pow(exponent.unsigned_abs())?;
     Some(if exponent < 0 {
-        Factor { by: 1, per: power }
+        ScaleFactor {
+            multiplier: 1,
+            divisor: power,
+        }
     } else {
-        Factor { by: power, per: 1 }
+        ScaleFactor {
+            multiplier: power,
+            divisor: 1,
+        }
     })
 }
 
-fn scale(digits: &str, factor: Factor) -> Option<i128> {
+fn scale_decimal(digits: &str, factor: ScaleFactor) -> Option<i128> {
     let (whole, part) = digits.split_once('.').unwrap_or((digits, ""));
     if whole.is_empty() && part.is_empty() {
         return None;
@@ -82,8 +98,8 @@ fn scale(digits: &str, factor: Factor) -> Option<i128> {
     }
     let decimals = 10_i128.checked_pow(u32::try_from(part.len()).ok()?)?;
     sum.checked_mul(NANO)?
-        .checked_mul(factor.by)?
-        .checked_div(decimals.checked_mul(factor.per)?)
+        .checked_mul(factor.multiplier)?
+        .checked_div(decimals.checked_mul(factor.divisor)?)
 }
 
 #[cfg(test)]
@@ -92,7 +108,7 @@ mod tests {
     use proptest::prelude::*;
 
     fn value(text: &str) -> Option<i128> {
-        nano(&Quantity(text.to_owned()))
+        to_nano_units(&Quantity(text.to_owned()))
     }
 
     #[test]
@@ -122,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn other_texts_are_no_quantities() {
+    fn rejects_malformed_quantities() {
         for text in [
             "", "-", ".", "1GB", "1 G", "G", "1.2.3", "1e", "1e99", "0x1", "١", "--1",
         ] {
@@ -132,7 +148,7 @@ mod tests {
 
     #[test]
     fn equal_values_are_the_same_however_written() {
-        let same_texts = |a: &str, b: &str| same(&Quantity(a.into()), &Quantity(b.into()));
+        let same_texts = |a: &str, b: &str| is_equal(&Quantity(a.into()), &Quantity(b.into()));
         assert!(same_texts("6G", "6000M"));
         assert!(same_texts("0.5", "500m"));
         assert!(same_texts("odd", "odd"));

@@ -17,7 +17,7 @@ pub struct KeyPair {
     /// Its private key.
     pub key: String,
     /// The trust bundle: during a rotation it holds the old and the new CA.
-    pub trust: String,
+    pub trust_bundle: String,
 }
 
 /// Redacts the key.
@@ -48,12 +48,12 @@ impl fmt::Debug for AppCredentials {
 }
 
 /// Builds the CA Secret, which only the operator reads. No Pod mounts it.
-pub fn ca_secret(cluster: &ValidatedCluster, authority: &KeyPair) -> Secret {
-    key_pair(
+pub fn ca_secret(cluster: &ValidatedCluster, ca: &KeyPair) -> Secret {
+    key_pair_secret(
         cluster,
         names::ca_secret(&cluster.name),
-        credentials(cluster),
-        authority,
+        credential_labels(cluster),
+        ca,
     )
 }
 
@@ -61,12 +61,12 @@ pub fn ca_secret(cluster: &ValidatedCluster, authority: &KeyPair) -> Secret {
 pub fn tls_secret(
     cluster: &ValidatedCluster,
     ordinal: u32,
-    leaf: &KeyPair,
+    pair: &KeyPair,
     game_days: Option<&str>,
 ) -> Secret {
-    let labels = labels::of_instance(cluster, Component::Credentials, ordinal);
+    let labels = labels::instance_labels(cluster, Component::Credentials, ordinal);
     let name = names::tls_secret(&cluster.name, ordinal);
-    let mut secret = key_pair(cluster, name, labels, leaf);
+    let mut secret = key_pair_secret(cluster, name, labels, pair);
     if let Some(certificate) = game_days {
         let certificate = ByteString(certificate.as_bytes().to_vec());
         let data = secret.data.get_or_insert_default();
@@ -78,7 +78,7 @@ pub fn tls_secret(
 /// Builds the Secret with which the game day controller authenticates to agents.
 pub fn game_day_secret(cluster: &ValidatedCluster, client: &KeyPair) -> Secret {
     let name = names::game_day_secret(&cluster.name);
-    key_pair(cluster, name, credentials(cluster), client)
+    key_pair_secret(cluster, name, credential_labels(cluster), client)
 }
 
 /// Builds the Secret with the application's connection details.
@@ -92,14 +92,14 @@ pub fn app_secret(cluster: &ValidatedCluster, credentials: &AppCredentials, trus
     let port = layout::MYSQL_PORT;
     let uri = format!(
         "mysql://{}:{}@{host}:{port}/{}",
-        escaped(user),
-        escaped(password),
-        escaped(database)
+        percent_encode(user),
+        percent_encode(password),
+        percent_encode(database)
     );
     secret(
         cluster,
         names::app_secret(&cluster.name),
-        self::credentials(cluster),
+        self::credential_labels(cluster),
         "Opaque",
         [
             ("host", host.as_str()),
@@ -113,20 +113,25 @@ pub fn app_secret(cluster: &ValidatedCluster, credentials: &AppCredentials, trus
     )
 }
 
-fn credentials(cluster: &ValidatedCluster) -> Labels {
-    labels::own(cluster, Component::Credentials)
+fn credential_labels(cluster: &ValidatedCluster) -> Labels {
+    labels::common_labels(cluster, Component::Credentials)
 }
 
-fn key_pair(cluster: &ValidatedCluster, name: String, labels: Labels, pair: &KeyPair) -> Secret {
+fn key_pair_secret(
+    cluster: &ValidatedCluster,
+    name: String,
+    labels: Labels,
+    pair: &KeyPair,
+) -> Secret {
     let KeyPair {
         certificate,
         key,
-        trust,
+        trust_bundle,
     } = pair;
     let data = [
         (layout::TLS_CERT, certificate.as_str()),
         (layout::TLS_KEY, key),
-        (layout::TLS_CA, trust),
+        (layout::TLS_CA, trust_bundle),
     ];
     secret(cluster, name, labels, "kubernetes.io/tls", data)
 }
@@ -143,7 +148,7 @@ fn secret<const N: usize>(
         .map(|(key, value)| (key.to_owned(), ByteString(value.as_bytes().to_vec())))
         .collect();
     Secret {
-        metadata: owner::owned(cluster, name, labels),
+        metadata: owner::owned_metadata(cluster, name, labels),
         type_: Some(type_.to_owned()),
         data: Some(data),
         ..Secret::default()
@@ -151,7 +156,7 @@ fn secret<const N: usize>(
 }
 
 /// Percent-encodes a URI component.
-fn escaped(text: &str) -> String {
+fn percent_encode(text: &str) -> String {
     text.bytes()
         .map(|byte| {
             if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
@@ -169,7 +174,7 @@ mod tests {
 
     #[test]
     fn a_password_does_not_break_the_uri() {
-        assert_eq!(escaped("p@ss/w:rd?é"), "p%40ss%2Fw%3Ard%3F%C3%A9");
+        assert_eq!(percent_encode("p@ss/w:rd?é"), "p%40ss%2Fw%3Ard%3F%C3%A9");
     }
 
     #[test]
@@ -177,7 +182,7 @@ mod tests {
         let pair = KeyPair {
             certificate: "c".into(),
             key: "TOP".into(),
-            trust: "t".into(),
+            trust_bundle: "t".into(),
         };
         let app = AppCredentials {
             user: "u".into(),

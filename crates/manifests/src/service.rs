@@ -41,23 +41,23 @@ pub struct Services {
 /// Every Service of the cluster.
 pub fn services(cluster: &ValidatedCluster) -> Services {
     Services {
-        headless: headless(cluster),
-        primary: routed(
+        headless: headless_service(cluster),
+        primary: role_service(
             cluster,
             names::primary_service(&cluster.name),
             &cluster.primary_service,
-            Routed {
+            ServiceRouting {
                 label: (labels::ROLE, labels::ROLE_PRIMARY),
                 // The operator labels only a verified primary. Also waiting for readiness would
                 // prolong a failover.
                 publish_not_ready_addresses: Some(true),
             },
         ),
-        replica: routed(
+        replica: role_service(
             cluster,
             names::replica_service(&cluster.name),
             &cluster.replica_service,
-            Routed {
+            ServiceRouting {
                 label: (labels::READS, "true"),
                 publish_not_ready_addresses: None,
             },
@@ -65,10 +65,10 @@ pub fn services(cluster: &ValidatedCluster) -> Services {
     }
 }
 
-fn headless(cluster: &ValidatedCluster) -> Service {
-    let labels = labels::own(cluster, Component::Routing);
+fn headless_service(cluster: &ValidatedCluster) -> Service {
+    let labels = labels::common_labels(cluster, Component::Routing);
     Service {
-        metadata: owner::owned(cluster, names::headless(&cluster.name), labels),
+        metadata: owner::owned_metadata(cluster, names::headless_service(&cluster.name), labels),
         spec: Some(ServiceSpec {
             cluster_ip: Some("None".to_owned()),
             ports: Some(vec![
@@ -76,7 +76,7 @@ fn headless(cluster: &ValidatedCluster) -> Service {
                 port(PORT_AGENT, layout::AGENT_PORT),
             ]),
             publish_not_ready_addresses: Some(true),
-            selector: Some(labels::instances(cluster)),
+            selector: Some(labels::instance_selector(cluster)),
             ..ServiceSpec::default()
         }),
         status: None,
@@ -84,32 +84,32 @@ fn headless(cluster: &ValidatedCluster) -> Service {
 }
 
 #[derive(Clone, Copy)]
-struct Routed {
+struct ServiceRouting {
     label: (&'static str, &'static str),
     publish_not_ready_addresses: Option<bool>,
 }
 
-fn routed(
+fn role_service(
     cluster: &ValidatedCluster,
     name: String,
-    added: &ServiceTemplate,
-    to: Routed,
+    template: &ServiceTemplate,
+    routing: ServiceRouting,
 ) -> Service {
     let ServiceTemplate {
         service_type,
         annotations,
         labels,
-    } = added;
-    let labels = labels::with(labels, labels::own(cluster, Component::Routing));
-    let mut metadata = owner::owned(cluster, name, labels);
-    metadata.annotations = some(annotations);
+    } = template;
+    let labels = labels::merge(labels, labels::common_labels(cluster, Component::Routing));
+    let mut metadata = owner::owned_metadata(cluster, name, labels);
+    metadata.annotations = non_empty(annotations);
     Service {
         metadata,
         spec: Some(ServiceSpec {
             type_: Some(type_name(*service_type).to_owned()),
             ports: Some(vec![port(PORT_MYSQL, layout::MYSQL_PORT)]),
-            publish_not_ready_addresses: to.publish_not_ready_addresses,
-            selector: Some(labels::instances_with(cluster, to.label)),
+            publish_not_ready_addresses: routing.publish_not_ready_addresses,
+            selector: Some(labels::instance_selector_with(cluster, routing.label)),
             ..ServiceSpec::default()
         }),
         status: None,
@@ -124,7 +124,7 @@ const fn type_name(service_type: ServiceType) -> &'static str {
     }
 }
 
-fn some(map: &Labels) -> Option<Labels> {
+fn non_empty(map: &Labels) -> Option<Labels> {
     (!map.is_empty()).then(|| map.clone())
 }
 

@@ -2,8 +2,9 @@
 //! [`ValidatedCluster`]. Invalid values are reported, not corrected.
 
 use api::{
-    Adopt, Failover, MySQLCluster, MySQLClusterSpec, PodTemplate, Policy, Rebuild, Resources,
-    ServiceTemplate, Storage, forced, period_seconds,
+    AdoptionSpec, ContainerResources, DeletionPolicy, FailoverSpec, MySQLCluster, MySQLClusterSpec,
+    PodTemplate, RebuildSpec, ServiceTemplate, StorageSpec, managed_setting,
+    parse_duration_seconds,
 };
 use std::collections::BTreeMap;
 
@@ -12,7 +13,7 @@ use crate::quantity;
 /// A validation error for one field.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{field}: {message}")]
-pub struct Invalid {
+pub struct InvalidField {
     /// Path of the field.
     pub field: &'static str,
     /// How to correct the value.
@@ -34,9 +35,9 @@ pub struct ValidatedCluster {
     /// Image of mysqld.
     pub image: String,
     /// The volume of each instance.
-    pub storage: Storage,
+    pub storage: StorageSpec,
     /// CPU and memory of mysqld.
-    pub resources: Resources,
+    pub resources: ContainerResources,
     /// mysqld options, none of which is a managed setting.
     pub config: BTreeMap<String, String>,
     /// Pod customization.
@@ -46,7 +47,7 @@ pub struct ValidatedCluster {
     /// Replica Service customization.
     pub replica_service: ServiceTemplate,
     /// What happens to the volumes when the resource is deleted.
-    pub deletion_policy: Policy,
+    pub deletion_policy: DeletionPolicy,
     /// Whether the API server refuses the deletion.
     pub protection: bool,
     /// The highest blast class allowed for game days; `None` disallows them.
@@ -54,8 +55,8 @@ pub struct ValidatedCluster {
 }
 
 /// Validates a cluster and returns all errors.
-pub fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, Vec<Invalid>> {
-    let mut found = Found(Vec::new());
+pub fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, Vec<InvalidField>> {
+    let mut validator = SpecValidator(Vec::new());
     // Destructured, so that a new field cannot be forgotten here.
     let MySQLClusterSpec {
         replicas,
@@ -77,29 +78,30 @@ pub fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, Vec<Invalid>
         offline: _,
         paused: _,
     } = cluster.spec.clone();
-    found.image(&image);
-    found.adopt(adopt.as_ref());
-    found.storage(&storage);
-    found.config(&config);
-    found.pod_template(&pod_template);
-    found.lengths(failover, &rebuild);
-    found.free("spec.primaryService.labels", &primary_service.labels);
-    found.free("spec.replicaService.labels", &replica_service.labels);
-    found.ours(
+    validator.validate_image(&image);
+    validator.validate_adoption(adopt.as_ref());
+    validator.validate_storage(&storage);
+    validator.validate_config(&config);
+    validator.validate_pod_template(&pod_template);
+    validator.validate_durations(failover, &rebuild);
+    validator.reject_reserved_labels("spec.primaryService.labels", &primary_service.labels);
+    validator.reject_reserved_labels("spec.replicaService.labels", &replica_service.labels);
+    validator.reject_reserved_keys(
         "spec.primaryService.annotations",
         &primary_service.annotations,
-        &[OURS],
+        &[RESERVED_PREFIX],
     );
-    found.ours(
+    validator.reject_reserved_keys(
         "spec.replicaService.annotations",
         &replica_service.annotations,
-        &[OURS],
+        &[RESERVED_PREFIX],
     );
     let validated = ValidatedCluster {
-        name: found.name(cluster.metadata.name.as_deref()),
-        namespace: found.given("metadata.namespace", cluster.metadata.namespace.as_deref()),
-        uid: found.given("metadata.uid", cluster.metadata.uid.as_deref()),
-        replicas: found.number("spec.replicas", replicas, 9),
+        name: validator.validate_name(cluster.metadata.name.as_deref()),
+        namespace: validator
+            .require_field("metadata.namespace", cluster.metadata.namespace.as_deref()),
+        uid: validator.require_field("metadata.uid", cluster.metadata.uid.as_deref()),
+        replicas: validator.validate_range("spec.replicas", replicas, 9),
         image,
         storage,
         resources,
@@ -110,37 +112,37 @@ pub fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, Vec<Invalid>
         deletion_policy: deletion.policy,
         protection: deletion.protection,
         blast_class_max: game_days.map(|allowed| {
-            let most = allowed.blast_class_max;
-            found.number("spec.gameDays.blastClassMax", most, 3)
+            let max = allowed.blast_class_max;
+            validator.validate_range("spec.gameDays.blastClassMax", max, 3)
         }),
     };
-    if found.0.is_empty() {
+    if validator.0.is_empty() {
         Ok(validated)
     } else {
-        Err(found.0)
+        Err(validator.0)
     }
 }
 
 /// Prefix of Katazuke's labels and annotations.
-const OURS: &str = "mysql.katazuke.dev/";
+const RESERVED_PREFIX: &str = "mysql.katazuke.dev/";
 
-struct Found(Vec<Invalid>);
+struct SpecValidator(Vec<InvalidField>);
 
-impl Found {
-    fn add(&mut self, field: &'static str, message: impl Into<String>) {
-        self.0.push(Invalid {
+impl SpecValidator {
+    fn add_error(&mut self, field: &'static str, message: impl Into<String>) {
+        self.0.push(InvalidField {
             field,
             message: message.into(),
         });
     }
 
-    fn check(&mut self, good: bool, field: &'static str, message: &str) {
-        if !good {
-            self.add(field, message);
+    fn check(&mut self, is_valid: bool, field: &'static str, message: &str) {
+        if !is_valid {
+            self.add_error(field, message);
         }
     }
 
-    fn given(&mut self, field: &'static str, value: Option<&str>) -> String {
+    fn require_field(&mut self, field: &'static str, value: Option<&str>) -> String {
         let value = value.unwrap_or_default();
         self.check(
             !value.is_empty(),
@@ -150,17 +152,17 @@ impl Found {
         value.to_owned()
     }
 
-    fn name(&mut self, name: Option<&str>) -> String {
+    fn validate_name(&mut self, name: Option<&str>) -> String {
         let name = name.unwrap_or_default();
         let letters = name
             .bytes()
             .all(|b| matches!(b, b'a'..=b'z' | b'0'..=b'9' | b'-'));
-        let good = (1..=40).contains(&name.len())
+        let is_valid = (1..=40).contains(&name.len())
             && letters
             && name.starts_with(|first: char| first.is_ascii_lowercase())
             && !name.ends_with('-');
         self.check(
-            good,
+            is_valid,
             "metadata.name",
             "must have at most 40 lowercase letters, digits and hyphens, start with a letter \
              and not end with a hyphen",
@@ -168,67 +170,67 @@ impl Found {
         name.to_owned()
     }
 
-    fn number(&mut self, field: &'static str, value: i32, most: u32) -> u32 {
+    fn validate_range(&mut self, field: &'static str, value: i32, max: u32) -> u32 {
         match u32::try_from(value) {
-            Ok(number) if (1..=most).contains(&number) => number,
+            Ok(number) if (1..=max).contains(&number) => number,
             Ok(_) | Err(_) => {
-                self.add(field, format!("must be between 1 and {most}"));
+                self.add_error(field, format!("must be between 1 and {max}"));
                 1
             }
         }
     }
 
-    fn image(&mut self, image: &str) {
-        let good = !image.is_empty() && !image.contains(char::is_whitespace);
+    fn validate_image(&mut self, image: &str) {
+        let is_valid = !image.is_empty() && !image.contains(char::is_whitespace);
         self.check(
-            good,
+            is_valid,
             "spec.image",
             "must be a MySQL 8.4 or 9.7 image, such as mysql:9.7",
         );
     }
 
     /// Checks only the UID's syntax. The operator looks up the PVCs.
-    fn adopt(&mut self, adopt: Option<&Adopt>) {
-        let is_one = |uid: &str| {
+    fn validate_adoption(&mut self, adopt: Option<&AdoptionSpec>) {
+        let is_uid = |uid: &str| {
             let fits = |c: char| c.is_ascii_alphanumeric() || c == '-';
             (1..=63).contains(&uid.len()) && uid.chars().all(fits)
         };
         self.check(
-            adopt.is_none_or(|adopt| is_one(&adopt.cluster_uid)),
+            adopt.is_none_or(|adopt| is_uid(&adopt.cluster_uid)),
             "spec.adopt.clusterUid",
             "must match the PVC label mysql.katazuke.dev/cluster-uid",
         );
     }
 
-    fn storage(&mut self, storage: &Storage) {
-        let good = quantity::nano(&storage.size).is_some_and(|size| size > 0);
+    fn validate_storage(&mut self, storage: &StorageSpec) {
+        let is_valid = quantity::to_nano_units(&storage.size).is_some_and(|size| size > 0);
         self.check(
-            good,
+            is_valid,
             "spec.storage.size",
             "must be a positive size, such as 20Gi",
         );
     }
 
-    fn config(&mut self, config: &BTreeMap<String, String>) {
+    fn validate_config(&mut self, config: &BTreeMap<String, String>) {
         const FIELD: &str = "spec.config";
         for (key, value) in config {
-            if let Some(row) = forced(key) {
-                let (name, reason) = (row.name, row.reason);
-                self.add(
+            if let Some(setting) = managed_setting(key) {
+                let (name, reason) = (setting.name, setting.reason);
+                self.add_error(
                     FIELD,
                     format!("remove {name}: managed by Katazuke {reason}"),
                 );
-            } else if !is_setting(key) {
-                self.add(FIELD, format!("{key:?} is not a valid mysqld option name"));
+            } else if !is_option_name(key) {
+                self.add_error(FIELD, format!("{key:?} is not a valid mysqld option name"));
             }
             // Control characters other than tab could inject a line into my.cnf.
             if value.contains(|letter: char| letter.is_control() && letter != '\t') {
-                self.add(FIELD, format!("the value of {key:?} must be a single line"));
+                self.add_error(FIELD, format!("the value of {key:?} must be a single line"));
             }
         }
     }
 
-    fn pod_template(&mut self, template: &PodTemplate) {
+    fn validate_pod_template(&mut self, template: &PodTemplate) {
         let restricted = "must be a non-root ID, such as 999";
         self.check(
             template.run_as_user > 0,
@@ -240,45 +242,50 @@ impl Found {
             "spec.podTemplate.fsGroup",
             restricted,
         );
-        self.free("spec.podTemplate.labels", &template.labels);
-        self.ours(
+        self.reject_reserved_labels("spec.podTemplate.labels", &template.labels);
+        self.reject_reserved_keys(
             "spec.podTemplate.annotations",
             &template.annotations,
-            &[OURS],
+            &[RESERVED_PREFIX],
         );
     }
 
-    fn free(&mut self, field: &'static str, labels: &BTreeMap<String, String>) {
-        self.ours(field, labels, &[OURS, "app.kubernetes.io/"]);
+    fn reject_reserved_labels(&mut self, field: &'static str, labels: &BTreeMap<String, String>) {
+        self.reject_reserved_keys(field, labels, &[RESERVED_PREFIX, "app.kubernetes.io/"]);
     }
 
     /// Rejects keys that the operator uses to select its objects.
-    fn ours(&mut self, field: &'static str, keys: &BTreeMap<String, String>, ours: &[&str]) {
+    fn reject_reserved_keys(
+        &mut self,
+        field: &'static str,
+        keys: &BTreeMap<String, String>,
+        prefixes: &[&str],
+    ) {
         for key in keys.keys() {
-            if ours.iter().any(|prefix| key.starts_with(prefix)) {
-                self.add(field, format!("remove {key}: its prefix is reserved"));
+            if prefixes.iter().any(|prefix| key.starts_with(prefix)) {
+                self.add_error(field, format!("remove {key}: its prefix is reserved"));
             }
         }
     }
 
-    fn lengths(&mut self, failover: Failover, rebuild: &Rebuild) {
+    fn validate_durations(&mut self, failover: FailoverSpec, rebuild: &RebuildSpec) {
         let silence = failover.silence_seconds;
-        self.number("spec.failover.silenceSeconds", silence, 300);
+        self.validate_range("spec.failover.silenceSeconds", silence, 300);
         let (old_volume, archive) = (&rebuild.keep_old_volume_for, &rebuild.keep_archive_for);
-        self.period("spec.rebuild.keepOldVolumeFor", old_volume);
-        self.period("spec.rebuild.keepArchiveFor", archive);
+        self.validate_duration("spec.rebuild.keepOldVolumeFor", old_volume);
+        self.validate_duration("spec.rebuild.keepArchiveFor", archive);
     }
 
-    fn period(&mut self, field: &'static str, text: &str) {
+    fn validate_duration(&mut self, field: &'static str, text: &str) {
         self.check(
-            period_seconds(text).is_some(),
+            parse_duration_seconds(text).is_some(),
             field,
             "must be a duration in s, m, h or d, such as 24h",
         );
     }
 }
 
-fn is_setting(key: &str) -> bool {
+fn is_option_name(key: &str) -> bool {
     key.len() <= 128
         && key.starts_with(|first: char| first.is_ascii_alphabetic())
         && key

@@ -12,27 +12,27 @@ fn of_kind(documents: &[Value], kind: &str) -> Vec<Value> {
 }
 
 /// Lists permissions in the form `delete pods` or `get secrets shop-app`.
-fn rights(role: &Value) -> Vec<String> {
+fn permissions(role: &Value) -> Vec<String> {
     let list = |value: &Value| -> Vec<String> {
         let texts = value.as_array().into_iter().flatten();
         texts
             .map(|text| text.as_str().unwrap().to_owned())
             .collect()
     };
-    let mut rights = Vec::new();
+    let mut granted = Vec::new();
     for rule in role["rules"].as_array().unwrap() {
         for resource in list(&rule["resources"]) {
             for verb in list(&rule["verbs"]) {
                 let names = list(&rule["resourceNames"]).join(" ");
-                rights.push(format!("{verb} {resource} {names}").trim().to_owned());
+                granted.push(format!("{verb} {resource} {names}").trim().to_owned());
             }
         }
     }
-    rights
+    granted
 }
 
 #[test]
-fn everywhere_it_only_reads_and_writes_what_is_its_own() {
+fn cluster_role_writes_only_game_day_resources() {
     let files = game_days::install("katazuke:1").unwrap();
     let documents: Vec<Value> = files.into_iter().flat_map(|file| file.documents).collect();
     let bindings = of_kind(&documents, "ClusterRoleBinding");
@@ -41,11 +41,11 @@ fn everywhere_it_only_reads_and_writes_what_is_its_own() {
     };
     let roles = of_kind(&documents, "ClusterRole");
     let bound = |role: &&Value| role["metadata"]["name"] == binding["roleRef"]["name"];
-    let mut writes = rights(roles.iter().find(bound).unwrap());
-    writes.retain(|right| {
+    let mut writes = permissions(roles.iter().find(bound).unwrap());
+    writes.retain(|permission| {
         !["get ", "list ", "watch "]
             .iter()
-            .any(|verb| right.starts_with(verb))
+            .any(|verb| permission.starts_with(verb))
     });
     assert_eq!(
         writes,
@@ -59,23 +59,23 @@ fn everywhere_it_only_reads_and_writes_what_is_its_own() {
             "patch events",
         ]
     );
-    let all = rights(roles.iter().find(bound).unwrap());
+    let all = permissions(roles.iter().find(bound).unwrap());
     assert!(
         !all.iter()
-            .any(|right| right.contains("secrets") || right.contains("pods"))
+            .any(|permission| permission.contains("secrets") || permission.contains("pods"))
     );
 }
 
 #[test]
-fn the_owner_of_a_namespace_gives_its_pods_and_two_secrets_and_no_namespace_is_in_it() {
-    let documents = game_days::allow("db", "shop").unwrap();
+fn namespace_rbac_grants_pods_and_two_secrets() {
+    let documents = game_days::namespace_rbac("db", "shop").unwrap();
     for document in &documents {
         assert_eq!(document["metadata"]["namespace"], "db");
     }
     let kinds: Vec<&Value> = documents.iter().map(|document| &document["kind"]).collect();
     assert_eq!(kinds, ["RoleBinding", "Role", "RoleBinding"]);
     assert_eq!(
-        rights(&documents[1]),
+        permissions(&documents[1]),
         ["get secrets shop-gameday shop-app", "create configmaps"]
     );
     let subject = json!([{"kind": "ServiceAccount", "name": "katazuke-gameday", "namespace": "katazuke-system"}]);

@@ -8,9 +8,9 @@ use expect_test::{ExpectFile, expect_file};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use manifests::labels::PROTECTED;
 use manifests::{
-    AppCredentials, InstallFile, InstancePlace, KeyPair, Services, ValidatedCluster, app_secret,
-    ca_secret, config_map, disruption_budget, game_day_secret, install, pod, services, tls_secret,
-    validate, volume_claim,
+    AppCredentials, InstallFile, InstanceGeneration, KeyPair, Services, ValidatedCluster,
+    app_secret, ca_secret, config_map, disruption_budget, game_day_secret, install,
+    persistent_volume_claim, pod, services, tls_secret, validate,
 };
 use serde::Serialize;
 
@@ -32,7 +32,7 @@ fn pair() -> KeyPair {
     KeyPair {
         certificate: pem("CERTIFICATE"),
         key: pem("PRIVATE KEY"),
-        trust: pem("CERTIFICATE"),
+        trust_bundle: pem("CERTIFICATE"),
     }
 }
 
@@ -41,7 +41,7 @@ fn check(object: &impl Serialize, expected: &ExpectFile) {
 }
 
 #[test]
-fn services_point_where_the_role_label_is() {
+fn services_match_snapshots() {
     let Services {
         headless,
         primary,
@@ -53,7 +53,7 @@ fn services_point_where_the_role_label_is() {
 }
 
 #[test]
-fn the_configuration_says_where_each_line_comes_from() {
+fn config_map_matches_snapshot() {
     check(
         &config_map(&shop()),
         &expect_file!["golden/config-map.yaml"],
@@ -61,7 +61,7 @@ fn the_configuration_says_where_each_line_comes_from() {
 }
 
 #[test]
-fn secrets_carry_what_they_are_given() {
+fn secrets_match_snapshots() {
     let app = AppCredentials {
         user: "shop".into(),
         password: "s3cr+t".into(),
@@ -80,29 +80,29 @@ fn secrets_carry_what_they_are_given() {
         &expect_file!["golden/secret-gameday.yaml"],
     );
     check(
-        &app_secret(&shop(), &app, &pair().trust),
+        &app_secret(&shop(), &app, &pair().trust_bundle),
         &expect_file!["golden/secret-app.yaml"],
     );
 }
 
 #[test]
-fn an_instance_is_a_claim_and_a_pod() {
-    let place = InstancePlace {
+fn pvc_and_pod_match_snapshots() {
+    let instance = InstanceGeneration {
         ordinal: 0,
         generation: 2,
     };
     check(
-        &volume_claim(&shop(), place),
+        &persistent_volume_claim(&shop(), instance),
         &expect_file!["golden/volume-claim.yaml"],
     );
     check(
-        &pod(&shop(), place, IMAGE),
+        &pod(&shop(), instance, IMAGE),
         &expect_file!["golden/pod.yaml"],
     );
 }
 
 #[test]
-fn one_instance_may_be_evicted_at_a_time_but_a_single_one_is_not_guarded() {
+fn budget_allows_one_eviction_and_skips_single_instance() {
     check(
         &disruption_budget(&shop(), 3),
         &expect_file!["golden/disruption-budget.yaml"],
@@ -111,18 +111,18 @@ fn one_instance_may_be_evicted_at_a_time_but_a_single_one_is_not_guarded() {
     single.spec.replicas = 1;
     let single = validate(&single).unwrap();
     assert_eq!(disruption_budget(&single, 1), None);
-    let least = |cluster: &ValidatedCluster, instances| {
+    let min_available = |cluster: &ValidatedCluster, instances| {
         let budget = disruption_budget(cluster, instances).unwrap();
         budget.spec.unwrap().min_available
     };
     let one_at_a_time = |of: i32| Some(IntOrString::Int(of - 1));
-    assert_eq!(least(&single, 3), one_at_a_time(3), "scaling down");
-    assert_eq!(least(&shop(), 5), one_at_a_time(5), "scaling down");
-    assert_eq!(least(&shop(), 1), one_at_a_time(3), "scaling up");
+    assert_eq!(min_available(&single, 3), one_at_a_time(3), "scaling down");
+    assert_eq!(min_available(&shop(), 5), one_at_a_time(5), "scaling down");
+    assert_eq!(min_available(&shop(), 1), one_at_a_time(3), "scaling up");
 }
 
 #[test]
-fn the_operator_is_installed_by_these_files() {
+fn install_files_match_snapshots() {
     for InstallFile { name, documents } in install(IMAGE).unwrap() {
         let texts: Vec<String> = documents
             .iter()

@@ -17,7 +17,7 @@ fn with_spec(lines: &str) -> MySQLCluster {
     serde_yaml_ng::from_value(value).unwrap()
 }
 
-fn complaints(cluster: &MySQLCluster) -> Vec<String> {
+fn validation_errors(cluster: &MySQLCluster) -> Vec<String> {
     match validate(cluster) {
         Ok(_) => Vec::new(),
         Err(invalid) => invalid.iter().map(ToString::to_string).collect(),
@@ -38,7 +38,7 @@ const CRD_ONLY: [&str; 8] = [
 ];
 
 #[test]
-fn what_the_crd_refuses_is_refused_here() {
+fn rejects_same_specs_as_crd() {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../api/tests/specs");
     let (mut refused, mut accepted) = (0, 0);
     for entry in std::fs::read_dir(folder).unwrap() {
@@ -54,8 +54,8 @@ fn what_the_crd_refuses_is_refused_here() {
         cluster.metadata.uid = Some("u".into());
         let expected = text.contains("# refused:")
             && !CRD_ONLY.iter().any(|beginning| file.starts_with(beginning));
-        let complaints = complaints(&cluster);
-        assert_eq!(!complaints.is_empty(), expected, "{file}: {complaints:?}");
+        let errors = validation_errors(&cluster);
+        assert_eq!(!errors.is_empty(), expected, "{file}: {errors:?}");
         refused += i32::from(expected);
         accepted += i32::from(!expected);
     }
@@ -63,12 +63,12 @@ fn what_the_crd_refuses_is_refused_here() {
 }
 
 #[test]
-fn everything_that_is_wrong_is_said_at_once() {
+fn reports_all_errors() {
     let bad = with_spec(
         "  replicas: 0\n  config: {loose-sync-binlog: '0', max_connections: \"1\\n2\"}\n",
     );
     assert_eq!(
-        complaints(&bad),
+        validation_errors(&bad),
         [
             "spec.config: remove sync_binlog: managed by Katazuke for crash safety",
             "spec.config: the value of \"max_connections\" must be a single line",
@@ -78,9 +78,9 @@ fn everything_that_is_wrong_is_said_at_once() {
 }
 
 #[test]
-fn a_resource_that_was_not_read_from_a_server_is_refused() {
+fn requires_uid_and_namespace() {
     let mut cluster = with_spec("");
     cluster.metadata.uid = None;
     cluster.metadata.namespace = None;
-    assert_eq!(complaints(&cluster).len(), 2);
+    assert_eq!(validation_errors(&cluster).len(), 2);
 }

@@ -15,18 +15,18 @@ use leader::CurrentTerm;
 use prometheus_client::metrics::gauge::Gauge;
 use tokio::sync::{Notify, Semaphore};
 
-use crate::agents::Wake;
-use crate::cache::{Cache, Key, by_label, by_name};
-use crate::definition::Definition;
-use crate::events::Voice;
-use crate::explain::Explanations;
+use crate::agents::PassTrigger;
+use crate::cluster::config_validation::ConfigValidations;
+use crate::cluster::crd_check::CrdSchemaCheck;
+use crate::cluster::explain::PassExplanations;
+use crate::cluster::resources::{CertificateExpiries, EventMessages, GameDayMode, ValidatedSpec};
+use crate::events::EventPublisher;
+use crate::k8s::cache::{Cache, ClusterKey, key_by_label, key_by_name};
 use crate::metrics::Metrics;
-use crate::pass::Passes;
-use crate::resources::{Expiries, GameDays, Quotes, Valid};
-use crate::trials::Trials;
+use crate::pass::PassCounter;
 
 /// Applies to the reconciliation of owned objects only. HA passes are not limited.
-const RECONCILING_MAX: usize = 16;
+const MAX_CONCURRENT_RECONCILES: usize = 16;
 
 /// The watch caches.
 pub struct Caches {
@@ -35,7 +35,7 @@ pub struct Caches {
     /// Instance Pods.
     pub pods: Arc<Cache<Pod>>,
     /// Instance PVCs.
-    pub claims: Arc<Cache<PersistentVolumeClaim>>,
+    pub pvcs: Arc<Cache<PersistentVolumeClaim>>,
     /// Managed Services.
     pub services: Arc<Cache<Service>>,
     /// Managed ConfigMaps.
@@ -43,9 +43,9 @@ pub struct Caches {
     /// Managed Secrets.
     pub secrets: Arc<Cache<Secret>>,
     /// The EndpointSlices of managed Services.
-    pub slices: Arc<Cache<EndpointSlice>>,
+    pub endpoint_slices: Arc<Cache<EndpointSlice>>,
     /// Managed PodDisruptionBudgets.
-    pub budgets: Arc<Cache<PodDisruptionBudget>>,
+    pub pdbs: Arc<Cache<PodDisruptionBudget>>,
     /// All Nodes. Only their taints are used.
     pub nodes: Arc<Cache<Node>>,
 }
@@ -54,15 +54,15 @@ impl Caches {
     /// Creates empty caches.
     pub fn new() -> Self {
         Self {
-            clusters: Cache::new(by_name),
-            pods: Cache::new(by_label),
-            claims: Cache::new(by_label),
-            services: Cache::new(by_label),
-            config_maps: Cache::new(by_label),
-            secrets: Cache::new(by_label),
-            slices: Cache::new(by_label),
-            budgets: Cache::new(by_label),
-            nodes: Cache::new(by_name),
+            clusters: Cache::new(key_by_name),
+            pods: Cache::new(key_by_label),
+            pvcs: Cache::new(key_by_label),
+            services: Cache::new(key_by_label),
+            config_maps: Cache::new(key_by_label),
+            secrets: Cache::new(key_by_label),
+            endpoint_slices: Cache::new(key_by_label),
+            pdbs: Cache::new(key_by_label),
+            nodes: Cache::new(key_by_name),
         }
     }
 
@@ -72,27 +72,27 @@ impl Caches {
         let Self {
             clusters,
             pods,
-            claims,
+            pvcs,
             services,
             config_maps,
             secrets,
-            budgets,
-            slices: _,
+            pdbs,
+            endpoint_slices: _,
             nodes: _,
         } = self;
         clusters.is_synced()
             && pods.is_synced()
-            && claims.is_synced()
+            && pvcs.is_synced()
             && services.is_synced()
             && config_maps.is_synced()
             && secrets.is_synced()
-            && budgets.is_synced()
+            && pdbs.is_synced()
     }
 
     /// Looks up a Node by name.
     pub fn node(&self, name: &str) -> Option<Arc<Node>> {
         self.nodes.get(
-            &Key {
+            &ClusterKey {
                 namespace: String::new(),
                 name: name.to_owned(),
             },
@@ -120,23 +120,23 @@ pub struct Context {
     /// Opens connections to agents.
     pub dialer: Arc<dyn Dialer>,
     /// Publishes Kubernetes Events.
-    pub voice: Voice,
+    pub events: EventPublisher,
     /// The last pass of each cluster, for `katazuke explain`.
-    pub explanations: Explanations,
+    pub explanations: PassExplanations,
     /// Whether the installed CRD has every field of the HA record.
-    pub definition: Definition,
+    pub crd_check: CrdSchemaCheck,
     /// Limits concurrent reconciliations of owned objects.
-    pub reconciling: Semaphore,
+    pub reconcile_permits: Semaphore,
     /// Held while checking and creating Services, because two clusters may need the same name.
-    pub naming: tokio::sync::Mutex<()>,
+    pub service_name_lock: tokio::sync::Mutex<()>,
     /// The operator's own image, from which the agent is copied.
     pub agent_image: String,
     /// Whether game days are enabled.
-    pub game_days: GameDays,
+    pub game_days: GameDayMode,
 }
 
 /// The arguments of [`Context::new`].
-pub struct Parts {
+pub struct ContextParams {
     /// The Kubernetes client, which writes only while this process is the leader.
     pub client: Client,
     /// The operator's metrics.
@@ -146,37 +146,38 @@ pub struct Parts {
     /// Opens connections to agents.
     pub dialer: Arc<dyn Dialer>,
     /// Publishes Kubernetes Events.
-    pub voice: Voice,
+    pub events: EventPublisher,
     /// The image that the agent is copied from.
     pub agent_image: String,
     /// Whether game days are enabled.
-    pub game_days: GameDays,
+    pub game_days: GameDayMode,
 }
 
 impl Context {
     /// Creates a context with empty caches.
-    pub fn new(parts: Parts) -> Arc<Self> {
-        let Parts {
+    pub fn new(params: ContextParams) -> Arc<Self> {
+        let ContextParams {
             client,
             metrics,
             term,
             dialer,
-            voice,
+            events,
             agent_image,
             game_days,
-        } = parts;
-        let (caches, reconciling) = (Caches::new(), Semaphore::new(RECONCILING_MAX));
+        } = params;
+        let (caches, reconcile_permits) =
+            (Caches::new(), Semaphore::new(MAX_CONCURRENT_RECONCILES));
         Arc::new(Self {
             client,
             caches,
             metrics,
             term,
             dialer,
-            voice,
-            explanations: Explanations::default(),
-            definition: Definition::default(),
-            reconciling,
-            naming: tokio::sync::Mutex::default(),
+            events,
+            explanations: PassExplanations::default(),
+            crd_check: CrdSchemaCheck::default(),
+            reconcile_permits,
+            service_name_lock: tokio::sync::Mutex::default(),
             agent_image,
             game_days,
         })
@@ -185,74 +186,77 @@ impl Context {
 
 /// State shared by a cluster's resources task, which reconciles owned objects, and its HA task. The
 /// HA task does not wait for the resources task.
-pub struct Shared {
+pub struct SharedClusterState {
     /// Wakes the HA task.
-    pub wake: Wake,
+    pub wake: PassTrigger,
     /// Wakes the resources task.
-    pub resources: Notify,
+    pub wake_resources: Notify,
     /// Assigns pass ids for both tasks.
-    pub passes: Passes,
+    pub passes: PassCounter,
     /// The validation of the latest `spec.config` change.
-    pub trials: Trials,
-    findings: Mutex<Findings>,
+    pub config_validations: ConfigValidations,
+    resource_report: Mutex<ResourceReport>,
 }
 
 /// The result of reconciling a cluster's owned objects.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Findings {
+pub struct ResourceReport {
     /// The `metadata.generation` that was reconciled.
     pub generation: Option<i64>,
     /// The last spec that was valid.
-    pub valid: Option<Arc<Valid>>,
+    pub valid_spec: Option<Arc<ValidatedSpec>>,
     /// The conditions about owned objects.
     pub conditions: Vec<Condition>,
     /// Event messages that explain pending Pods and PVCs.
-    pub quotes: Quotes,
+    pub event_messages: EventMessages,
     /// What would happen to the data if the resource were deleted now.
     pub on_deletion: Option<String>,
     /// When the certificates expire.
-    pub expiries: Expiries,
+    pub expiries: CertificateExpiries,
 }
 
-impl Findings {
+impl ResourceReport {
     /// Returns the conditions that indicate a problem.
-    pub fn troubles(&self) -> impl Iterator<Item = &Condition> {
-        let is_trouble = |condition: &&Condition| {
-            let well = !api::is_wanted_false(condition.kind);
-            condition.status != Some(well)
+    pub fn abnormal_conditions(&self) -> impl Iterator<Item = &Condition> {
+        let is_abnormal = |condition: &&Condition| {
+            let healthy_status = !api::has_negative_polarity(condition.kind);
+            condition.status != Some(healthy_status)
         };
-        self.conditions.iter().filter(is_trouble)
+        self.conditions.iter().filter(is_abnormal)
     }
 }
 
-impl Shared {
+impl SharedClusterState {
     /// Creates the state. `connected` is the gauge of connected agents.
     pub fn new(connected: Gauge) -> Self {
         Self {
-            wake: Wake::new(connected),
-            resources: Notify::new(),
-            passes: Passes::default(),
-            trials: Trials::default(),
-            findings: Mutex::default(),
+            wake: PassTrigger::new(connected),
+            wake_resources: Notify::new(),
+            passes: PassCounter::default(),
+            config_validations: ConfigValidations::default(),
+            resource_report: Mutex::default(),
         }
     }
 
     /// Returns a copy of the latest resource report.
-    pub fn findings(&self) -> Findings {
-        self.findings
+    pub fn resource_report(&self) -> ResourceReport {
+        self.resource_report
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .clone()
     }
 
     /// Stores a report and wakes the HA task, which writes it to the status.
-    pub fn find(&self, findings: Findings) {
-        *self.findings.lock().unwrap_or_else(PoisonError::into_inner) = findings;
-        self.wake.now();
+    pub fn set_resource_report(&self, resource_report: ResourceReport) {
+        *self
+            .resource_report
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner) = resource_report;
+        self.wake.trigger();
     }
 }
 
 /// Returns a reference to `object` for use in Events.
-pub fn reference<K: Resource<DynamicType = ()>>(object: &K) -> ObjectReference {
+pub fn object_reference<K: Resource<DynamicType = ()>>(object: &K) -> ObjectReference {
     object.object_ref(&())
 }

@@ -12,25 +12,25 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::Client;
 use kube::runtime::events::{Event, EventType, Recorder, Reporter};
-use leader::telling::{action, shorten};
+use leader::events::{series_action, truncate_note};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tracing::{Instrument, Span};
 
-use crate::resources::namespace_ends;
+use crate::cluster::resources::is_namespace_terminating;
 
 /// The limit on identical events per object and window. Recurrences show, but loops cannot flood.
-const REPEATS_MAX: usize = 4;
-const REPEAT: Duration = Duration::from_mins(1);
+const MAX_REPEATS_PER_WINDOW: usize = 4;
+const RATE_LIMIT_WINDOW: Duration = Duration::from_mins(1);
 /// The minimum time between identical events.
-const PAUSE: Duration = Duration::from_secs(5);
+const MIN_REPEAT_INTERVAL: Duration = Duration::from_secs(5);
 /// When the queue is full, new events are dropped with a warning.
-const WAITING_MAX: usize = 1024;
-const PUBLISH: Duration = Duration::from_secs(5);
+const QUEUE_CAPACITY: usize = 1024;
+const PUBLISH_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The `reason` of a Kubernetes event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::VariantArray)]
-pub enum Reason {
+pub enum EventReason {
     /// The first primary was recorded.
     ClusterBootstrapped,
     /// The cluster became healthy.
@@ -173,10 +173,10 @@ pub enum Reason {
     PrimaryResumedAlone,
 }
 
-impl Reason {
+impl EventReason {
     /// The `type` field of the Event.
     #[expect(clippy::too_many_lines, reason = "one line for each reason")]
-    pub fn kind(self) -> EventType {
+    pub fn event_type(self) -> EventType {
         match self {
             Self::ClusterBootstrapped
             | Self::ClusterHealthy
@@ -331,91 +331,91 @@ impl Reason {
 
 /// An event to publish.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Happening {
+pub struct ClusterEvent {
     /// The machine-readable reason.
-    pub reason: Reason,
+    pub reason: EventReason,
     /// The human-readable message.
-    pub note: String,
+    pub message: String,
 }
 
-impl Happening {
+impl ClusterEvent {
     /// Creates an event.
-    pub fn new(reason: Reason, note: impl Into<String>) -> Self {
+    pub fn new(reason: EventReason, message: impl Into<String>) -> Self {
         Self {
             reason,
-            note: note.into(),
+            message: message.into(),
         }
     }
 }
 
-struct Told {
-    about: ObjectReference,
-    happening: Happening,
+struct QueuedEvent {
+    regarding: ObjectReference,
+    cluster_event: ClusterEvent,
     /// The span of the pass that emitted the event.
     span: Span,
 }
 
 /// Queues events for publication. Cheap to clone.
 #[derive(Clone)]
-pub struct Voice(mpsc::Sender<Told>);
+pub struct EventPublisher(mpsc::Sender<QueuedEvent>);
 
-impl Voice {
+impl EventPublisher {
     /// Returns the publisher and its background task, which the caller must run.
     pub fn new(client: Client, instance: String) -> (Self, impl Future<Output = ()>) {
-        let (sender, receiver) = mpsc::channel(WAITING_MAX);
+        let (sender, receiver) = mpsc::channel(QUEUE_CAPACITY);
         let reporter = Reporter {
             controller: "katazuke".to_owned(),
             instance: Some(instance),
         };
         (
             Self(sender),
-            publish(Recorder::new(client, reporter), receiver),
+            run_publisher(Recorder::new(client, reporter), receiver),
         )
     }
 
     /// Queues an event about an object without blocking.
-    pub fn tell(&self, about: &ObjectReference, happening: Happening) {
-        let told = Told {
-            about: about.clone(),
-            happening,
+    pub fn publish(&self, regarding: &ObjectReference, cluster_event: ClusterEvent) {
+        let queued = QueuedEvent {
+            regarding: regarding.clone(),
+            cluster_event,
             span: Span::current(),
         };
-        if let Err(error) = self.0.try_send(told) {
+        if let Err(error) = self.0.try_send(queued) {
             tracing::warn!(%error, "failed to queue event; dropping it");
         }
     }
 }
 
-async fn publish(recorder: Recorder, mut waiting: mpsc::Receiver<Told>) {
-    let mut limit = Limit::default();
-    while let Some(told) = waiting.recv().await {
-        let of = told.about.uid.clone().unwrap_or_default();
-        if limit.allows(&of, &told.happening, Instant::now()) {
-            let span = told.span.clone();
-            publish_one(&recorder, told).instrument(span).await;
+async fn run_publisher(recorder: Recorder, mut queue: mpsc::Receiver<QueuedEvent>) {
+    let mut limiter = EventRateLimiter::default();
+    while let Some(queued) = queue.recv().await {
+        let object_uid = queued.regarding.uid.clone().unwrap_or_default();
+        if limiter.allows(&object_uid, &queued.cluster_event, Instant::now()) {
+            let span = queued.span.clone();
+            send_event(&recorder, queued).instrument(span).await;
         }
     }
 }
 
-async fn publish_one(recorder: &Recorder, told: Told) {
-    let Told {
-        about,
-        happening,
+async fn send_event(recorder: &Recorder, queued: QueuedEvent) {
+    let QueuedEvent {
+        regarding,
+        cluster_event,
         span: _,
-    } = told;
-    let reason = happening.reason.name().to_owned();
+    } = queued;
+    let reason = cluster_event.reason.name().to_owned();
     let event = Event {
-        type_: happening.reason.kind(),
-        action: action(&reason, &happening.note),
+        type_: cluster_event.reason.event_type(),
+        action: series_action(&reason, &cluster_event.message),
         reason,
-        note: Some(shorten(happening.note)),
+        note: Some(truncate_note(cluster_event.message)),
         secondary: None,
     };
     let (reason, note) = (&event.reason, event.note.as_deref());
-    let (kind, name) = (about.kind.as_deref(), about.name.as_deref());
-    match tokio::time::timeout(PUBLISH, recorder.publish(&event, &about)).await {
+    let (kind, name) = (regarding.kind.as_deref(), regarding.name.as_deref());
+    match tokio::time::timeout(PUBLISH_TIMEOUT, recorder.publish(&event, &regarding)).await {
         Ok(Ok(())) => tracing::info!(reason, note, kind, name, "event published"),
-        Ok(Err(error)) if namespace_ends(&error) => {}
+        Ok(Err(error)) if is_namespace_terminating(&error) => {}
         Ok(Err(error)) => {
             tracing::warn!(%error, reason, note, kind, name, "failed to publish event");
         }
@@ -424,22 +424,26 @@ async fn publish_one(recorder: &Recorder, told: Told) {
 }
 
 #[derive(Default)]
-struct Limit(BTreeMap<(String, Reason, String), Vec<Instant>>);
+struct EventRateLimiter(BTreeMap<(String, EventReason, String), Vec<Instant>>);
 
-impl Limit {
-    fn allows(&mut self, of: &str, happening: &Happening, now: Instant) -> bool {
-        self.0.retain(|_, told| {
-            told.retain(|at| now.duration_since(*at) < REPEAT);
-            !told.is_empty()
+impl EventRateLimiter {
+    fn allows(&mut self, object_uid: &str, cluster_event: &ClusterEvent, now: Instant) -> bool {
+        self.0.retain(|_, sent_at| {
+            sent_at.retain(|at| now.duration_since(*at) < RATE_LIMIT_WINDOW);
+            !sent_at.is_empty()
         });
-        let key = (of.to_owned(), happening.reason, happening.note.clone());
-        let told = self.0.entry(key).or_default();
-        let too_soon = told
+        let key = (
+            object_uid.to_owned(),
+            cluster_event.reason,
+            cluster_event.message.clone(),
+        );
+        let sent_at = self.0.entry(key).or_default();
+        let too_soon = sent_at
             .last()
-            .is_some_and(|last| now.duration_since(*last) < PAUSE);
-        let allowed = !too_soon && told.len() < REPEATS_MAX;
+            .is_some_and(|last| now.duration_since(*last) < MIN_REPEAT_INTERVAL);
+        let allowed = !too_soon && sent_at.len() < MAX_REPEATS_PER_WINDOW;
         if allowed {
-            told.push(now);
+            sent_at.push(now);
         }
         allowed
     }
@@ -450,13 +454,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_same_words_about_the_same_object_are_told_a_few_times_a_minute() {
-        let mut limit = Limit::default();
-        let blocked = Happening::new(Reason::Blocked, "shop-1 is missing");
-        let other = Happening::new(Reason::Blocked, "shop-2 is missing");
+    fn rate_limits_identical_events() {
+        let mut limiter = EventRateLimiter::default();
+        let blocked = ClusterEvent::new(EventReason::Blocked, "shop-1 is missing");
+        let other = ClusterEvent::new(EventReason::Blocked, "shop-2 is missing");
         let now = Instant::now();
-        let mut after = |seconds: u64, of: &str, happening: &Happening| {
-            limit.allows(of, happening, now + Duration::from_secs(seconds))
+        let mut after = |seconds: u64, object_uid: &str, cluster_event: &ClusterEvent| {
+            limiter.allows(
+                object_uid,
+                cluster_event,
+                now + Duration::from_secs(seconds),
+            )
         };
         assert!(after(0, "a", &blocked));
         assert!(after(0, "a", &other));

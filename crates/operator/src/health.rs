@@ -12,8 +12,8 @@ use axum::response::IntoResponse;
 use axum::routing::get;
 use leader::process::{self, ProcessError};
 
+use crate::cluster::crd_check::CrdState;
 use crate::context::Context;
-use crate::definition::Known;
 
 /// Binds `address` and returns the future that serves it.
 pub async fn serve(
@@ -22,23 +22,23 @@ pub async fn serve(
 ) -> Result<impl Future<Output = ()>, ProcessError> {
     let router = Router::new()
         .route("/livez", get(|| async { "ok" }))
-        .route("/readyz", get(ready))
+        .route("/readyz", get(readiness))
         .route("/metrics", get(metrics))
         .with_state(context);
     process::serve(address, router, "metrics and probes").await
 }
 
-async fn ready(State(context): State<Arc<Context>>) -> impl IntoResponse {
-    let unready = |why: String| (StatusCode::SERVICE_UNAVAILABLE, why);
-    match context.definition.known() {
+async fn readiness(State(context): State<Arc<Context>>) -> impl IntoResponse {
+    let unready = |reason: String| (StatusCode::SERVICE_UNAVAILABLE, reason);
+    match context.crd_check.state() {
         _ if !context.caches.are_synced() => unready("the caches are not synced yet".to_owned()),
-        Known::NotYet => unready("the MySQLCluster CRD has not been checked yet".to_owned()),
-        Known::Lacks(unknown) => unready(unknown.to_string()),
-        Known::Whole => (StatusCode::OK, "ok".to_owned()),
+        CrdState::Unchecked => unready("the MySQLCluster CRD has not been checked yet".to_owned()),
+        CrdState::Outdated(unknown) => unready(unknown.to_string()),
+        CrdState::Current => (StatusCode::OK, "ok".to_owned()),
     }
 }
 
 async fn metrics(State(context): State<Arc<Context>>) -> impl IntoResponse {
     let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-    ([(header::CONTENT_TYPE, kind)], context.metrics.text())
+    ([(header::CONTENT_TYPE, kind)], context.metrics.encode())
 }

@@ -4,42 +4,42 @@
 
 mod conditions;
 mod labels;
-mod of_clusters;
+mod per_cluster;
 mod situations;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-use manifests::OnConflict;
+use manifests::ConflictPolicy;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
 
-use crate::writes::Writes;
+use crate::k8s::write_limits::WriteRateLimiter;
 pub(crate) use labels::ErrorStep;
-use labels::quoted;
+use labels::escape_label_value;
 pub use labels::{
-    ActLabels, ClusterLabels, ConditionLabels, ConflictLabels, ErrorLabels, InstanceLabels,
-    OrderLabels, RefusalLabels, RoleLabel, RoleLabels, StepLabels, WriteLabels,
+    ClusterLabels, CommandLabels, CommandOutcomeLabels, ConditionLabels, ConflictLabels,
+    ErrorLabels, InstanceLabels, RefusalLabels, RoleLabel, RoleLabels, StepLabels, WriteLabels,
 };
-pub use of_clusters::OfClusters;
-pub use situations::Situations;
+pub use per_cluster::PerClusterFamily;
+pub use situations::SituationMetrics;
 
-type Seconds = Gauge<f64, AtomicU64>;
+type SecondsGauge = Gauge<f64, AtomicU64>;
 
 /// All operator metrics and their registry.
 pub struct Metrics {
     registry: Registry,
     /// The current situation and the totals for past ones.
-    pub situations: Situations,
+    pub situations: SituationMetrics,
     /// 1 for a condition's current status, 0 for the other two.
-    pub condition: OfClusters<ConditionLabels, Gauge>,
+    pub condition: PerClusterFamily<ConditionLabels, Gauge>,
     /// 1 for an instance's verified role.
-    pub role: OfClusters<RoleLabels, Gauge>,
+    pub role: PerClusterFamily<RoleLabels, Gauge>,
     /// Transactions that an instance has and the primary lacks.
-    pub errant_transactions: OfClusters<InstanceLabels, Gauge>,
+    pub errant_transactions: PerClusterFamily<InstanceLabels, Gauge>,
     /// Increases with every change of primary.
     pub epoch: Family<ClusterLabels, Gauge>,
     /// Verified instances that serve traffic.
@@ -51,9 +51,9 @@ pub struct Metrics {
     /// Enforced MySQL variables that were changed at run time.
     pub settings_drifted: Family<ClusterLabels, Gauge>,
     /// Instances awaiting removal by a scale-down.
-    pub instances_leaving: Family<ClusterLabels, Gauge>,
+    pub surplus_instances: Family<ClusterLabels, Gauge>,
     /// PVCs that no instance uses.
-    pub volumes_left: Family<ClusterLabels, Gauge>,
+    pub unused_pvcs: Family<ClusterLabels, Gauge>,
     /// Removals of semi-sync replicas from the HA record (R5).
     pub ackers_removed: Family<ClusterLabels, Counter>,
     /// Completed failovers.
@@ -63,29 +63,29 @@ pub struct Metrics {
     /// Write downtime per failover or switchover.
     pub write_gap: Family<ClusterLabels, Histogram>,
     /// The most recent write downtime.
-    pub write_gap_last: Family<ClusterLabels, Seconds>,
+    pub write_gap_last: Family<ClusterLabels, SecondsGauge>,
     /// How long each step of a transition took.
-    pub step: OfClusters<StepLabels, Histogram>,
+    pub step_duration: PerClusterFamily<StepLabels, Histogram>,
     /// The CA's expiry as Unix time.
-    pub authority_expiry: Family<ClusterLabels, Gauge>,
+    pub ca_expiry: Family<ClusterLabels, Gauge>,
     /// Each instance certificate's expiry as Unix time.
-    pub certificate_expiry: OfClusters<InstanceLabels, Gauge>,
+    pub certificate_expiry: PerClusterFamily<InstanceLabels, Gauge>,
     /// Field ownership conflicts by resolution.
     pub field_conflicts: Family<ConflictLabels, Counter>,
     /// How often each object was written.
-    pub writes: Writes,
+    pub writes: WriteRateLimiter,
     /// Writes to the API server.
     pub api_writes: Family<WriteLabels, Counter>,
     /// How long a pass took.
-    pub pass: Histogram,
+    pub pass_duration: Histogram,
     /// How long a reconciliation of owned objects took.
-    pub reconcile: Histogram,
+    pub reconcile_duration: Histogram,
     /// Agent command latency.
-    pub order: Family<ActLabels, Histogram>,
+    pub command_duration: Family<CommandLabels, Histogram>,
     /// Agent commands by outcome.
-    pub orders: Family<OrderLabels, Counter>,
+    pub commands: Family<CommandOutcomeLabels, Counter>,
     /// Rejected commands and annotations.
-    pub refusals: OfClusters<RefusalLabels, Counter>,
+    pub refusals: PerClusterFamily<RefusalLabels, Counter>,
     /// Errors by step and reason.
     pub errors: Family<ErrorLabels, Counter>,
     /// Cluster tasks restarted after a panic.
@@ -93,42 +93,42 @@ pub struct Metrics {
     /// 1 while this operator Pod is the leader.
     pub leading: Gauge,
     /// 1 while a game day injects a fault into this process.
-    pub broken_on_purpose: Gauge,
+    pub fault_injected: Gauge,
     /// Agents whose stream is connected.
     pub agents_connected: Gauge,
 }
 
-const QUICK: [f64; 10] = [0.001, 0.005, 0.02, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 10.0];
-const GAPS: [f64; 12] = [
+const LATENCY_BUCKETS: [f64; 10] = [0.001, 0.005, 0.02, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 10.0];
+const WRITE_GAP_BUCKETS: [f64; 12] = [
     0.1, 0.25, 0.5, 1.0, 1.5, 2.0, 3.0, 5.0, 10.0, 30.0, 60.0, 300.0,
 ];
-const STEPS: [f64; 12] = [
+const STEP_BUCKETS: [f64; 12] = [
     0.02, 0.05, 0.1, 0.25, 0.5, 1.0, 2.0, 5.0, 10.0, 30.0, 60.0, 300.0,
 ];
 
 impl Metrics {
     /// Counts a field ownership conflict.
-    pub(crate) fn conflict(
+    pub(crate) fn count_field_conflict(
         &self,
         kind: &'static str,
         field: &str,
         manager: &str,
-        decision: OnConflict,
+        decision: ConflictPolicy,
     ) {
         let labels = ConflictLabels {
             kind,
-            field: quoted(field),
-            manager: quoted(manager),
+            field: escape_label_value(field),
+            manager: escape_label_value(manager),
             decision: match decision {
-                OnConflict::Take => "taken",
-                OnConflict::Yield => "left",
+                ConflictPolicy::Take => "taken",
+                ConflictPolicy::Yield => "left",
             },
         };
         self.field_conflicts.get_or_create(&labels).inc();
     }
 
     /// Counts an error.
-    pub(crate) fn failed(&self, step: ErrorStep, reason: &'static str) {
+    pub(crate) fn count_error(&self, step: ErrorStep, reason: &'static str) {
         let step = step.name();
         let labels = ErrorLabels { step, reason };
         self.errors.get_or_create(&labels).inc();
@@ -137,9 +137,9 @@ impl Metrics {
     /// Creates and registers all metrics.
     pub fn new() -> Arc<Self> {
         let mut metrics = Self::unregistered();
-        metrics.register_clusters();
-        metrics.register_changes();
-        metrics.register_operator();
+        metrics.register_cluster_metrics();
+        metrics.register_transition_metrics();
+        metrics.register_operator_metrics();
         metrics.register_collectors();
         Arc::new(metrics)
     }
@@ -147,18 +147,18 @@ impl Metrics {
     fn unregistered() -> Self {
         Self {
             registry: Registry::with_prefix("katazuke"),
-            situations: Situations::default(),
-            condition: OfClusters::new(
+            situations: SituationMetrics::default(),
+            condition: PerClusterFamily::new(
                 "cluster_condition",
                 "1 for the current status of a MySQLCluster condition, 0 for the other two",
                 Gauge::default,
             ),
-            role: OfClusters::new(
+            role: PerClusterFamily::new(
                 "cluster_role",
                 "1 for the verified role of an instance",
                 Gauge::default,
             ),
-            errant_transactions: OfClusters::new(
+            errant_transactions: PerClusterFamily::new(
                 "cluster_errant_transactions",
                 "Number of transactions that an instance has and the primary lacks",
                 Gauge::default,
@@ -168,32 +168,32 @@ impl Metrics {
             ackers: Family::default(),
             acknowledgements: Family::default(),
             settings_drifted: Family::default(),
-            instances_leaving: Family::default(),
-            volumes_left: Family::default(),
+            surplus_instances: Family::default(),
+            unused_pvcs: Family::default(),
             ackers_removed: Family::default(),
             failovers: Family::default(),
             switchovers: Family::default(),
-            write_gap: Family::new_with_constructor(|| Histogram::new(GAPS)),
+            write_gap: Family::new_with_constructor(|| Histogram::new(WRITE_GAP_BUCKETS)),
             write_gap_last: Family::default(),
-            step: OfClusters::new(
+            step_duration: PerClusterFamily::new(
                 "cluster_step_duration_seconds",
                 "Duration of each step of a failover, switchover or semi-sync reconfiguration",
-                || Histogram::new(STEPS),
+                || Histogram::new(STEP_BUCKETS),
             ),
-            authority_expiry: Family::default(),
-            certificate_expiry: OfClusters::new(
+            ca_expiry: Family::default(),
+            certificate_expiry: PerClusterFamily::new(
                 "cluster_certificate_expiry_time_seconds",
                 "Expiry of the certificate in an instance's Secret, as Unix time",
                 Gauge::default,
             ),
             field_conflicts: Family::default(),
-            writes: Writes::default(),
+            writes: WriteRateLimiter::default(),
             api_writes: Family::default(),
-            pass: Histogram::new(QUICK),
-            reconcile: Histogram::new(QUICK),
-            order: Family::new_with_constructor(|| Histogram::new(QUICK)),
-            orders: Family::default(),
-            refusals: OfClusters::new(
+            pass_duration: Histogram::new(LATENCY_BUCKETS),
+            reconcile_duration: Histogram::new(LATENCY_BUCKETS),
+            command_duration: Family::new_with_constructor(|| Histogram::new(LATENCY_BUCKETS)),
+            commands: Family::default(),
+            refusals: PerClusterFamily::new(
                 "cluster_refusals",
                 "Rejected agent commands and annotations, by name (act) and failed check (gate)",
                 Counter::default,
@@ -201,12 +201,12 @@ impl Metrics {
             errors: Family::default(),
             panics: Counter::default(),
             leading: Gauge::default(),
-            broken_on_purpose: Gauge::default(),
+            fault_injected: Gauge::default(),
             agents_connected: Gauge::default(),
         }
     }
 
-    fn register_clusters(&mut self) {
+    fn register_cluster_metrics(&mut self) {
         let r = &mut self.registry;
         r.register(
             "cluster_epoch",
@@ -221,7 +221,7 @@ impl Metrics {
         r.register(
             "cluster_instances_leaving",
             "Number of instances awaiting removal by a scale-down",
-            self.instances_leaving.clone(),
+            self.surplus_instances.clone(),
         );
         r.register(
             "cluster_ackers",
@@ -241,16 +241,16 @@ impl Metrics {
         r.register(
             "cluster_volumes_left",
             "Number of unused PVCs, as listed in status.retainedVolumes",
-            self.volumes_left.clone(),
+            self.unused_pvcs.clone(),
         );
         r.register(
             "cluster_authority_expiry_time_seconds",
             "Expiry of the cluster CA, as Unix time",
-            self.authority_expiry.clone(),
+            self.ca_expiry.clone(),
         );
     }
 
-    fn register_changes(&mut self) {
+    fn register_transition_metrics(&mut self) {
         let r = &mut self.registry;
         r.register(
             "cluster_ackers_removed",
@@ -288,13 +288,13 @@ impl Metrics {
         r.register_collector(Box::new(self.condition.clone()));
         r.register_collector(Box::new(self.role.clone()));
         r.register_collector(Box::new(self.errant_transactions.clone()));
-        r.register_collector(Box::new(self.step.clone()));
+        r.register_collector(Box::new(self.step_duration.clone()));
         r.register_collector(Box::new(self.certificate_expiry.clone()));
         r.register_collector(Box::new(self.refusals.clone()));
         r.register_collector(Box::new(self.writes.clone()));
     }
 
-    fn register_operator(&mut self) {
+    fn register_operator_metrics(&mut self) {
         let r = &mut self.registry;
         r.register(
             "api_writes",
@@ -310,21 +310,21 @@ impl Metrics {
             "pass_duration",
             "Duration of an HA reconciliation pass for one cluster",
             Unit::Seconds,
-            self.pass.clone(),
+            self.pass_duration.clone(),
         );
         r.register_with_unit(
             "reconcile_duration",
             "Duration of a reconciliation of owned objects",
             Unit::Seconds,
-            self.reconcile.clone(),
+            self.reconcile_duration.clone(),
         );
         r.register_with_unit(
             "order_duration",
             "Time from sending an agent command to its reply",
             Unit::Seconds,
-            self.order.clone(),
+            self.command_duration.clone(),
         );
-        r.register("orders", "Agent commands by outcome", self.orders.clone());
+        r.register("orders", "Agent commands by outcome", self.commands.clone());
         r.register(
             "errors",
             "Operator errors by step and reason",
@@ -343,7 +343,7 @@ impl Metrics {
         r.register(
             "broken_on_purpose",
             "1 while a game day injects a fault into this operator Pod",
-            self.broken_on_purpose.clone(),
+            self.fault_injected.clone(),
         );
         r.register(
             "agents_connected",
@@ -353,7 +353,7 @@ impl Metrics {
     }
 
     /// Encodes the metrics in the OpenMetrics text format.
-    pub fn text(&self) -> String {
+    pub fn encode(&self) -> String {
         let mut text = String::new();
         match prometheus_client::encoding::text::encode(&mut text, &self.registry) {
             Ok(()) => text,
@@ -362,7 +362,7 @@ impl Metrics {
     }
 
     /// Removes all series of a cluster that was deleted or is now managed by another leader.
-    pub fn forget(&self, cluster: &ClusterLabels) {
+    pub fn remove_cluster(&self, cluster: &ClusterLabels) {
         let Self {
             registry: _,
             situations,
@@ -374,38 +374,38 @@ impl Metrics {
             ackers,
             acknowledgements,
             settings_drifted,
-            instances_leaving,
-            volumes_left,
+            surplus_instances,
+            unused_pvcs,
             ackers_removed,
             failovers,
             switchovers,
             write_gap,
             write_gap_last,
-            step,
-            authority_expiry,
+            step_duration,
+            ca_expiry,
             certificate_expiry,
             refusals,
             // These are not per cluster.
             field_conflicts: _,
             writes: _,
             api_writes: _,
-            pass: _,
-            reconcile: _,
-            order: _,
-            orders: _,
+            pass_duration: _,
+            reconcile_duration: _,
+            command_duration: _,
+            commands: _,
             errors: _,
             panics: _,
             leading: _,
-            broken_on_purpose: _,
+            fault_injected: _,
             agents_connected: _,
         } = self;
-        situations.forget(cluster);
-        condition.forget(cluster);
-        role.forget(cluster);
-        errant_transactions.forget(cluster);
-        step.forget(cluster);
-        certificate_expiry.forget(cluster);
-        refusals.forget(cluster);
+        situations.remove_cluster(cluster);
+        condition.remove_cluster(cluster);
+        role.remove_cluster(cluster);
+        errant_transactions.remove_cluster(cluster);
+        step_duration.remove_cluster(cluster);
+        certificate_expiry.remove_cluster(cluster);
+        refusals.remove_cluster(cluster);
         write_gap.remove(cluster);
         write_gap_last.remove(cluster);
         for gauge in [
@@ -414,9 +414,9 @@ impl Metrics {
             ackers,
             acknowledgements,
             settings_drifted,
-            instances_leaving,
-            volumes_left,
-            authority_expiry,
+            surplus_instances,
+            unused_pvcs,
+            ca_expiry,
         ] {
             gauge.remove(cluster);
         }

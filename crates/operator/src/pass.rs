@@ -6,35 +6,35 @@ use api::MySQLCluster;
 use tracing::{Span, field};
 use uuid::Uuid;
 
-use crate::cache::Key;
+use crate::k8s::cache::ClusterKey;
 
 /// Counts the passes of one cluster in one term.
 #[derive(Debug)]
-pub struct Passes {
+pub struct PassCounter {
     /// A random prefix, because the counter restarts with each process and term.
-    marker: String,
-    begun: AtomicU64,
+    id_prefix: String,
+    count: AtomicU64,
 }
 
-impl Default for Passes {
+impl Default for PassCounter {
     fn default() -> Self {
-        let mut marker = Uuid::new_v4().simple().to_string();
-        marker.truncate(6);
+        let mut id_prefix = Uuid::new_v4().simple().to_string();
+        id_prefix.truncate(6);
         Self {
-            marker,
-            begun: AtomicU64::new(0),
+            id_prefix,
+            count: AtomicU64::new(0),
         }
     }
 }
 
-impl Passes {
+impl PassCounter {
     /// Creates the span of the next pass. It has level ERROR so that its fields are present even
     /// when only errors are logged.
-    pub fn span(&self, key: &Key, task: &'static str) -> Span {
-        let number = self.begun.fetch_add(1, Ordering::Relaxed) + 1;
+    pub fn span(&self, key: &ClusterKey, task: &'static str) -> Span {
+        let number = self.count.fetch_add(1, Ordering::Relaxed) + 1;
         tracing::error_span!(
             "pass",
-            pass = %format_args!("{}-{number}", self.marker),
+            pass = %format_args!("{}-{number}", self.id_prefix),
             namespace = key.namespace,
             cluster = key.name,
             task,
@@ -46,7 +46,7 @@ impl Passes {
 }
 
 /// Records the situation and the HA record's epoch and version in the current span.
-pub fn found(situation: &str, epoch: u64, version: u64) {
+pub fn record_span_fields(situation: &str, epoch: u64, version: u64) {
     let span = Span::current();
     span.record("situation", field::display(situation));
     span.record("epoch", epoch);
@@ -54,11 +54,11 @@ pub fn found(situation: &str, epoch: u64, version: u64) {
 }
 
 /// Records the same fields from the cluster status, for tasks that do not run `judge`.
-pub fn found_by_status(cluster: &MySQLCluster) {
+pub fn record_span_fields_from_status(cluster: &MySQLCluster) {
     let status = cluster.status.as_ref();
     let situation = status.and_then(|status| status.situation.as_ref());
     if let (Some(situation), Some(ha)) = (situation, status.and_then(|s| s.ha.as_ref())) {
-        found(situation, ha.epoch, ha.version);
+        record_span_fields(situation, ha.epoch, ha.version);
     }
 }
 
@@ -67,21 +67,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pass_has_a_name_of_its_own_and_is_known_also_when_only_errors_are_logged() {
-        let options = logs::Options {
-            log_format: logs::Format::Json,
+    fn pass_span_is_unique_and_enabled_at_error_level() {
+        let options = logs::LogOptions {
+            log_format: logs::LogFormat::Json,
             log_level: Some("error".parse().unwrap()),
         };
         let (subscriber, _level) = logs::subscriber(&options, std::io::sink);
         let _guard = tracing::subscriber::set_default(subscriber);
-        let key = Key {
+        let key = ClusterKey {
             namespace: "db".to_owned(),
             name: "shop".to_owned(),
         };
-        let (passes, others) = (Passes::default(), Passes::default());
+        let (passes, others) = (PassCounter::default(), PassCounter::default());
         assert!(!passes.span(&key, "clustering").is_disabled());
-        assert_eq!(passes.begun.load(Ordering::Relaxed), 1);
-        assert_ne!(passes.marker, others.marker);
-        assert_eq!(passes.marker.len(), 6);
+        assert_eq!(passes.count.load(Ordering::Relaxed), 1);
+        assert_ne!(passes.id_prefix, others.id_prefix);
+        assert_eq!(passes.id_prefix.len(), 6);
     }
 }

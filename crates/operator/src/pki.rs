@@ -7,19 +7,19 @@ use rcgen::{
     KeyUsagePurpose,
 };
 use time::{Duration, OffsetDateTime};
-use wire::layout::{GAMEDAY_COMMON_NAME, INSTANCE_ORGANISATION, OPERATOR_COMMON_NAME};
+use wire::layout::{GAMEDAY_COMMON_NAME, INSTANCE_ORGANIZATION, OPERATOR_COMMON_NAME};
 
-const AUTHORITY_LIFE: Duration = Duration::days(3650);
+const CA_VALIDITY: Duration = Duration::days(3650);
 /// Validity of instance and game day certificates. They are renewed after two thirds of it.
-const LEAF_LIFE: Duration = Duration::days(90);
+const CERTIFICATE_VALIDITY: Duration = Duration::days(90);
 /// Validity of the operator's client certificate. It is renewed after two thirds of it.
-pub(crate) const CLIENT_LIFE: Duration = Duration::days(7);
+pub(crate) const OPERATOR_CERTIFICATE_VALIDITY: Duration = Duration::days(7);
 /// Certificates are backdated by this much to tolerate clock skew between nodes.
 const CLOCK_TOLERANCE: Duration = Duration::minutes(10);
 
 /// A certificate and its private key, as PEM.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Pair {
+pub struct CertificateAndKey {
     /// The certificate.
     pub certificate: String,
     /// The private key.
@@ -27,7 +27,7 @@ pub struct Pair {
 }
 
 /// Omits the fields so that keys cannot be logged.
-impl std::fmt::Debug for Pair {
+impl std::fmt::Debug for CertificateAndKey {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Pair").finish_non_exhaustive()
     }
@@ -51,8 +51,8 @@ impl InstanceName<'_> {
     }
 
     /// All subject alternative names that the certificate needs.
-    pub fn all(&self, ordinal: u32) -> Vec<String> {
-        manifests::names::certificate(self.namespace, self.cluster, ordinal)
+    pub fn dns_names(&self, ordinal: u32) -> Vec<String> {
+        manifests::names::certificate_sans(self.namespace, self.cluster, ordinal)
     }
 }
 
@@ -60,198 +60,221 @@ impl InstanceName<'_> {
 #[derive(Debug, thiserror::Error)]
 pub enum PkiError {
     /// Key generation or signing failed.
-    #[error("failed to generate {what}: {source}")]
-    Make {
+    #[error("failed to generate {subject}: {source}")]
+    Generate {
         /// Describes the certificate.
-        what: &'static str,
+        subject: &'static str,
         /// The underlying error.
         source: rcgen::Error,
     },
     /// The stored text is not a certificate or key.
-    #[error("failed to parse {what}: {why}")]
-    Read {
+    #[error("failed to parse {subject}: {reason}")]
+    Parse {
         /// Describes the certificate.
-        what: &'static str,
+        subject: &'static str,
         /// The parser's error message.
-        why: String,
+        reason: String,
     },
 }
 
 /// Generates a self-signed CA.
-pub fn authority(cluster: &str, now: OffsetDateTime) -> Result<Pair, PkiError> {
-    let made = |source| PkiError::Make {
-        what: "the certificate authority",
+pub fn generate_ca(cluster: &str, now: OffsetDateTime) -> Result<CertificateAndKey, PkiError> {
+    let to_error = |source| PkiError::Generate {
+        subject: "the certificate authority",
         source,
     };
-    let mut params = CertificateParams::new(Vec::new()).map_err(made)?;
+    let mut params = CertificateParams::new(Vec::new()).map_err(to_error)?;
     params
         .distinguished_name
         .push(DnType::CommonName, format!("katazuke {cluster}"));
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    valid(&mut params, now, AUTHORITY_LIFE);
-    let key = KeyPair::generate().map_err(made)?;
-    let certificate = params.self_signed(&key).map_err(made)?;
-    Ok(Pair {
+    set_validity(&mut params, now, CA_VALIDITY);
+    let key = KeyPair::generate().map_err(to_error)?;
+    let certificate = params.self_signed(&key).map_err(to_error)?;
+    Ok(CertificateAndKey {
         certificate: certificate.pem(),
         key: key.serialize_pem(),
     })
 }
 
 /// Issues an instance's server and client certificate, used by both the agent and mysqld.
-pub fn instance_leaf(
-    authority: &Pair,
+pub fn issue_instance_certificate(
+    ca: &CertificateAndKey,
     ordinal: u32,
     name: InstanceName<'_>,
     now: OffsetDateTime,
-) -> Result<Pair, PkiError> {
-    let made = |source| PkiError::Make {
-        what: "an instance's certificate",
+) -> Result<CertificateAndKey, PkiError> {
+    let to_error = |source| PkiError::Generate {
+        subject: "an instance's certificate",
         source,
     };
-    let mut params = CertificateParams::new(name.all(ordinal)).map_err(made)?;
+    let mut params = CertificateParams::new(name.dns_names(ordinal)).map_err(to_error)?;
     params
         .distinguished_name
         .push(DnType::CommonName, name.instance);
     params
         .distinguished_name
-        .push(DnType::OrganizationName, INSTANCE_ORGANISATION);
+        .push(DnType::OrganizationName, INSTANCE_ORGANIZATION);
     params.extended_key_usages = vec![
         ExtendedKeyUsagePurpose::ServerAuth,
         ExtendedKeyUsagePurpose::ClientAuth,
     ];
-    valid(&mut params, now, LEAF_LIFE);
-    sign(authority, params, made)
+    set_validity(&mut params, now, CERTIFICATE_VALIDITY);
+    sign(ca, params, to_error)
 }
 
 /// Issues the operator's client certificate.
-pub fn operator_client(authority: &Pair, now: OffsetDateTime) -> Result<Pair, PkiError> {
-    let made = |source| PkiError::Make {
-        what: "the operator's certificate",
+pub fn issue_operator_certificate(
+    ca: &CertificateAndKey,
+    now: OffsetDateTime,
+) -> Result<CertificateAndKey, PkiError> {
+    let to_error = |source| PkiError::Generate {
+        subject: "the operator's certificate",
         source,
     };
-    client(authority, OPERATOR_COMMON_NAME, (now, CLIENT_LIFE), made)
+    issue_client_certificate(
+        ca,
+        OPERATOR_COMMON_NAME,
+        (now, OPERATOR_CERTIFICATE_VALIDITY),
+        to_error,
+    )
 }
 
 /// Issues the game day controller's client certificate.
-pub fn game_day_client(authority: &Pair, now: OffsetDateTime) -> Result<Pair, PkiError> {
-    let made = |source| PkiError::Make {
-        what: "the game day client certificate",
+pub fn issue_game_day_certificate(
+    ca: &CertificateAndKey,
+    now: OffsetDateTime,
+) -> Result<CertificateAndKey, PkiError> {
+    let to_error = |source| PkiError::Generate {
+        subject: "the game day client certificate",
         source,
     };
-    client(authority, GAMEDAY_COMMON_NAME, (now, LEAF_LIFE), made)
+    issue_client_certificate(
+        ca,
+        GAMEDAY_COMMON_NAME,
+        (now, CERTIFICATE_VALIDITY),
+        to_error,
+    )
 }
 
 /// Omits the organization, which marks a certificate as an instance's.
-fn client(
-    authority: &Pair,
+fn issue_client_certificate(
+    ca: &CertificateAndKey,
     common_name: &str,
-    (now, life): (OffsetDateTime, Duration),
-    made: impl Fn(rcgen::Error) -> PkiError + Copy,
-) -> Result<Pair, PkiError> {
-    let mut params = CertificateParams::new(Vec::new()).map_err(made)?;
+    (now, validity): (OffsetDateTime, Duration),
+    to_error: impl Fn(rcgen::Error) -> PkiError + Copy,
+) -> Result<CertificateAndKey, PkiError> {
+    let mut params = CertificateParams::new(Vec::new()).map_err(to_error)?;
     params
         .distinguished_name
         .push(DnType::CommonName, common_name);
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-    valid(&mut params, now, life);
-    sign(authority, params, made)
+    set_validity(&mut params, now, validity);
+    sign(ca, params, to_error)
 }
 
-fn valid(params: &mut CertificateParams, now: OffsetDateTime, life: Duration) {
+fn set_validity(params: &mut CertificateParams, now: OffsetDateTime, validity: Duration) {
     params.not_before = now - CLOCK_TOLERANCE;
-    params.not_after = now + life;
+    params.not_after = now + validity;
 }
 
 fn sign(
-    authority: &Pair,
+    ca: &CertificateAndKey,
     mut params: CertificateParams,
-    made: impl Fn(rcgen::Error) -> PkiError + Copy,
-) -> Result<Pair, PkiError> {
+    to_error: impl Fn(rcgen::Error) -> PkiError + Copy,
+) -> Result<CertificateAndKey, PkiError> {
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.use_authority_key_identifier_extension = true;
-    let signer = KeyPair::from_pem(&authority.key).map_err(made)?;
-    let issuer = Issuer::from_ca_cert_pem(&authority.certificate, signer).map_err(made)?;
-    let key = KeyPair::generate().map_err(made)?;
-    let certificate = params.signed_by(&key, &issuer).map_err(made)?;
-    Ok(Pair {
+    let signer = KeyPair::from_pem(&ca.key).map_err(to_error)?;
+    let issuer = Issuer::from_ca_cert_pem(&ca.certificate, signer).map_err(to_error)?;
+    let key = KeyPair::generate().map_err(to_error)?;
+    let certificate = params.signed_by(&key, &issuer).map_err(to_error)?;
+    Ok(CertificateAndKey {
         certificate: certificate.pem(),
         key: key.serialize_pem(),
     })
 }
 
 /// Whether the CA's certificate and key can both be parsed.
-pub fn can_sign(authority: &Pair) -> bool {
-    let key = KeyPair::from_pem(&authority.key);
-    key.is_ok_and(|key| Issuer::from_ca_cert_pem(&authority.certificate, key).is_ok())
+pub fn can_sign(ca: &CertificateAndKey) -> bool {
+    let key = KeyPair::from_pem(&ca.key);
+    key.is_ok_and(|key| Issuer::from_ca_cert_pem(&ca.certificate, key).is_ok())
 }
 
 /// Why a stored certificate must be reissued.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Renewal {
+pub enum RenewalReason {
     /// The certificate, key or CA certificate is missing.
     Missing,
     /// It was stored with a different CA.
-    OtherAuthority,
+    CaChanged,
     /// The certificate or key cannot be parsed.
     Unreadable,
     /// A required DNS name is missing.
-    OtherNames,
+    MissingDnsName,
     /// Two thirds of the validity period have passed.
     Due,
 }
 
 /// Returns why a stored certificate must be reissued at `now`, if it must.
-pub fn renewal(
-    stored: Option<(&Pair, &str)>,
-    authority: &str,
+pub fn renewal_reason(
+    stored: Option<(&CertificateAndKey, &str)>,
+    ca: &str,
     names: &[String],
     now: OffsetDateTime,
-) -> Option<Renewal> {
-    let Some((leaf, trusted)) = stored else {
-        return Some(Renewal::Missing);
+) -> Option<RenewalReason> {
+    let Some((issued, trusted)) = stored else {
+        return Some(RenewalReason::Missing);
     };
-    if trusted != authority {
-        return Some(Renewal::OtherAuthority);
+    if trusted != ca {
+        return Some(RenewalReason::CaChanged);
     }
-    let Ok(read) = read(&leaf.certificate) else {
-        return Some(Renewal::Unreadable);
+    let Ok(parsed) = parse_certificate(&issued.certificate) else {
+        return Some(RenewalReason::Unreadable);
     };
-    if KeyPair::from_pem(&leaf.key).is_err() {
-        return Some(Renewal::Unreadable);
+    if KeyPair::from_pem(&issued.key).is_err() {
+        return Some(RenewalReason::Unreadable);
     }
-    if names.iter().any(|wanted| !read.names.contains(wanted)) {
-        return Some(Renewal::OtherNames);
+    if names.iter().any(|desired| !parsed.names.contains(desired)) {
+        return Some(RenewalReason::MissingDnsName);
     }
-    due(read.not_before, read.not_after, now).then_some(Renewal::Due)
+    is_renewal_due(parsed.not_before, parsed.not_after, now).then_some(RenewalReason::Due)
 }
 
 /// Returns the certificate's expiry time.
 pub fn expiry(certificate: &str) -> Result<OffsetDateTime, PkiError> {
-    Ok(read(certificate)?.not_after)
+    Ok(parse_certificate(certificate)?.not_after)
 }
 
 /// Returns the expiry time if the certificate has expired.
-pub fn expired(certificate: &str, now: OffsetDateTime) -> Result<Option<OffsetDateTime>, PkiError> {
+pub fn expired_at(
+    certificate: &str,
+    now: OffsetDateTime,
+) -> Result<Option<OffsetDateTime>, PkiError> {
     let until = expiry(certificate)?;
     Ok((now >= until).then_some(until))
 }
 
 /// Whether two thirds of the validity period have passed.
-fn due(not_before: OffsetDateTime, not_after: OffsetDateTime, now: OffsetDateTime) -> bool {
+fn is_renewal_due(
+    not_before: OffsetDateTime,
+    not_after: OffsetDateTime,
+    now: OffsetDateTime,
+) -> bool {
     now >= not_before + (not_after - not_before) * 2 / 3
 }
 
-struct Read {
+struct ParsedCertificate {
     names: Vec<String>,
     not_before: OffsetDateTime,
     not_after: OffsetDateTime,
 }
 
-fn read(pem: &str) -> Result<Read, PkiError> {
-    let unreadable = |why: String| PkiError::Read {
-        what: "a stored certificate",
-        why,
+fn parse_certificate(pem: &str) -> Result<ParsedCertificate, PkiError> {
+    let unreadable = |reason: String| PkiError::Parse {
+        subject: "a stored certificate",
+        reason,
     };
     let (_, block) = x509_parser::pem::parse_x509_pem(pem.as_bytes())
         .map_err(|error| unreadable(error.to_string()))?;
@@ -274,7 +297,7 @@ fn read(pem: &str) -> Result<Read, PkiError> {
         Ok(None) => Vec::new(),
         Err(error) => return Err(unreadable(error.to_string())),
     };
-    Ok(Read {
+    Ok(ParsedCertificate {
         names,
         not_before: certificate.validity().not_before.to_datetime(),
         not_after: certificate.validity().not_after.to_datetime(),
@@ -291,34 +314,46 @@ mod tests {
         namespace: "db",
     };
 
-    fn at(day: i64) -> OffsetDateTime {
+    fn at_day(day: i64) -> OffsetDateTime {
         OffsetDateTime::UNIX_EPOCH + Duration::days(20_000 + day)
     }
 
     #[test]
-    fn a_fresh_leaf_is_kept_until_two_thirds_of_its_life() {
-        let ca = authority("shop", at(0)).unwrap();
-        let leaf = instance_leaf(&ca, 1, NAME, at(0)).unwrap();
-        let stored = Some((&leaf, ca.certificate.as_str()));
-        assert_eq!(renewal(stored, &ca.certificate, &NAME.all(1), at(0)), None);
-        assert_eq!(renewal(stored, &ca.certificate, &NAME.all(1), at(59)), None);
+    fn renews_certificate_after_two_thirds_of_validity() {
+        let ca = generate_ca("shop", at_day(0)).unwrap();
+        let issued = issue_instance_certificate(&ca, 1, NAME, at_day(0)).unwrap();
+        let stored = Some((&issued, ca.certificate.as_str()));
         assert_eq!(
-            renewal(stored, &ca.certificate, &NAME.all(1), at(60)),
-            Some(Renewal::Due)
+            renewal_reason(stored, &ca.certificate, &NAME.dns_names(1), at_day(0)),
+            None
         );
         assert_eq!(
-            renewal(stored, &ca.certificate, &NAME.all(1), at(400)),
-            Some(Renewal::Due)
+            renewal_reason(stored, &ca.certificate, &NAME.dns_names(1), at_day(59)),
+            None
+        );
+        assert_eq!(
+            renewal_reason(stored, &ca.certificate, &NAME.dns_names(1), at_day(60)),
+            Some(RenewalReason::Due)
+        );
+        assert_eq!(
+            renewal_reason(stored, &ca.certificate, &NAME.dns_names(1), at_day(400)),
+            Some(RenewalReason::Due)
         );
     }
 
     /// Agents distinguish the operator, instances and game days only by certificate subject.
     #[test]
-    fn a_client_has_its_common_name_and_no_organisation_and_is_no_server() {
-        let ca = authority("shop", at(0)).unwrap();
+    fn client_certificate_has_only_common_name_and_client_usage() {
+        let ca = generate_ca("shop", at_day(0)).unwrap();
         for (pair, name) in [
-            (operator_client(&ca, at(0)).unwrap(), OPERATOR_COMMON_NAME),
-            (game_day_client(&ca, at(0)).unwrap(), GAMEDAY_COMMON_NAME),
+            (
+                issue_operator_certificate(&ca, at_day(0)).unwrap(),
+                OPERATOR_COMMON_NAME,
+            ),
+            (
+                issue_game_day_certificate(&ca, at_day(0)).unwrap(),
+                GAMEDAY_COMMON_NAME,
+            ),
         ] {
             let (_, block) = x509_parser::pem::parse_x509_pem(pair.certificate.as_bytes()).unwrap();
             let certificate = block.parse_x509().unwrap();
@@ -329,57 +364,57 @@ mod tests {
     }
 
     #[test]
-    fn the_certificate_for_game_days_is_renewed_like_a_leaf() {
-        let ca = authority("shop", at(0)).unwrap();
-        let client = game_day_client(&ca, at(0)).unwrap();
+    fn renews_game_day_certificate_on_same_schedule() {
+        let ca = generate_ca("shop", at_day(0)).unwrap();
+        let client = issue_game_day_certificate(&ca, at_day(0)).unwrap();
         let stored = Some((&client, ca.certificate.as_str()));
-        let renewal = |day| renewal(stored, &ca.certificate, &[], at(day));
-        assert_eq!((renewal(59), renewal(60)), (None, Some(Renewal::Due)));
+        let renewal = |day| renewal_reason(stored, &ca.certificate, &[], at_day(day));
+        assert_eq!((renewal(59), renewal(60)), (None, Some(RenewalReason::Due)));
     }
 
     #[test]
-    fn an_authority_is_expired_from_the_end_of_its_life_on() {
-        let ca = authority("shop", at(0)).unwrap().certificate;
-        let end = at(0) + AUTHORITY_LIFE;
-        assert_eq!(expired(&ca, end - Duration::seconds(1)).unwrap(), None);
-        assert_eq!(expired(&ca, end).unwrap(), Some(end));
-        assert!(expired("corrupt", end).is_err());
+    fn ca_expires_at_end_of_validity() {
+        let ca = generate_ca("shop", at_day(0)).unwrap().certificate;
+        let end = at_day(0) + CA_VALIDITY;
+        assert_eq!(expired_at(&ca, end - Duration::seconds(1)).unwrap(), None);
+        assert_eq!(expired_at(&ca, end).unwrap(), Some(end));
+        assert!(expired_at("corrupt", end).is_err());
     }
 
     #[test]
-    fn a_leaf_of_another_authority_or_name_or_none_is_made_anew() {
-        let ca = authority("shop", at(0)).unwrap();
-        let other = authority("shop", at(0)).unwrap();
-        let leaf = instance_leaf(&ca, 1, NAME, at(0)).unwrap();
-        let stored = Some((&leaf, ca.certificate.as_str()));
+    fn reissues_missing_mismatched_or_corrupt_certificate() {
+        let ca = generate_ca("shop", at_day(0)).unwrap();
+        let other = generate_ca("shop", at_day(0)).unwrap();
+        let issued = issue_instance_certificate(&ca, 1, NAME, at_day(0)).unwrap();
+        let stored = Some((&issued, ca.certificate.as_str()));
         assert_eq!(
-            renewal(None, &ca.certificate, &NAME.all(1), at(0)),
-            Some(Renewal::Missing)
+            renewal_reason(None, &ca.certificate, &NAME.dns_names(1), at_day(0)),
+            Some(RenewalReason::Missing)
         );
         assert_eq!(
-            renewal(stored, &other.certificate, &NAME.all(1), at(0)),
-            Some(Renewal::OtherAuthority)
+            renewal_reason(stored, &other.certificate, &NAME.dns_names(1), at_day(0)),
+            Some(RenewalReason::CaChanged)
         );
         let moved = InstanceName {
             namespace: "elsewhere",
             ..NAME
         };
         assert_eq!(
-            renewal(stored, &ca.certificate, &moved.all(1), at(0)),
-            Some(Renewal::OtherNames)
+            renewal_reason(stored, &ca.certificate, &moved.dns_names(1), at_day(0)),
+            Some(RenewalReason::MissingDnsName)
         );
-        let torn = Pair {
+        let corrupt = CertificateAndKey {
             certificate: "corrupt".into(),
-            key: leaf.key.clone(),
+            key: issued.key.clone(),
         };
         assert_eq!(
-            renewal(
-                Some((&torn, &ca.certificate)),
+            renewal_reason(
+                Some((&corrupt, &ca.certificate)),
                 &ca.certificate,
-                &NAME.all(1),
-                at(0)
+                &NAME.dns_names(1),
+                at_day(0)
             ),
-            Some(Renewal::Unreadable)
+            Some(RenewalReason::Unreadable)
         );
     }
 }

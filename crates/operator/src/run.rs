@@ -11,31 +11,35 @@ use std::time::Duration;
 
 use api::MySQLCluster;
 use clap::builder::BoolishValueParser;
-use dial::{Dialer, Network};
+use dial::{Dialer, TcpTlsDialer};
 use futures::future::BoxFuture;
 use k8s_openapi::api::core::v1::{Container, Node, Pod, PodSpec};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::client::ClientBuilder;
 use kube::runtime::watcher;
 use kube::{Api, Client, Resource, ResourceExt};
-use leader::{CurrentTerm, Elector, Gate, ProcessError, Term, process};
+use leader::{CurrentTerm, LeaderElector, LeaderOnlyLayer, LeaderTerm, ProcessError, process};
 use serde::de::DeserializeOwned;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use wire::operator_fault;
 
-use crate::cache::{Cache, Key, Look, Sight, gone_is_gone, keep};
-use crate::context::{Context, Parts};
-use crate::events::Voice;
-use crate::faults::{self, Breaker};
+use crate::cluster::label_repair::LabelRepairer;
+use crate::cluster::resources::GameDayMode;
+use crate::cluster::supervisor::{self, ReconcileTrigger};
+use crate::cluster::{crd_check, explain};
+use crate::context::{Context, ContextParams};
+use crate::events::EventPublisher;
+use crate::faults::{self, FaultInjector};
+use crate::health;
+use crate::k8s::cache::{
+    Cache, ClusterKey, LiveLookup, LookupFn, run_reflector, trust_delete_events,
+};
+use crate::k8s::labels;
 use crate::metrics::Metrics;
-use crate::relabel::Relabel;
-use crate::resources::GameDays;
-use crate::supervisor::{self, Touches};
-use crate::{definition, explain, health, labels};
 
 /// How often to check at startup whether the caches are synced.
-const SYNC: Duration = Duration::from_millis(50);
+const CACHE_SYNC_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Arguments of `katazuke operator`.
 #[derive(Debug, Clone, clap::Args)]
@@ -57,127 +61,135 @@ pub struct Options {
     pub game_days: bool,
     /// Comma-separated clusters (namespace/name) whose game days may inject faults into the
     /// operator itself. These faults affect all clusters.
-    #[arg(long, env = operator_fault::VARIABLE, default_value = "")]
-    pub operator_faults: faults::Allowed,
+    #[arg(long, env = operator_fault::ENV_VAR, default_value = "")]
+    pub operator_faults: faults::FaultAllowlist,
     /// Listen address for `/metrics`, `/livez` and `/readyz`.
     #[arg(long, env = "KATAZUKE_LISTEN", default_value = "0.0.0.0:8080")]
     pub listen: SocketAddr,
     /// Listen address for `katazuke explain` and `katazuke log-level`. Must not be reachable from
     /// outside the Pod.
-    #[arg(long, env = "KATAZUKE_EXPLAIN_LISTEN", default_value = explain::ADDRESS)]
+    #[arg(long, env = "KATAZUKE_EXPLAIN_LISTEN", default_value = explain::DEFAULT_ADDRESS)]
     pub explain_listen: SocketAddr,
     /// Logging options.
     #[command(flatten)]
-    pub log: logs::Options,
+    pub log: logs::LogOptions,
 }
 
 /// The operator's entry point. Runs until SIGTERM or SIGINT.
 pub fn main(options: Options) -> ExitCode {
-    let level = logs::start(&options.log);
+    let level = logs::init(&options.log);
     process::run(|stop| run(options, level, stop))
 }
 
 /// Runs the operator until `stop` is cancelled.
 pub async fn run(
     options: Options,
-    level: logs::Level,
+    level: logs::LogLevelHandle,
     stop: CancellationToken,
 ) -> Result<(), ProcessError> {
     let metrics = Metrics::new();
-    let term = CurrentTerm::new(Term::none());
-    let breaker = Breaker::armed(&options.operator_faults, || std::process::abort());
-    let way = Way {
-        client: client(&term, metrics.clone(), breaker.as_ref()).await?,
-        breaker,
-        dialer: Arc::new(Network),
+    let term = CurrentTerm::new(LeaderTerm::inactive());
+    let fault_injector =
+        FaultInjector::if_enabled(&options.operator_faults, || std::process::abort());
+    let dependencies = Dependencies {
+        client: build_client(&term, metrics.clone(), fault_injector.as_ref()).await?,
+        fault_injector,
+        dialer: Arc::new(TcpTlsDialer),
         level,
     };
-    run_over(way, options, stop, metrics, term).await
+    run_with(dependencies, options, stop, metrics, term).await
 }
 
 /// Creates a client that writes only during `term`, with fault injection if it is enabled.
-async fn client(
+async fn build_client(
     term: &CurrentTerm,
     metrics: Arc<Metrics>,
-    breaker: Option<&Breaker>,
+    fault_injector: Option<&FaultInjector>,
 ) -> Result<Client, ProcessError> {
-    let Some(breaker) = breaker else {
-        return process::client(term, metrics).await;
+    let Some(fault_injector) = fault_injector else {
+        return process::leader_only_client(term, metrics).await;
     };
-    let builder =
-        ClientBuilder::try_from(process::config().await?).map_err(ProcessError::Client)?;
-    let gate = Gate {
+    let builder = ClientBuilder::try_from(process::load_kube_config().await?)
+        .map_err(ProcessError::Client)?;
+    let layer = LeaderOnlyLayer {
         term: term.clone(),
-        witness: metrics,
+        observer: metrics,
     };
-    Ok(builder.with_layer(breaker).with_layer(&gate).build())
+    Ok(builder
+        .with_layer(fault_injector)
+        .with_layer(&layer)
+        .build())
 }
 
 /// The operator's external dependencies, which tests replace.
-pub struct Way {
+pub struct Dependencies {
     /// The Kubernetes client, which writes only while this process is the leader.
     pub client: Client,
     /// The client's fault injector. `None` unless operator faults are enabled.
-    pub breaker: Option<Breaker>,
+    pub fault_injector: Option<FaultInjector>,
     /// Opens connections to agents.
     pub dialer: Arc<dyn Dialer>,
     /// Changes the log filter at run time.
-    pub level: logs::Level,
+    pub level: logs::LogLevelHandle,
 }
 
 /// Runs with the given dependencies. The client must already restrict writes to `term`.
-pub async fn run_over(
-    way: Way,
+pub async fn run_with(
+    dependencies: Dependencies,
     options: Options,
     stop: CancellationToken,
     metrics: Arc<Metrics>,
     term: CurrentTerm,
 ) -> Result<(), ProcessError> {
-    let Way {
+    let Dependencies {
         client,
-        breaker,
+        fault_injector,
         dialer,
         level,
-    } = way;
-    let mut aside = JoinSet::new();
-    let (voice, publisher) = Voice::new(client.clone(), options.identity.clone());
-    aside.spawn(publisher);
-    let context = Context::new(Parts {
+    } = dependencies;
+    let mut background = JoinSet::new();
+    let (events, publisher) = EventPublisher::new(client.clone(), options.identity.clone());
+    background.spawn(publisher);
+    let context = Context::new(ContextParams {
         client: client.clone(),
         metrics,
         term,
         dialer,
-        voice,
+        events,
         agent_image: options.agent_image.clone(),
         game_days: match options.game_days {
-            true => GameDays::Armed,
-            false => GameDays::Off,
+            true => GameDayMode::Armed,
+            false => GameDayMode::Off,
         },
     });
-    aside.spawn(health::serve(options.listen, context.clone()).await?);
-    aside.spawn(explain::serve(options.explain_listen, context.clone(), level).await?);
+    background.spawn(health::serve(options.listen, context.clone()).await?);
+    background.spawn(explain::serve(options.explain_listen, context.clone(), level).await?);
     let namespace = options.namespace.clone();
-    aside.spawn(faults::listen(context.clone(), namespace, breaker));
-    let touches = Touches::default();
-    watch(
+    background.spawn(faults::poll_fault_requests(
+        context.clone(),
+        namespace,
+        fault_injector,
+    ));
+    let trigger = ReconcileTrigger::default();
+    start_watches(
         &context,
         options.watch_namespace.as_deref(),
-        &touches,
-        &mut aside,
+        &trigger,
+        &mut background,
     );
-    let mut elector = Elector::new(
+    let mut elector = LeaderElector::new(
         client,
         &options.namespace,
         manifests::OPERATOR_SERVICE_ACCOUNT,
         options.identity,
     );
-    while !synced(&context, &stop).await {
+    while !wait_for_cache_sync(&context, &stop).await {
         tracing::warn!("still waiting for the watch caches to sync");
     }
-    while definition::is_known(&context, &stop).await
+    while crd_check::wait_for_current_crd(&context, &stop).await
         && let Some(term) = elector.acquire(&stop).await
     {
-        lead(&context, &touches, &mut elector, term, &stop).await;
+        run_leader_term(&context, &trigger, &mut elector, term, &stop).await;
         if stop.is_cancelled() {
             elector.release().await;
             break;
@@ -188,52 +200,52 @@ pub async fn run_over(
 }
 
 /// Reconciles all clusters until the leadership term ends.
-async fn lead(
+async fn run_leader_term(
     context: &Arc<Context>,
-    touches: &Touches,
-    elector: &mut Elector,
-    term: Term,
+    trigger: &ReconcileTrigger,
+    elector: &mut LeaderElector,
+    term: LeaderTerm,
     stop: &CancellationToken,
 ) {
     context.term.set(term.clone());
     context.metrics.leading.set(1);
-    let clusters = supervisor::run(context.clone(), touches.clone(), term.ended());
-    let held = elector.hold(&term, stop);
-    tokio::join!(clusters, held);
-    context.term.set(Term::none());
+    let clusters = supervisor::run(context.clone(), trigger.clone(), term.ended());
+    let renewal = elector.keep_renewing(&term, stop);
+    tokio::join!(clusters, renewal);
+    context.term.set(LeaderTerm::inactive());
     context.metrics.leading.set(0);
 }
 
 /// Returns true once the caches are synced or `stop` is cancelled, and false after 30 seconds.
-async fn synced(context: &Context, stop: &CancellationToken) -> bool {
+async fn wait_for_cache_sync(context: &Context, stop: &CancellationToken) -> bool {
     for _ in 0..600 {
         if context.caches.are_synced() || stop.is_cancelled() {
             return true;
         }
-        tokio::time::sleep(SYNC).await;
+        tokio::time::sleep(CACHE_SYNC_POLL_INTERVAL).await;
     }
     false
 }
 
-fn watch(
+fn start_watches(
     context: &Arc<Context>,
     namespace: Option<&str>,
-    touches: &Touches,
+    trigger: &ReconcileTrigger,
     tasks: &mut JoinSet<()>,
 ) {
     let caches = &context.caches;
-    let mut watches = Watches {
+    let mut watches = WatchSpawner {
         client: context.client.clone(),
         namespace,
-        relabel: Relabel {
+        label_repairer: LabelRepairer {
             client: context.client.clone(),
             term: context.term.clone(),
-            voice: context.voice.clone(),
+            events: context.events.clone(),
             writes: context.metrics.writes.clone(),
             clusters: caches.clusters.clone(),
             passes: Arc::default(),
         },
-        touches,
+        trigger,
         tasks,
     };
     let all = watcher::Config::default();
@@ -241,30 +253,30 @@ fn watch(
         &caches.clusters,
         all,
         |_: &mut MySQLCluster| {},
-        gone_is_gone(),
+        trust_delete_events(),
     );
     watches.add_managed(&caches.pods, |pod: &mut Pod| {
         // The hash in the environment variable is authoritative, but is stripped below. Copy it
         // over the annotation.
-        if let Some(mark) = manifests::spec_hash(pod).map(str::to_owned) {
+        if let Some(hash) = manifests::spec_hash(pod).map(str::to_owned) {
             let annotations = pod.annotations_mut();
-            annotations.insert(manifests::SPEC_HASH.to_owned(), mark);
+            annotations.insert(manifests::SPEC_HASH.to_owned(), hash);
         }
-        pod.spec = pod.spec.take().map(slim);
+        pod.spec = pod.spec.take().map(strip_pod_spec);
     });
-    watches.add_managed(&caches.claims, |_| {});
+    watches.add_managed(&caches.pvcs, |_| {});
     watches.add_managed(&caches.services, |_| {});
     watches.add_managed(&caches.config_maps, |_| {});
     watches.add_managed(&caches.secrets, |_| {});
-    watches.add_managed(&caches.budgets, |_| {});
+    watches.add_managed(&caches.pdbs, |_| {});
     // EndpointSlices inherit their Service's labels, and their controller restores them.
     watches.add(
-        &caches.slices,
-        watcher::Config::default().labels(labels::MANAGED),
+        &caches.endpoint_slices,
+        watcher::Config::default().labels(labels::MANAGED_SELECTOR),
         |_: &mut EndpointSlice| {},
-        gone_is_gone(),
+        trust_delete_events(),
     );
-    let nodes = keep(
+    let nodes = run_reflector(
         Api::<Node>::all(context.client.clone()),
         watcher::Config::default(),
         caches.nodes.clone(),
@@ -272,14 +284,14 @@ fn watch(
             node.status = None;
             node.annotations_mut().clear();
         },
-        gone_is_gone(),
-        |_: Key| {},
+        trust_delete_events(),
+        |_: ClusterKey| {},
     );
     tasks.spawn(nodes);
 }
 
 /// Keeps only the fields that the operator reads: the node name, PVCs and images.
-fn slim(spec: PodSpec) -> PodSpec {
+fn strip_pod_spec(spec: PodSpec) -> PodSpec {
     let containers = spec.containers.into_iter();
     let containers = containers.map(|container| Container {
         name: container.name,
@@ -297,27 +309,27 @@ fn slim(spec: PodSpec) -> PodSpec {
     }
 }
 
-struct Watches<'a> {
+struct WatchSpawner<'a> {
     client: Client,
     namespace: Option<&'a str>,
-    relabel: Relabel,
-    touches: &'a Touches,
+    label_repairer: LabelRepairer,
+    trigger: &'a ReconcileTrigger,
     tasks: &'a mut JoinSet<()>,
 }
 
-impl Watches<'_> {
+impl WatchSpawner<'_> {
     /// Watches by label. Deletions are verified, because an object may only have lost the label.
     fn add_managed<K>(&mut self, cache: &Arc<Cache<K>>, strip: fn(&mut K))
     where
-        K: Watched,
+        K: WatchedResource,
     {
-        let relabel = self.relabel.clone();
-        let look = Box::new(move |before: Arc<K>| -> BoxFuture<'static, Sight> {
-            let relabel = relabel.clone();
-            Box::pin(async move { relabel.look(before).await })
+        let label_repairer = self.label_repairer.clone();
+        let lookup = Box::new(move |before: Arc<K>| -> BoxFuture<'static, LiveLookup> {
+            let label_repairer = label_repairer.clone();
+            Box::pin(async move { label_repairer.look_up(before).await })
         });
-        let managed = watcher::Config::default().labels(labels::MANAGED);
-        self.add(cache, managed, strip, look);
+        let managed = watcher::Config::default().labels(labels::MANAGED_SELECTOR);
+        self.add(cache, managed, strip, lookup);
     }
 
     fn add<K>(
@@ -325,24 +337,24 @@ impl Watches<'_> {
         cache: &Arc<Cache<K>>,
         config: watcher::Config,
         strip: fn(&mut K),
-        look: Look<K>,
+        lookup: LookupFn<K>,
     ) where
-        K: Watched,
+        K: WatchedResource,
     {
         let client = self.client.clone();
         let api = match self.namespace {
             Some(namespace) => Api::namespaced(client, namespace),
             None => Api::all(client),
         };
-        let touches = self.touches.clone();
-        let touched = move |key| touches.touch(key);
-        let kept = keep(api, config, cache.clone(), strip, look, touched);
-        self.tasks.spawn(kept);
+        let trigger = self.trigger.clone();
+        let on_change = move |key| trigger.notify(key);
+        let reflector = run_reflector(api, config, cache.clone(), strip, lookup, on_change);
+        self.tasks.spawn(reflector);
     }
 }
 
 /// A namespaced resource type that can be watched and cached.
-trait Watched:
+trait WatchedResource:
     Resource<DynamicType = (), Scope = k8s_openapi::NamespaceResourceScope>
     + Clone
     + std::fmt::Debug
@@ -353,7 +365,7 @@ trait Watched:
 {
 }
 
-impl<K> Watched for K where
+impl<K> WatchedResource for K where
     K: Resource<DynamicType = (), Scope = k8s_openapi::NamespaceResourceScope>
         + Clone
         + std::fmt::Debug

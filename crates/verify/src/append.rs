@@ -4,47 +4,49 @@
 use mysql_async::prelude::Queryable;
 use tokio::time::timeout;
 
-use super::connect::Session;
-use super::record::{Answer, Link};
-use super::tables::Logs;
-use super::writer::{Begun, Shared};
+use super::connect::MysqlSession;
+use super::history::{AppendPosition, WriteOutcome};
+use super::tables::AppendLogTables;
+use super::writer::{PendingWrite, WorkloadState};
 
-impl Shared {
+impl WorkloadState {
     /// Appends one entry. Returns the connection if it is reusable.
     pub(crate) async fn append(
         &self,
-        begun: Begun,
-        (logs, log): (&Logs, u32),
-        mut session: Session,
-    ) -> Option<Session> {
-        let patience = self.work.endpoint.patience.statement;
-        let preparing = prepare(&mut session, begun, (logs, log));
-        let failed = match timeout(patience, preparing).await {
+        pending: PendingWrite,
+        (logs, log): (&AppendLogTables, u32),
+        mut session: MysqlSession,
+    ) -> Option<MysqlSession> {
+        let statement_timeout = self.config.endpoint.timeouts.statement;
+        let preparing = prepare_append(&mut session, pending, (logs, log));
+        let cause = match timeout(statement_timeout, preparing).await {
             Ok(Ok(Some(link))) => {
                 let committing = session.connection.query_drop("COMMIT");
-                let answer = timeout(patience, committing).await;
-                return self.answered(begun, Some(link), answer, session).await;
+                let answer = timeout(statement_timeout, committing).await;
+                return self
+                    .record_commit_result(pending, Some(link), answer, session)
+                    .await;
             }
             Ok(Ok(None)) => format!("log {log} has no head row"),
             Ok(Err(error)) => error.to_string(),
-            Err(_) => format!("timed out after {} ms", patience.as_millis()),
+            Err(_) => format!("timed out after {} ms", statement_timeout.as_millis()),
         };
         // No COMMIT was sent, so the write definitely failed. Dropping the connection rolls back
         // the transaction.
-        let why = format!("failed before COMMIT: {failed}");
-        self.note(begun, Answer::Failed { why }, None);
+        let why = format!("failed before COMMIT: {cause}");
+        self.record_attempt(pending, WriteOutcome::Failed { why }, None);
         None
     }
 }
 
 /// Runs the transaction up to the COMMIT. Returns `None` if the log has no head row.
-async fn prepare(
-    session: &mut Session,
-    begun: Begun,
-    (logs, log): (&Logs, u32),
-) -> Result<Option<Link>, mysql_async::Error> {
-    let Logs { heads, entries, .. } = logs;
-    let Begun { id, client, .. } = begun;
+async fn prepare_append(
+    session: &mut MysqlSession,
+    pending: PendingWrite,
+    (logs, log): (&AppendLogTables, u32),
+) -> Result<Option<AppendPosition>, mysql_async::Error> {
+    let AppendLogTables { heads, entries, .. } = logs;
+    let PendingWrite { id, client, .. } = pending;
     let connection = &mut session.connection;
     connection.query_drop("START TRANSACTION").await?;
     let read = format!("SELECT position, id FROM {heads} WHERE log = ? FOR UPDATE");
@@ -61,7 +63,7 @@ async fn prepare(
     connection.exec_drop(entry, values).await?;
     let head = format!("UPDATE {heads} SET position = ?, id = ? WHERE log = ?");
     connection.exec_drop(head, (position, id, log)).await?;
-    Ok(Some(Link {
+    Ok(Some(AppendPosition {
         log,
         position,
         previous,

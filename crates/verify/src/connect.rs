@@ -9,11 +9,11 @@ use std::time::Duration;
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, Opts, OptsBuilder, SslOpts};
 
-use super::record::Answer;
+use super::history::WriteOutcome;
 
 /// A host and port.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Address {
+pub struct ServerAddress {
     /// A host name or IP address.
     pub host: String,
     /// The TCP port.
@@ -23,25 +23,25 @@ pub struct Address {
 /// The default MySQL port.
 pub const MYSQL_PORT: u16 = 3306;
 
-impl fmt::Display for Address {
-    fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl fmt::Display for ServerAddress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { host, port } = self;
         match host.contains(':') {
-            true => write!(to, "[{host}]:{port}"),
-            false => write!(to, "{host}:{port}"),
+            true => write!(f, "[{host}]:{port}"),
+            false => write!(f, "{host}:{port}"),
         }
     }
 }
 
-impl FromStr for Address {
+impl FromStr for ServerAddress {
     type Err = String;
 
     /// Parses `shop-0.db`, `shop-0.db:3307` or `[::1]:3306`.
     fn from_str(text: &str) -> Result<Self, String> {
-        let unusable = || format!("{text:?} is not HOST or HOST:PORT");
+        let invalid = || format!("{text:?} is not HOST or HOST:PORT");
         let (host, port) = match text.strip_prefix('[') {
             Some(inner) => {
-                let (host, rest) = inner.split_once(']').ok_or_else(unusable)?;
+                let (host, rest) = inner.split_once(']').ok_or_else(invalid)?;
                 (host, rest.strip_prefix(':'))
             }
             None => match text.split_once(':') {
@@ -55,50 +55,50 @@ impl FromStr for Address {
                 host: host.to_owned(),
                 port,
             }),
-            (true, _) | (_, Err(_)) => Err(unusable()),
+            (true, _) | (_, Err(_)) => Err(invalid()),
         }
     }
 }
 
 /// MySQL credentials. `Debug` omits the password.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Account {
+pub struct MysqlCredentials {
     /// The user name.
     pub user: String,
     /// The password, or empty if the account has none.
     pub password: String,
 }
 
-impl fmt::Debug for Account {
-    fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut account = to.debug_struct("Account");
+impl fmt::Debug for MysqlCredentials {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut account = f.debug_struct("Account");
         account.field("user", &self.user).finish_non_exhaustive()
     }
 }
 
 /// The TLS mode of a connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Tls {
+pub enum TlsMode {
     /// No encryption.
     Off,
     /// Encryption without certificate verification.
     Encrypted,
     /// Verify the certificate and host name against the CA in this file.
-    Verified(PathBuf),
+    VerifyWithCaFile(PathBuf),
     /// Verify the certificate and host name against this PEM-encoded CA.
-    VerifiedBy(String),
+    VerifyWithCaPem(String),
 }
 
 /// Client-side timeouts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Patience {
+pub struct ClientTimeouts {
     /// The timeout for opening a connection.
     pub connect: Duration,
     /// The timeout for a statement.
     pub statement: Duration,
 }
 
-impl Default for Patience {
+impl Default for ClientTimeouts {
     fn default() -> Self {
         Self {
             connect: Duration::from_millis(500),
@@ -109,58 +109,63 @@ impl Default for Patience {
 
 /// The address of a server, Service or proxy, with its connection options.
 #[derive(Clone)]
-pub struct Endpoint {
+pub struct MysqlEndpoint {
     /// The address to connect to.
-    pub address: Address,
+    pub address: ServerAddress,
     /// The connection and statement timeouts.
-    pub patience: Patience,
+    pub timeouts: ClientTimeouts,
     options: Opts,
 }
 
-impl fmt::Debug for Endpoint {
-    fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl fmt::Debug for MysqlEndpoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // The driver's options would show the password.
-        to.debug_tuple("Endpoint").field(&self.address).finish()
+        f.debug_tuple("Endpoint").field(&self.address).finish()
     }
 }
 
-impl Endpoint {
+impl MysqlEndpoint {
     /// Creates an endpoint. `schema` is the default database.
-    pub fn new(address: Address, account: &Account, tls: &Tls, schema: Option<&str>) -> Self {
+    pub fn new(
+        address: ServerAddress,
+        account: &MysqlCredentials,
+        tls: &TlsMode,
+        schema: Option<&str>,
+    ) -> Self {
         let options = OptsBuilder::default()
             .ip_or_hostname(&address.host)
             .tcp_port(address.port)
             .user(Some(&account.user))
             .pass(Some(&account.password))
             .db_name(schema)
-            .ssl_opts(encryption(tls))
+            .ssl_opts(ssl_options(tls))
             .prefer_socket(false)
             // Setting these saves the driver a query on each connection.
             .max_allowed_packet(Some(1 << 24))
             .wait_timeout(Some(28_800));
         Self {
             address,
-            patience: Patience::default(),
+            timeouts: ClientTimeouts::default(),
             options: options.into(),
         }
     }
 
     /// Connects and reads the server's UUID.
-    pub(crate) async fn connect(&self, patience: Duration) -> Result<Session, String> {
+    pub(crate) async fn connect(&self, time_limit: Duration) -> Result<MysqlSession, String> {
         let connecting = async {
             let mut connection = Conn::new(self.options.clone()).await?;
             let server = connection.query_first("SELECT @@server_uuid").await?;
-            Ok::<_, mysql_async::Error>(Session {
+            Ok::<_, mysql_async::Error>(MysqlSession {
                 connection,
                 server: server.unwrap_or_default(),
             })
         };
-        match tokio::time::timeout(patience, connecting).await {
+        match tokio::time::timeout(time_limit, connecting).await {
             Ok(Ok(session)) => Ok(session),
             Ok(Err(error)) => Err(error.to_string()),
             Err(_) => Err(format!(
                 "connection timed out after {} ms",
-                patience.as_millis()
+                time_limit.as_millis()
             )),
         }
     }
@@ -168,36 +173,39 @@ impl Endpoint {
 
 /// Which servers are acceptable for a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Whom {
+pub(crate) enum ServerRequirement {
     /// A server with `read_only` off.
     Writable,
     /// Any server.
-    Anybody,
+    Any,
 }
 
-fn encryption(tls: &Tls) -> Option<SslOpts> {
+fn ssl_options(tls: &TlsMode) -> Option<SslOpts> {
     let options = SslOpts::default().with_disable_built_in_roots(true);
     match tls {
-        Tls::Off => None,
+        TlsMode::Off => None,
         // The tool checks durability, so verifying the server's identity is optional.
-        Tls::Encrypted => Some(SslOpts::default().with_danger_accept_invalid_certs(true)),
-        Tls::Verified(file) => Some(options.with_root_certs(vec![file.clone().into()])),
-        Tls::VerifiedBy(pem) => {
+        TlsMode::Encrypted => Some(SslOpts::default().with_danger_accept_invalid_certs(true)),
+        TlsMode::VerifyWithCaFile(file) => Some(options.with_root_certs(vec![file.clone().into()])),
+        TlsMode::VerifyWithCaPem(pem) => {
             Some(options.with_root_certs(vec![pem.clone().into_bytes().into()]))
         }
     }
 }
 
 /// A connection and the UUID of its server.
-pub(crate) struct Session {
+pub(crate) struct MysqlSession {
     pub(crate) connection: Conn,
     pub(crate) server: String,
 }
 
-impl Session {
+impl MysqlSession {
     /// Whether the server meets the requirement.
-    pub(crate) async fn is(&mut self, whom: Whom) -> Result<bool, mysql_async::Error> {
-        if whom == Whom::Anybody {
+    pub(crate) async fn satisfies(
+        &mut self,
+        requirement: ServerRequirement,
+    ) -> Result<bool, mysql_async::Error> {
+        if requirement == ServerRequirement::Any {
             return Ok(true);
         }
         let read_only: Option<bool> = self.connection.query_first("SELECT @@read_only").await?;
@@ -207,7 +215,7 @@ impl Session {
 
 /// Error codes that guarantee that nothing was written. All others count as unknown, which is the
 /// safe default: a write wrongly marked as failed would be reported as an unexpected row.
-const REFUSED_BEFORE_WRITING: [u16; 6] = [
+const DEFINITE_FAILURE_CODES: [u16; 6] = [
     1044, // ER_DBACCESS_DENIED_ERROR
     1045, // ER_ACCESS_DENIED_ERROR
     1049, // ER_BAD_DB_ERROR
@@ -217,17 +225,17 @@ const REFUSED_BEFORE_WRITING: [u16; 6] = [
 ];
 
 /// Classifies an error as a definite failure or an unknown outcome.
-pub(crate) fn answer_of(error: &mysql_async::Error) -> Answer {
+pub(crate) fn classify_write_error(error: &mysql_async::Error) -> WriteOutcome {
     let why = error.to_string();
     match error {
-        mysql_async::Error::Server(said) if REFUSED_BEFORE_WRITING.contains(&said.code) => {
-            Answer::Failed { why }
+        mysql_async::Error::Server(cause) if DEFINITE_FAILURE_CODES.contains(&cause.code) => {
+            WriteOutcome::Failed { why }
         }
         mysql_async::Error::Server(_)
         | mysql_async::Error::Driver(_)
         | mysql_async::Error::Io(_)
         | mysql_async::Error::Other(_)
-        | mysql_async::Error::Url(_) => Answer::Unknown { why },
+        | mysql_async::Error::Url(_) => WriteOutcome::Unknown { why },
     }
 }
 
@@ -244,40 +252,43 @@ mod tests {
     }
 
     #[test]
-    fn read_only_offline_and_shutdown_prove_nothing() {
+    fn read_only_offline_and_shutdown_errors_are_unknown() {
         for code in [1290, 3032, 1053, 1317, 1836, 3100] {
             assert!(
-                matches!(answer_of(&server_error(code)), Answer::Unknown { .. }),
+                matches!(
+                    classify_write_error(&server_error(code)),
+                    WriteOutcome::Unknown { .. }
+                ),
                 "{code}"
             );
         }
         assert!(matches!(
-            answer_of(&server_error(1146)),
-            Answer::Failed { .. }
+            classify_write_error(&server_error(1146)),
+            WriteOutcome::Failed { .. }
         ));
     }
 
     #[test]
-    fn an_address_has_a_host_and_perhaps_a_port() {
+    fn parses_address_with_optional_port() {
         for (text, shown) in [
             ("shop-0.db", "shop-0.db:3306"),
             ("10.0.0.7:3307", "10.0.0.7:3307"),
             ("[::1]:3307", "[::1]:3307"),
         ] {
-            assert_eq!(text.parse::<Address>().unwrap().to_string(), shown);
+            assert_eq!(text.parse::<ServerAddress>().unwrap().to_string(), shown);
         }
         for bad in ["", ":3306", "host:", "host:port", "[::1"] {
-            assert!(bad.parse::<Address>().is_err(), "{bad:?}");
+            assert!(bad.parse::<ServerAddress>().is_err(), "{bad:?}");
         }
     }
 
     #[test]
-    fn a_password_is_not_shown() {
-        let account = Account {
+    fn debug_output_omits_password() {
+        let account = MysqlCredentials {
             user: "app".to_owned(),
             password: "secret".to_owned(),
         };
-        let endpoint = Endpoint::new("h".parse().unwrap(), &account, &Tls::Off, None);
+        let endpoint = MysqlEndpoint::new("h".parse().unwrap(), &account, &TlsMode::Off, None);
         assert!(!format!("{account:?}{endpoint:?}").contains("secret"));
     }
 }

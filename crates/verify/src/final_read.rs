@@ -7,159 +7,200 @@ use std::time::Duration;
 use mysql_async::prelude::Queryable;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::ask::{AskError, chain};
-use super::check::Verdict;
-use super::connect::{Endpoint, Session, Whom};
-use super::read::{Reading, read};
-use super::record::History;
-use super::report::{Copy, Standing};
-use super::tables::Tables;
+use super::check::DurabilityCheck;
+use super::connect::{MysqlEndpoint, MysqlSession, ServerRequirement};
+use super::history::WriteHistory;
+use super::read::{TableSnapshot, read_tables};
+use super::report::{CatchUpState, ServerReadResult};
+use super::request::{MysqlRequestError, format_error_chain};
+use super::tables::WorkloadTables;
 
-const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Reads all servers. Returns the endpoint first, then the instances in the given order.
-pub async fn read_everywhere(
-    endpoint: &Endpoint,
-    instances: &[Endpoint],
-    history: &History,
-    tables: &Tables,
-    within: Duration,
-) -> Vec<Copy> {
-    let deadline = Instant::now() + within;
-    let reading = until_all_is_there(endpoint, Whom::Writable, history, tables, deadline).await;
-    let executed = reading.as_ref().ok().map(|it| it.executed.clone());
-    let mut copies = vec![Copy {
+pub async fn read_all_servers(
+    endpoint: &MysqlEndpoint,
+    instances: &[MysqlEndpoint],
+    history: &WriteHistory,
+    tables: &WorkloadTables,
+    time_limit: Duration,
+) -> Vec<ServerReadResult> {
+    let deadline = Instant::now() + time_limit;
+    let reading = read_until_complete(
+        endpoint,
+        ServerRequirement::Writable,
+        history,
+        tables,
+        deadline,
+    )
+    .await;
+    let executed = reading
+        .as_ref()
+        .ok()
+        .map(|snapshot| snapshot.executed.clone());
+    let mut read_results = vec![ServerReadResult {
         address: endpoint.address.to_string(),
-        standing: Standing::Endpoint,
-        reading,
-        beyond: Ok(BTreeSet::new()),
+        catch_up_state: CatchUpState::Endpoint,
+        snapshot: reading,
+        extra_writes: Ok(BTreeSet::new()),
     }];
-    let deadline = Instant::now() + within;
+    let deadline = Instant::now() + time_limit;
     for instance in instances {
-        let copy = read_instance(instance, history, (tables, executed.as_deref()), deadline);
-        copies.push(copy.await);
+        let read_result = read_instance(instance, history, (tables, executed.as_deref()), deadline);
+        read_results.push(read_result.await);
     }
-    let ask_again = || async {
-        let reading = read_anew(endpoint, Whom::Writable, tables, deadline).await;
-        reading.map(|it| it.ids).map_err(|error| chain(&error))
+    let reread_endpoint = || async {
+        let reading =
+            reconnect_and_read(endpoint, ServerRequirement::Writable, tables, deadline).await;
+        reading
+            .map(|snapshot| snapshot.ids)
+            .map_err(|error| format_error_chain(&error))
     };
-    look_beyond(&mut copies, deadline, ask_again).await;
-    copies
+    find_extra_writes(&mut read_results, deadline, reread_endpoint).await;
+    read_results
 }
 
 /// Finds rows that an instance has and the endpoint lacks. Polls the endpoint until the deadline,
 /// because such a row may belong to a late commit.
-async fn look_beyond<Fut>(copies: &mut [Copy], deadline: Instant, ask_again: impl Fn() -> Fut)
-where
+async fn find_extra_writes<Fut>(
+    read_results: &mut [ServerReadResult],
+    deadline: Instant,
+    reread_endpoint: impl Fn() -> Fut,
+) where
     Fut: Future<Output = Result<BTreeSet<u64>, String>>,
 {
-    let Some((first, instances)) = copies.split_first_mut() else {
+    let Some((first, instances)) = read_results.split_first_mut() else {
         return;
     };
-    let Ok(first) = &first.reading else { return };
-    for copy in instances.iter_mut() {
-        if let (Ok(reading), Standing::CaughtUp) = (&copy.reading, &copy.standing) {
-            copy.beyond = Ok(reading.ids.difference(&first.ids).copied().collect());
+    let Ok(first) = &first.snapshot else { return };
+    for read_result in instances.iter_mut() {
+        if let (Ok(snapshot), CatchUpState::CaughtUp) =
+            (&read_result.snapshot, &read_result.catch_up_state)
+        {
+            read_result.extra_writes = Ok(snapshot.ids.difference(&first.ids).copied().collect());
         }
     }
-    let has_more = |copy: &Copy| copy.beyond != Ok(BTreeSet::new());
-    while instances.iter().any(has_more) {
+    let has_extra_writes =
+        |read_result: &ServerReadResult| read_result.extra_writes != Ok(BTreeSet::new());
+    while instances.iter().any(has_extra_writes) {
         let is_last = Instant::now() >= deadline;
-        let answer = ask_again().await;
-        for copy in instances.iter_mut().filter(|copy| has_more(copy)) {
-            match (&answer, &mut copy.beyond) {
-                (Ok(there), Ok(beyond)) => beyond.retain(|id| !there.contains(id)),
-                (Err(why), beyond) if is_last => *beyond = Err(why.clone()),
+        let response = reread_endpoint().await;
+        for read_result in instances
+            .iter_mut()
+            .filter(|read_result| has_extra_writes(read_result))
+        {
+            match (&response, &mut read_result.extra_writes) {
+                (Ok(present), Ok(extra_writes)) => extra_writes.retain(|id| !present.contains(id)),
+                (Err(reason), extra_writes) if is_last => *extra_writes = Err(reason.clone()),
                 (Ok(_) | Err(_), _) => {}
             }
         }
         if is_last {
             return;
         }
-        sleep(LOOK_AGAIN_AFTER).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
-async fn read_anew(
-    endpoint: &Endpoint,
-    whom: Whom,
-    tables: &Tables,
+async fn reconnect_and_read(
+    endpoint: &MysqlEndpoint,
+    requirement: ServerRequirement,
+    tables: &WorkloadTables,
     deadline: Instant,
-) -> Result<Reading, AskError> {
-    let session = connect(endpoint, whom, deadline).await?;
-    read(endpoint, session, tables).await
+) -> Result<TableSnapshot, MysqlRequestError> {
+    let session = connect_before_deadline(endpoint, requirement, deadline).await?;
+    read_tables(endpoint, session, tables).await
 }
 
 /// Reads until no write is missing or the deadline passes. A new primary may still be applying its
 /// relay log.
-async fn until_all_is_there(
-    endpoint: &Endpoint,
-    whom: Whom,
-    history: &History,
-    tables: &Tables,
+async fn read_until_complete(
+    endpoint: &MysqlEndpoint,
+    requirement: ServerRequirement,
+    history: &WriteHistory,
+    tables: &WorkloadTables,
     deadline: Instant,
-) -> Result<Reading, String> {
+) -> Result<TableSnapshot, String> {
     loop {
-        let reading = read_anew(endpoint, whom, tables, deadline).await;
-        let is_whole = |reading: &Reading| Verdict::of(history, &reading.ids).lost.is_empty();
-        if reading.as_ref().is_ok_and(is_whole) || Instant::now() >= deadline {
-            return reading.map_err(|error| chain(&error));
+        let snapshot = reconnect_and_read(endpoint, requirement, tables, deadline).await;
+        let is_complete = |snapshot: &TableSnapshot| {
+            DurabilityCheck::compare(history, &snapshot.ids)
+                .lost
+                .is_empty()
+        };
+        if snapshot.as_ref().is_ok_and(is_complete) || Instant::now() >= deadline {
+            return snapshot.map_err(|error| format_error_chain(&error));
         }
-        sleep(LOOK_AGAIN_AFTER).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Retries until the deadline, in case the server is restarting.
-async fn connect(endpoint: &Endpoint, whom: Whom, deadline: Instant) -> Result<Session, AskError> {
+async fn connect_before_deadline(
+    endpoint: &MysqlEndpoint,
+    requirement: ServerRequirement,
+    deadline: Instant,
+) -> Result<MysqlSession, MysqlRequestError> {
     // Allow one attempt even if an earlier instance used up the time.
-    let left = deadline.saturating_duration_since(Instant::now());
-    let left = left.max(endpoint.patience.connect);
-    endpoint.reach(whom, left).await
+    let remaining = deadline.saturating_duration_since(Instant::now());
+    let remaining = remaining.max(endpoint.timeouts.connect);
+    endpoint.connect_with_retry(requirement, remaining).await
 }
 
 async fn read_instance(
-    instance: &Endpoint,
-    history: &History,
-    (tables, executed): (&Tables, Option<&str>),
+    instance: &MysqlEndpoint,
+    history: &WriteHistory,
+    (tables, executed): (&WorkloadTables, Option<&str>),
     deadline: Instant,
-) -> Copy {
+) -> ServerReadResult {
     let address = instance.address.to_string();
-    let not_known = |why: &str| Standing::Behind(why.to_owned());
-    let (standing, reading) = match executed {
+    let behind = |reason: &str| CatchUpState::Behind(reason.to_owned());
+    let (catch_up_state, snapshot) = match executed {
         None | Some("") => {
-            let reading = until_all_is_there(instance, Whom::Anybody, history, tables, deadline);
-            let why = "the endpoint reported no GTID set to wait for";
-            (not_known(why), reading.await)
+            let snapshot =
+                read_until_complete(instance, ServerRequirement::Any, history, tables, deadline);
+            let reason = "the endpoint reported no GTID set to wait for";
+            (behind(reason), snapshot.await)
         }
-        Some(executed) => match connect(instance, Whom::Anybody, deadline).await {
-            Err(error) => (not_known("connection failed"), Err(chain(&error))),
-            Ok(mut session) => {
-                let standing = catch_up(&mut session, executed, deadline).await;
-                let reading = read(instance, session, tables).await;
-                (standing, reading.map_err(|error| chain(&error)))
+        Some(executed) => {
+            match connect_before_deadline(instance, ServerRequirement::Any, deadline).await {
+                Err(error) => (behind("connection failed"), Err(format_error_chain(&error))),
+                Ok(mut session) => {
+                    let catch_up_state = wait_for_gtid_set(&mut session, executed, deadline).await;
+                    let snapshot = read_tables(instance, session, tables).await;
+                    (
+                        catch_up_state,
+                        snapshot.map_err(|error| format_error_chain(&error)),
+                    )
+                }
             }
-        },
+        }
     };
-    Copy {
+    ServerReadResult {
         address,
-        standing,
-        reading,
-        beyond: Ok(BTreeSet::new()),
+        catch_up_state,
+        snapshot,
+        extra_writes: Ok(BTreeSet::new()),
     }
 }
 
-async fn catch_up(session: &mut Session, executed: &str, deadline: Instant) -> Standing {
-    let left = deadline.saturating_duration_since(Instant::now()).as_secs();
+async fn wait_for_gtid_set(
+    session: &mut MysqlSession,
+    executed: &str,
+    deadline: Instant,
+) -> CatchUpState {
+    let remaining = deadline.saturating_duration_since(Instant::now()).as_secs();
     // A timeout of 0 would wait forever.
-    let left = left.max(1);
-    let question = "SELECT WAIT_FOR_EXECUTED_GTID_SET(?, ?)";
+    let remaining = remaining.max(1);
+    let query = "SELECT WAIT_FOR_EXECUTED_GTID_SET(?, ?)";
     let waiting = session
         .connection
-        .exec_first::<u8, _, _>(question, (executed, left));
-    let behind = || Standing::Behind("timed out waiting for the endpoint's GTID set".to_owned());
-    match timeout(Duration::from_secs(left + 1), waiting).await {
-        Ok(Ok(Some(0))) => Standing::CaughtUp,
-        Ok(Err(error)) => Standing::Behind(error.to_string()),
+        .exec_first::<u8, _, _>(query, (executed, remaining));
+    let behind =
+        || CatchUpState::Behind("timed out waiting for the endpoint's GTID set".to_owned());
+    match timeout(Duration::from_secs(remaining + 1), waiting).await {
+        Ok(Ok(Some(0))) => CatchUpState::CaughtUp,
+        Ok(Err(error)) => CatchUpState::Behind(error.to_string()),
         Ok(Ok(_)) | Err(_) => behind(),
     }
 }
@@ -168,45 +209,53 @@ async fn catch_up(session: &mut Session, executed: &str, deadline: Instant) -> S
 mod tests {
     use super::*;
 
-    fn copy(standing: Standing, ids: &[u64]) -> Copy {
-        Copy {
+    fn server_with_rows(catch_up_state: CatchUpState, ids: &[u64]) -> ServerReadResult {
+        ServerReadResult {
             address: String::new(),
-            standing,
-            reading: Ok(Reading {
+            catch_up_state,
+            snapshot: Ok(TableSnapshot {
                 server: String::new(),
                 executed: String::new(),
                 checksum: None,
                 ids: ids.iter().copied().collect(),
                 entries: Vec::new(),
             }),
-            beyond: Ok(BTreeSet::new()),
+            extra_writes: Ok(BTreeSet::new()),
         }
     }
 
     /// Returns the extra rows of a caught-up instance with rows 1 to 3, when the endpoint first has
     /// row 1 and then returns the given result.
-    async fn beyond(answer: Result<&[u64], &str>) -> Result<BTreeSet<u64>, String> {
-        let late = Standing::Behind("late".to_owned());
-        let mut copies = [
-            copy(Standing::Endpoint, &[1]),
-            copy(late, &[1, 9]),
-            copy(Standing::CaughtUp, &[1, 2, 3]),
+    async fn extra_writes_after_reread(
+        response: Result<&[u64], &str>,
+    ) -> Result<BTreeSet<u64>, String> {
+        let late = CatchUpState::Behind("late".to_owned());
+        let mut read_results = [
+            server_with_rows(CatchUpState::Endpoint, &[1]),
+            server_with_rows(late, &[1, 9]),
+            server_with_rows(CatchUpState::CaughtUp, &[1, 2, 3]),
         ];
-        let ask_again = || async {
-            let there = answer.map(|ids| ids.iter().copied().collect());
-            there.map_err(str::to_owned)
+        let reread_endpoint = || async {
+            let present = response.map(|ids| ids.iter().copied().collect());
+            present.map_err(str::to_owned)
         };
         let deadline = Instant::now() + Duration::from_secs(5);
-        look_beyond(&mut copies, deadline, ask_again).await;
-        let [_, behind, caught_up] = copies;
-        assert_eq!(behind.beyond, Ok(BTreeSet::new()));
-        caught_up.beyond
+        find_extra_writes(&mut read_results, deadline, reread_endpoint).await;
+        let [_, behind, caught_up] = read_results;
+        assert_eq!(behind.extra_writes, Ok(BTreeSet::new()));
+        caught_up.extra_writes
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_commit_that_came_late_is_no_row_that_an_instance_alone_has() {
-        assert_eq!(beyond(Ok(&[1, 2, 3])).await, Ok(BTreeSet::new()));
-        assert_eq!(beyond(Ok(&[1, 3])).await, Ok([2].into()));
-        assert_eq!(beyond(Err("timed out")).await, Err("timed out".to_owned()));
+    async fn late_commit_is_not_an_extra_write() {
+        assert_eq!(
+            extra_writes_after_reread(Ok(&[1, 2, 3])).await,
+            Ok(BTreeSet::new())
+        );
+        assert_eq!(extra_writes_after_reread(Ok(&[1, 3])).await, Ok([2].into()));
+        assert_eq!(
+            extra_writes_after_reread(Err("timed out")).await,
+            Err("timed out".to_owned())
+        );
     }
 }

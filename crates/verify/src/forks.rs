@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::read::Entry;
-use super::record::History;
+use super::history::WriteHistory;
+use super::read::AppendLogEntry;
 
 /// A log position taken by several writes: two servers accepted writes concurrently, or they
 /// applied writes in different orders.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Fork {
+pub struct LogFork {
     /// The log number.
     pub log: u32,
     /// The position in the log.
@@ -22,23 +22,26 @@ pub struct Fork {
 
 /// Returns every position at which different writes were acknowledged, read under the log's lock,
 /// or found in the final read.
-pub fn forks<'a>(history: &History, found: impl IntoIterator<Item = &'a Entry>) -> Vec<Fork> {
-    let mut places: BTreeMap<(u32, u64), BTreeSet<u64>> = BTreeMap::new();
-    let mut there = |log, position, id| {
-        places.entry((log, position)).or_default().insert(id);
+pub fn find_forks<'a>(
+    history: &WriteHistory,
+    found: impl IntoIterator<Item = &'a AppendLogEntry>,
+) -> Vec<LogFork> {
+    let mut positions: BTreeMap<(u32, u64), BTreeSet<u64>> = BTreeMap::new();
+    let mut record_write = |log, position, id| {
+        positions.entry((log, position)).or_default().insert(id);
     };
-    for (attempt, _) in history.acknowledged() {
+    for (attempt, _) in history.acknowledged_writes() {
         if let Some(link) = attempt.link {
-            there(link.log, link.position, attempt.id);
-            there(link.log, link.position.saturating_sub(1), link.previous);
+            record_write(link.log, link.position, attempt.id);
+            record_write(link.log, link.position.saturating_sub(1), link.previous);
         }
     }
     for entry in found {
-        there(entry.log, entry.position, entry.id);
-        there(entry.log, entry.position.saturating_sub(1), entry.previous);
+        record_write(entry.log, entry.position, entry.id);
+        record_write(entry.log, entry.position.saturating_sub(1), entry.previous);
     }
-    let forked = places.into_iter().filter(|(_, writes)| writes.len() > 1);
-    let forked = forked.map(|((log, position), writes)| Fork {
+    let forked = positions.into_iter().filter(|(_, writes)| writes.len() > 1);
+    let forked = forked.map(|((log, position), writes)| LogFork {
         log,
         position,
         writes: writes.into_iter().collect(),

@@ -1,17 +1,17 @@
 //! Measures client-visible write downtime as the interval between successful probes.
 
-use super::record::{History, PROBE};
+use super::history::{PROBE_CLIENT, WriteHistory};
 
 /// An interval without a successful probe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Gap {
+pub struct DowntimeInterval {
     /// The wall-clock time of the last success before the gap.
     pub from_micros: u64,
     /// The wall-clock time of the first success after the gap.
     pub until_micros: u64,
 }
 
-impl Gap {
+impl DowntimeInterval {
     /// Returns the duration of the gap.
     pub fn milliseconds(&self) -> u64 {
         (self.until_micros - self.from_micros) / 1000
@@ -19,71 +19,77 @@ impl Gap {
 }
 
 /// Returns the wall-clock completion times of successful probes, in order.
-pub fn good_probes(history: &History) -> Vec<u64> {
+pub fn successful_probe_times(history: &WriteHistory) -> Vec<u64> {
     let probes = history
-        .acknowledged()
-        .filter(|(attempt, _)| attempt.client == PROBE);
-    let mut good: Vec<u64> = probes
-        .map(|(attempt, _)| history.on_the_wall(attempt.ended_micros))
+        .acknowledged_writes()
+        .filter(|(attempt, _)| attempt.client == PROBE_CLIENT);
+    let mut successes: Vec<u64> = probes
+        .map(|(attempt, _)| history.to_wall_micros(attempt.ended_micros))
         .collect();
-    good.sort_unstable();
-    good
+    successes.sort_unstable();
+    successes
 }
 
 /// Returns the longest gap that overlaps the given wall-clock interval, or `None` if no such gap
 /// has a successful probe at both ends.
-pub fn write_gap(history: &History, since_micros: u64, until_micros: u64) -> Option<Gap> {
-    let good = good_probes(history);
-    let gaps = good.windows(2).map(|pair| Gap {
+pub fn write_gap(
+    history: &WriteHistory,
+    since_micros: u64,
+    until_micros: u64,
+) -> Option<DowntimeInterval> {
+    let successes = successful_probe_times(history);
+    let gaps = successes.windows(2).map(|pair| DowntimeInterval {
         from_micros: pair[0],
         until_micros: pair[1],
     });
-    let near = gaps.filter(|gap| gap.until_micros > since_micros && gap.from_micros < until_micros);
-    near.max_by_key(|gap| gap.until_micros - gap.from_micros)
+    let overlapping =
+        gaps.filter(|gap| gap.until_micros > since_micros && gap.from_micros < until_micros);
+    overlapping.max_by_key(|gap| gap.until_micros - gap.from_micros)
 }
 
 /// Returns the longest time without a successful probe in the whole history, in milliseconds. An
 /// ongoing outage counts too.
-pub fn longest_without_write(history: &History) -> Option<u64> {
-    let ended = history.attempts.iter().map(|attempt| attempt.ended_micros);
-    let (begin, end) = (history.on_the_wall(0), history.on_the_wall(ended.max()?));
-    let mut moments = good_probes(history);
-    moments.insert(0, begin);
-    moments.push(end);
-    let gaps = moments
-        .windows(2)
-        .map(|pair| pair[1].saturating_sub(pair[0]));
+pub fn longest_write_downtime_ms(history: &WriteHistory) -> Option<u64> {
+    let end_times = history.attempts.iter().map(|attempt| attempt.ended_micros);
+    let (begin, end) = (
+        history.to_wall_micros(0),
+        history.to_wall_micros(end_times.max()?),
+    );
+    let mut times = successful_probe_times(history);
+    times.insert(0, begin);
+    times.push(end);
+    let gaps = times.windows(2).map(|pair| pair[1].saturating_sub(pair[0]));
     gaps.max().map(|micros| micros / 1000)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::record::{Answer, Attempt};
+    use super::super::history::{WriteAttempt, WriteOutcome};
     use super::*;
 
-    fn probes(good: &[u64]) -> History {
-        let attempt = |at: &u64| Attempt {
+    fn probe_history(successes: &[u64]) -> WriteHistory {
+        let attempt = |at: &u64| WriteAttempt {
             id: *at,
-            client: PROBE,
+            client: PROBE_CLIENT,
             started_micros: at - 1,
             ended_micros: *at,
-            answer: Answer::Acknowledged {
+            answer: WriteOutcome::Acknowledged {
                 server: "a".into(),
                 gtid: None,
             },
             link: None,
         };
-        let mut history = History::of(good.iter().map(attempt).collect());
+        let mut history = WriteHistory::from_attempts(successes.iter().map(attempt).collect());
         history.wall_micros = Some(1000);
         history
     }
 
     #[test]
-    fn the_gap_is_between_the_last_good_probe_and_the_next() {
-        let gap = write_gap(&probes(&[10, 20, 30, 90, 100]), 1035, 2000);
+    fn gap_spans_consecutive_successful_probes() {
+        let gap = write_gap(&probe_history(&[10, 20, 30, 90, 100]), 1035, 2000);
         assert_eq!(
             gap,
-            Some(Gap {
+            Some(DowntimeInterval {
                 from_micros: 1030,
                 until_micros: 1090
             })
@@ -91,11 +97,11 @@ mod tests {
     }
 
     #[test]
-    fn a_gap_before_the_fault_is_not_its_gap() {
-        let gap = write_gap(&probes(&[10, 60, 70, 90, 100]), 1065, 2000);
+    fn ignores_gap_before_fault() {
+        let gap = write_gap(&probe_history(&[10, 60, 70, 90, 100]), 1065, 2000);
         assert_eq!(
             gap,
-            Some(Gap {
+            Some(DowntimeInterval {
                 from_micros: 1070,
                 until_micros: 1090
             })
@@ -103,17 +109,17 @@ mod tests {
     }
 
     #[test]
-    fn without_a_good_probe_after_the_fault_nothing_is_known() {
-        assert_eq!(write_gap(&probes(&[10, 20]), 1030, 2000), None);
+    fn gap_is_unknown_until_probe_succeeds() {
+        assert_eq!(write_gap(&probe_history(&[10, 20]), 1030, 2000), None);
     }
 
     #[test]
     fn refused_writes_and_other_clients_do_not_end_a_gap() {
-        let mut history = probes(&[10, 90]);
+        let mut history = probe_history(&[10, 90]);
         let mut other = history.attempts[0].clone();
         (other.client, other.ended_micros) = (1, 50);
         let mut refused = history.attempts[0].clone();
-        (refused.ended_micros, refused.answer) = (60, Answer::Failed { why: String::new() });
+        (refused.ended_micros, refused.answer) = (60, WriteOutcome::Failed { why: String::new() });
         history.attempts.extend([other, refused]);
         assert_eq!(
             write_gap(&history, 1020, 2000).map(|gap| gap.until_micros),
@@ -123,11 +129,12 @@ mod tests {
 
     #[test]
     fn an_outage_that_has_not_ended_counts() {
-        let mut history = probes(&[1_000, 2_000]);
+        let mut history = probe_history(&[1_000, 2_000]);
         let mut refused = history.attempts[0].clone();
-        (refused.ended_micros, refused.answer) = (9_000, Answer::Unknown { why: String::new() });
+        (refused.ended_micros, refused.answer) =
+            (9_000, WriteOutcome::Unknown { why: String::new() });
         history.attempts.push(refused);
-        assert_eq!(longest_without_write(&history), Some(7));
-        assert_eq!(longest_without_write(&probes(&[])), None);
+        assert_eq!(longest_write_downtime_ms(&history), Some(7));
+        assert_eq!(longest_write_downtime_ms(&probe_history(&[])), None);
     }
 }

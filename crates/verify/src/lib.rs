@@ -7,17 +7,17 @@
 //! an unknown outcome stays unknown.
 
 mod append;
-mod ask;
 mod check;
 mod connect;
 mod final_read;
 mod forks;
 mod gap;
-mod keep;
+mod history;
 mod options;
 mod read;
-mod record;
+mod recorder;
 mod report;
+mod request;
 mod run;
 mod tables;
 mod text;
@@ -28,29 +28,43 @@ use std::process::ExitCode;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
 
-pub use ask::{AskError, chain};
-pub use check::{Term, Verdict, terms};
-pub use connect::{Account, Address, Endpoint, MYSQL_PORT, Patience, Tls};
-pub use final_read::read_everywhere;
-pub use forks::{Fork, forks};
-pub use gap::{Gap, good_probes, longest_without_write, write_gap};
-pub use keep::{KeepError, Keeper, More, keep_record, read_as_far, read_record};
-pub use options::{Options, OptionsError, Output};
-pub use read::{Entry, Reading, read_back};
-pub use record::{Answer, Attempt, History, Line, Link, PROBE, RecordError};
-pub use report::{Acknowledger, Copy, Instance, LostWrite, Outcome, Report, Standing, judge};
+pub use check::{DurabilityCheck, PrimaryTerm, primary_terms};
+pub use connect::{
+    ClientTimeouts, MYSQL_PORT, MysqlCredentials, MysqlEndpoint, ServerAddress, TlsMode,
+};
+pub use final_read::read_all_servers;
+pub use forks::{LogFork, find_forks};
+pub use gap::{DowntimeInterval, longest_write_downtime_ms, successful_probe_times, write_gap};
+pub use history::{
+    AppendPosition, HistoryLine, InvalidHistoryError, PROBE_CLIENT, WriteAttempt, WriteHistory,
+    WriteOutcome,
+};
+pub use options::{OptionsError, ReportFormat, VerifyOptions};
+pub use read::{AppendLogEntry, TableSnapshot, connect_and_read_tables};
+pub use recorder::{
+    FlushMode, HistoryFileError, HistoryRecorder, read_history, read_partial_history,
+    record_history,
+};
+pub use report::{
+    AcknowledgingServer, CatchUpState, InstanceReport, LostWrite, ServerReadResult, VerifyOutcome,
+    VerifyReport, build_verify_report,
+};
+pub use request::{MysqlRequestError, format_error_chain};
 pub use run::{VerifyError, verify};
-pub use tables::{Logs, Place, Tables, make_anew, make_set, remove};
-pub use writer::{Work, write};
+pub use tables::{
+    AppendLogTables, TableLocation, WorkloadTables, create_set_table, drop_workload_tables,
+    recreate_tables,
+};
+pub use writer::{WorkloadConfig, run_write_workload};
 
 /// Exit codes are documented in docs/verify.md and must not be reassigned. clap uses 2 for usage
 /// errors.
-const NOT_BEGUN: u8 = 1;
-const BROKEN: u8 = 3;
-const UNCLEAR: u8 = 4;
+const EXIT_ERROR: u8 = 1;
+const EXIT_VIOLATION: u8 = 3;
+const EXIT_INCONCLUSIVE: u8 = 4;
 
 /// Runs `katazuke verify`.
-pub fn main(options: &Options) -> ExitCode {
+pub fn main(options: &VerifyOptions) -> ExitCode {
     // Select one crypto provider for both libraries that use TLS. An error means that the caller
     // has already installed one.
     let _set = rustls::crypto::ring::default_provider().install_default();
@@ -58,70 +72,70 @@ pub fn main(options: &Options) -> ExitCode {
         Ok(runtime) => runtime,
         Err(error) => {
             eprintln!("failed to start the async runtime: {error}");
-            return ExitCode::from(NOT_BEGUN);
+            return ExitCode::from(EXIT_ERROR);
         }
     };
-    let code = runtime.block_on(until_told(options));
+    let code = runtime.block_on(run_until_interrupted(options));
     // Connections to a dead server would delay the exit by minutes.
     runtime.shutdown_background();
     ExitCode::from(code)
 }
 
 /// The first signal stops writing and starts verification. The second one aborts the run.
-async fn until_told(options: &Options) -> u8 {
+async fn run_until_interrupted(options: &VerifyOptions) -> u8 {
     let signals = (
         signal(SignalKind::interrupt()),
         signal(SignalKind::terminate()),
     );
     let (Ok(mut interrupt), Ok(mut terminate)) = signals else {
         eprintln!("failed to install signal handlers");
-        return NOT_BEGUN;
+        return EXIT_ERROR;
     };
     let (stop, stopped) = watch::channel(false);
-    let told = async {
+    let aborted = async {
         if options.check.is_none() {
             eprintln!(
                 "writing to {}:{} for {} s; press Ctrl-C to stop early and verify",
                 options.host, options.port, options.seconds
             );
-            either(&mut interrupt, &mut terminate).await;
+            wait_for_signal(&mut interrupt, &mut terminate).await;
             eprintln!("stopping writes and verifying; press Ctrl-C again to abort");
             let _ = stop.send(true);
         }
-        either(&mut interrupt, &mut terminate).await;
+        wait_for_signal(&mut interrupt, &mut terminate).await;
     };
     tokio::select! {
         report = verify(options, stopped) => match report {
-            Ok(report) => say(options.output, report),
+            Ok(report) => print_report(options.output, report),
             Err(error) => {
-                eprintln!("{}", ask::chain(&error));
-                NOT_BEGUN
+                eprintln!("{}", request::format_error_chain(&error));
+                EXIT_ERROR
             }
         },
-        () = told => {
+        () = aborted => {
             eprintln!("aborted without a report; the test tables were not dropped");
-            UNCLEAR
+            EXIT_INCONCLUSIVE
         }
     }
 }
 
-async fn either(interrupt: &mut Signal, terminate: &mut Signal) {
+async fn wait_for_signal(interrupt: &mut Signal, terminate: &mut Signal) {
     tokio::select! {
         _ = interrupt.recv() => {}
         _ = terminate.recv() => {}
     }
 }
 
-fn say(output: Output, report: Report) -> u8 {
+fn print_report(output: ReportFormat, report: VerifyReport) -> u8 {
     let code = match report.outcome {
-        Outcome::Kept => 0,
-        Outcome::Broken => BROKEN,
-        Outcome::Unclear => UNCLEAR,
+        VerifyOutcome::Passed => 0,
+        VerifyOutcome::Failed => EXIT_VIOLATION,
+        VerifyOutcome::Inconclusive => EXIT_INCONCLUSIVE,
     };
-    let report = report.shortened();
+    let report = report.truncated();
     match output {
-        Output::Text => print!("{report}"),
-        Output::Json => match serde_json::to_string_pretty(&report) {
+        ReportFormat::Text => print!("{report}"),
+        ReportFormat::Json => match serde_json::to_string_pretty(&report) {
             Ok(text) => println!("{text}"),
             Err(error) => eprintln!("failed to serialize the report: {error}"),
         },

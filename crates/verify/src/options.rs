@@ -6,14 +6,16 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 
-use super::connect::{Account, Address, Endpoint, MYSQL_PORT, Patience, Tls};
+use super::connect::{
+    ClientTimeouts, MYSQL_PORT, MysqlCredentials, MysqlEndpoint, ServerAddress, TlsMode,
+};
 
 /// Limits the size of the in-memory history.
 const WRITES_MAX: u64 = 5_000_000;
 
 /// Options of `katazuke verify`.
 #[derive(Debug, Clone, Args)]
-pub struct Options {
+pub struct VerifyOptions {
     /// Host name or IP address of the endpoint that applications write to.
     #[arg(long)]
     pub host: String,
@@ -35,9 +37,9 @@ pub struct Options {
     pub no_tls: bool,
     /// Instance to check at the end, as HOST or HOST:PORT; can be repeated.
     #[arg(long = "instance")]
-    pub instances: Vec<Address>,
+    pub instances: Vec<ServerAddress>,
     /// Schema for the test tables; if it does not exist, it is created and dropped afterwards.
-    #[arg(long, default_value = "katazuke_verify", value_parser = schema_name)]
+    #[arg(long, default_value = "katazuke_verify", value_parser = parse_schema_name)]
     pub schema: String,
     /// How long to write; Ctrl-C stops early and still prints a report.
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=86_400))]
@@ -65,20 +67,20 @@ pub struct Options {
     #[arg(long, value_name = "HISTORY", conflicts_with_all = ["history", "schema", "seconds"])]
     pub check: Option<PathBuf>,
     /// Output format of the report.
-    #[arg(long, short, value_enum, default_value_t = Output::Text)]
-    pub output: Output,
+    #[arg(long, short, value_enum, default_value_t = ReportFormat::Text)]
+    pub output: ReportFormat,
 }
 
 /// Output format of the report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum Output {
+pub enum ReportFormat {
     /// Human-readable text.
     Text,
     /// Machine-readable JSON.
     Json,
 }
 
-fn schema_name(text: &str) -> Result<String, String> {
+fn parse_schema_name(text: &str) -> Result<String, String> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';
     match !text.is_empty() && text.len() <= 64 && text.chars().all(is_plain) {
         true => Ok(text.to_owned()),
@@ -99,39 +101,39 @@ pub enum OptionsError {
     },
     /// The run would exceed the history size limit.
     #[error("{0} writes exceed the limit of {WRITES_MAX} per run; lower --seconds or --rate")]
-    TooMany(u64),
+    TooManyWrites(u64),
 }
 
-impl Options {
+impl VerifyOptions {
     /// Returns the write endpoint and the instances to check.
-    pub(crate) fn endpoints(&self) -> Result<(Endpoint, Vec<Endpoint>), OptionsError> {
+    pub(crate) fn endpoints(&self) -> Result<(MysqlEndpoint, Vec<MysqlEndpoint>), OptionsError> {
         let writes = self.seconds * u64::from(self.rate);
         if writes > WRITES_MAX {
-            return Err(OptionsError::TooMany(writes));
+            return Err(OptionsError::TooManyWrites(writes));
         }
-        let account = Account {
+        let account = MysqlCredentials {
             user: self.user.clone(),
-            password: self.password()?,
+            password: self.read_password()?,
         };
         let tls = match (&self.tls_ca, self.no_tls) {
             (Some(file), _) => {
                 // Fail early, instead of on every connection attempt.
-                read(file)?;
-                Tls::Verified(file.clone())
+                read_file(file)?;
+                TlsMode::VerifyWithCaFile(file.clone())
             }
-            (None, true) => Tls::Off,
-            (None, false) => Tls::Encrypted,
+            (None, true) => TlsMode::Off,
+            (None, false) => TlsMode::Encrypted,
         };
-        let bound = Duration::from_millis(self.patience_milliseconds);
-        let endpoint = |address: &Address| {
-            let mut endpoint = Endpoint::new(address.clone(), &account, &tls, None);
-            endpoint.patience = Patience {
-                connect: bound,
-                statement: bound,
+        let timeout = Duration::from_millis(self.patience_milliseconds);
+        let endpoint = |address: &ServerAddress| {
+            let mut endpoint = MysqlEndpoint::new(address.clone(), &account, &tls, None);
+            endpoint.timeouts = ClientTimeouts {
+                connect: timeout,
+                statement: timeout,
             };
             endpoint
         };
-        let address = Address {
+        let address = ServerAddress {
             host: self.host.clone(),
             port: self.port,
         };
@@ -140,14 +142,14 @@ impl Options {
     }
 
     /// Reads the password and strips trailing newlines, which editors add.
-    fn password(&self) -> Result<String, OptionsError> {
-        let text = self.password_file.as_ref().map(read).transpose()?;
+    fn read_password(&self) -> Result<String, OptionsError> {
+        let text = self.password_file.as_ref().map(read_file).transpose()?;
         let text = text.unwrap_or_default();
         Ok(text.trim_end_matches(['\r', '\n']).to_owned())
     }
 }
 
-fn read(path: &PathBuf) -> Result<String, OptionsError> {
+fn read_file(path: &PathBuf) -> Result<String, OptionsError> {
     std::fs::read_to_string(path).map_err(|source| OptionsError::File {
         path: path.clone(),
         source,
@@ -159,10 +161,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_schema_name_is_never_more_than_a_name() {
-        assert!(schema_name("katazuke_verify").is_ok());
+    fn rejects_unsafe_schema_names() {
+        assert!(parse_schema_name("katazuke_verify").is_ok());
         for bad in ["", "a b", "a`", "a;b", "a.b"] {
-            assert!(schema_name(bad).is_err(), "{bad:?}");
+            assert!(parse_schema_name(bad).is_err(), "{bad:?}");
         }
     }
 }

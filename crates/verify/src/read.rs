@@ -6,18 +6,18 @@ use std::time::Duration;
 use mysql_async::prelude::Queryable;
 use serde::{Deserialize, Serialize};
 
-use super::ask::AskError;
-use super::connect::{Endpoint, Session};
-use super::tables::{Logs, Tables};
+use super::connect::{MysqlEndpoint, MysqlSession};
+use super::request::MysqlRequestError;
+use super::tables::{AppendLogTables, WorkloadTables};
 
 /// Enough to read 100,000 rows on a busy machine.
-const READ_SECONDS_MAX: u64 = 60;
+const READ_TIMEOUT_SECONDS: u64 = 60;
 /// `ER_BAD_DB_ERROR` and `ER_NO_SUCH_TABLE`.
-const ABSENT: [u16; 2] = [1049, 1146];
+const MISSING_TABLE_CODES: [u16; 2] = [1049, 1146];
 
 /// The contents of the test tables on one server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Reading {
+pub struct TableSnapshot {
     /// `@@server_uuid`.
     pub server: String,
     /// `@@gtid_executed`, as text.
@@ -28,12 +28,12 @@ pub struct Reading {
     pub ids: BTreeSet<u64>,
     /// The entries of all logs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub entries: Vec<Entry>,
+    pub entries: Vec<AppendLogEntry>,
 }
 
 /// A stored entry of an append log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Entry {
+pub struct AppendLogEntry {
     /// The log number.
     pub log: u32,
     /// The position in the log, starting at 1.
@@ -45,42 +45,49 @@ pub struct Entry {
 }
 
 /// Reads the test tables. A missing table counts as empty, because its creation was lost too.
-pub(crate) async fn read(
-    endpoint: &Endpoint,
-    session: Session,
-    tables: &Tables,
-) -> Result<Reading, AskError> {
-    let within = Duration::from_secs(READ_SECONDS_MAX);
-    let taking = take(session, tables);
+pub(crate) async fn read_tables(
+    endpoint: &MysqlEndpoint,
+    session: MysqlSession,
+    tables: &WorkloadTables,
+) -> Result<TableSnapshot, MysqlRequestError> {
+    let time_limit = Duration::from_secs(READ_TIMEOUT_SECONDS);
+    let request = query_snapshot(session, tables);
     endpoint
-        .ask("read the test tables on", within, taking)
+        .with_timeout("read the test tables on", time_limit, request)
         .await
 }
 
 /// Connects, without retrying, and reads the test tables.
-pub async fn read_back(
-    endpoint: &Endpoint,
-    tables: &Tables,
-    within: Duration,
-) -> Result<Reading, AskError> {
-    let connected = endpoint.connect(within).await;
-    let session = connected.map_err(|why| endpoint.silent("connect to", within, &why))?;
-    read(endpoint, session, tables).await
+pub async fn connect_and_read_tables(
+    endpoint: &MysqlEndpoint,
+    tables: &WorkloadTables,
+    time_limit: Duration,
+) -> Result<TableSnapshot, MysqlRequestError> {
+    let connected = endpoint.connect(time_limit).await;
+    let session =
+        connected.map_err(|reason| endpoint.timeout_error("connect to", time_limit, &reason))?;
+    read_tables(endpoint, session, tables).await
 }
 
-async fn take(session: Session, tables: &Tables) -> Result<Reading, mysql_async::Error> {
-    let Session {
+async fn query_snapshot(
+    session: MysqlSession,
+    tables: &WorkloadTables,
+) -> Result<TableSnapshot, mysql_async::Error> {
+    let MysqlSession {
         mut connection,
         server,
     } = session;
-    let Tables { set, logs } = tables;
+    let WorkloadTables { set, logs } = tables;
     let ids = connection.query(format!("SELECT id FROM {set}")).await;
-    let mut ids: BTreeSet<u64> = unless_absent(ids)?.into_iter().collect();
+    let mut ids: BTreeSet<u64> = empty_if_table_missing(ids)?.into_iter().collect();
     let mut entries = Vec::new();
-    if let Some(Logs { entries: name, .. }) = logs {
-        let question = format!("SELECT log, position, id, previous FROM {name}");
-        let rows = connection.query(question).await;
-        entries = unless_absent(rows)?.into_iter().map(entry).collect();
+    if let Some(AppendLogTables { entries: name, .. }) = logs {
+        let query = format!("SELECT log, position, id, previous FROM {name}");
+        let rows = connection.query(query).await;
+        entries = empty_if_table_missing(rows)?
+            .into_iter()
+            .map(entry_from_row)
+            .collect();
     }
     ids.extend(entries.iter().map(|entry| entry.id));
     let checksum: Option<(String, Option<u64>)> = connection
@@ -89,7 +96,7 @@ async fn take(session: Session, tables: &Tables) -> Result<Reading, mysql_async:
     let executed: Option<String> = connection
         .query_first("SELECT @@global.gtid_executed")
         .await?;
-    Ok(Reading {
+    Ok(TableSnapshot {
         server,
         executed: executed.unwrap_or_default(),
         checksum: checksum.and_then(|(_, checksum)| checksum),
@@ -98,8 +105,8 @@ async fn take(session: Session, tables: &Tables) -> Result<Reading, mysql_async:
     })
 }
 
-fn entry((log, position, id, previous): (u32, u64, u64, u64)) -> Entry {
-    Entry {
+fn entry_from_row((log, position, id, previous): (u32, u64, u64, u64)) -> AppendLogEntry {
+    AppendLogEntry {
         log,
         position,
         id,
@@ -107,11 +114,13 @@ fn entry((log, position, id, previous): (u32, u64, u64, u64)) -> Entry {
     }
 }
 
-fn unless_absent<T>(
+fn empty_if_table_missing<T>(
     rows: Result<Vec<T>, mysql_async::Error>,
 ) -> Result<Vec<T>, mysql_async::Error> {
     match rows {
-        Err(mysql_async::Error::Server(said)) if ABSENT.contains(&said.code) => Ok(Vec::new()),
+        Err(mysql_async::Error::Server(error)) if MISSING_TABLE_CODES.contains(&error.code) => {
+            Ok(Vec::new())
+        }
         rows => rows,
     }
 }

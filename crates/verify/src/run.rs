@@ -5,23 +5,23 @@ use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
 
-use super::ask::{AskError, chain};
-use super::connect::{Endpoint, Whom};
-use super::final_read::read_everywhere;
-use super::keep::{KeepError, keep_record, read_record};
-use super::options::{Options, OptionsError};
-use super::record::History;
-use super::report::{Report, judge};
-use super::tables::{MAKING, Place, remove};
+use super::connect::{MysqlEndpoint, ServerRequirement};
+use super::final_read::read_all_servers;
+use super::history::WriteHistory;
+use super::options::{OptionsError, VerifyOptions};
+use super::recorder::{HistoryFileError, read_history, record_history};
+use super::report::{VerifyReport, build_verify_report};
+use super::request::{MysqlRequestError, format_error_chain};
+use super::tables::{DDL_TIMEOUT, TableLocation, drop_workload_tables};
 use super::wall_micros;
-use super::writer::{Work, write};
+use super::writer::{WorkloadConfig, run_write_workload};
 
 /// `ER_TABLE_EXISTS_ERROR`.
 const TABLE_EXISTS: u16 = 1050;
 
-const PROBE_EVERY: Duration = Duration::from_millis(50);
+const PROBE_INTERVAL: Duration = Duration::from_millis(50);
 /// Limits the probes in flight while the server is unresponsive.
-const PROBES_AT_ONCE: usize = 40;
+const MAX_CONCURRENT_PROBES: usize = 40;
 
 /// An error that prevents a report.
 #[derive(Debug, thiserror::Error)]
@@ -31,20 +31,20 @@ pub enum VerifyError {
     Options(#[from] OptionsError),
     /// The history could not be written or read.
     #[error(transparent)]
-    Keep(#[from] KeepError),
+    History(#[from] HistoryFileError),
     /// The history was not written by `katazuke verify`.
     #[error("the history does not name its tables; use a file written with --history")]
-    NoPlace,
+    MissingTableLocation,
     /// A MySQL request failed.
     #[error(transparent)]
-    Ask(#[from] AskError),
+    Request(#[from] MysqlRequestError),
     /// The schema contains the tables of another run.
     #[error(
         "schema {schema} contains tables from another run; use a different --schema or, if that \
          run has finished, drop katazuke_verify_set, katazuke_verify_heads and \
          katazuke_verify_entries"
     )]
-    Taken {
+    SchemaInUse {
         /// The schema name.
         schema: String,
     },
@@ -52,35 +52,41 @@ pub enum VerifyError {
 
 /// Writes until the duration elapses or `stopped` becomes true, then verifies the writes.
 pub async fn verify(
-    options: &Options,
+    options: &VerifyOptions,
     stopped: watch::Receiver<bool>,
-) -> Result<Report, VerifyError> {
+) -> Result<VerifyReport, VerifyError> {
     let (endpoint, instances) = options.endpoints()?;
     let settle = Duration::from_secs(options.settle_seconds);
-    let former = options.check.as_deref().map(read_record).transpose()?;
-    let place = match &former {
-        Some(history) => history.place.clone().ok_or(VerifyError::NoPlace)?,
-        None => claim(&endpoint, &options.schema, settle).await?,
+    let saved_history = options.check.as_deref().map(read_history).transpose()?;
+    let location = match &saved_history {
+        Some(history) => history
+            .location
+            .clone()
+            .ok_or(VerifyError::MissingTableLocation)?,
+        None => reserve_schema(&endpoint, &options.schema, settle).await?,
     };
-    let judged = async {
-        let history = match former {
+    let result = async {
+        let history = match saved_history {
             Some(history) => history,
-            None => write_all(options, &endpoint, &place, stopped).await?,
+            None => record_workload(options, &endpoint, &location, stopped).await?,
         };
-        let tables = place.tables();
-        let copies = read_everywhere(&endpoint, &instances, &history, &tables, settle).await;
-        Ok(judge(&history, &copies))
+        let tables = location.tables();
+        let copies = read_all_servers(&endpoint, &instances, &history, &tables, settle).await;
+        Ok(build_verify_report(&history, &copies))
     };
-    let judged = judged.await;
+    let result = result.await;
     if options.keep {
-        return judged;
+        return result;
     }
-    match (judged, remove(&endpoint, &place, settle).await) {
-        (judged, Ok(())) => judged,
+    match (
+        result,
+        drop_workload_tables(&endpoint, &location, settle).await,
+    ) {
+        (result, Ok(())) => result,
         (Ok(mut report), Err(error)) => {
             report.notes.push(format!(
                 "the test tables were left behind: {}",
-                chain(&error)
+                format_error_chain(&error)
             ));
             Ok(report)
         }
@@ -90,84 +96,101 @@ pub async fn verify(
 }
 
 /// Creates the schema and the first table, which reserves the location for this run.
-async fn claim(endpoint: &Endpoint, schema: &str, within: Duration) -> Result<Place, VerifyError> {
-    let mut session = endpoint.reach(Whom::Writable, within).await?;
+async fn reserve_schema(
+    endpoint: &MysqlEndpoint,
+    schema: &str,
+    within: Duration,
+) -> Result<TableLocation, VerifyError> {
+    let mut session = endpoint
+        .connect_with_retry(ServerRequirement::Writable, within)
+        .await?;
     let conn = &mut session.connection;
-    let claiming = async {
-        let place = Place::find(schema, conn).await?;
-        let claimed = place.claim(conn).await;
-        if claimed.is_err() && place.made {
+    let reserve = async {
+        let location = TableLocation::ensure_schema(schema, conn).await?;
+        let reserved = location.reserve(conn).await;
+        if reserved.is_err() && location.owns_schema {
             // This run just created the schema, so cleanup cannot remove other data.
-            place.clear(conn).await?;
+            location.drop_tables(conn).await?;
         }
-        claimed.map(|()| place)
+        reserved.map(|()| location)
     };
     match endpoint
-        .ask("create a test table on", MAKING, claiming)
+        .with_timeout("create a test table on", DDL_TIMEOUT, reserve)
         .await
     {
-        Err(AskError::Refused {
-            source: mysql_async::Error::Server(said),
+        Err(MysqlRequestError::Failed {
+            source: mysql_async::Error::Server(error),
             ..
-        }) if said.code == TABLE_EXISTS => Err(VerifyError::Taken {
+        }) if error.code == TABLE_EXISTS => Err(VerifyError::SchemaInUse {
             schema: schema.to_owned(),
         }),
-        claimed => Ok(claimed?),
+        reserved => Ok(reserved?),
     }
 }
 
 /// Creates the log tables and runs the workload until it is stopped.
-async fn write_all(
-    options: &Options,
-    endpoint: &Endpoint,
-    place: &Place,
+async fn record_workload(
+    options: &VerifyOptions,
+    endpoint: &MysqlEndpoint,
+    location: &TableLocation,
     mut stopped: watch::Receiver<bool>,
-) -> Result<History, VerifyError> {
+) -> Result<WriteHistory, VerifyError> {
     let settle = Duration::from_secs(options.settle_seconds);
-    let mut session = endpoint.reach(Whom::Writable, settle).await?;
-    let filling = place.fill(&mut session.connection);
+    let mut session = endpoint
+        .connect_with_retry(ServerRequirement::Writable, settle)
+        .await?;
+    let create_logs = location.create_log_tables(&mut session.connection);
     endpoint
-        .ask("create the test tables on", MAKING, filling)
+        .with_timeout("create the test tables on", DDL_TIMEOUT, create_logs)
         .await?;
     drop(session);
-    let (record, attempts) = mpsc::unbounded_channel();
-    let (file, of) = (options.history.clone(), place.clone());
-    let keeping =
-        tokio::task::spawn_blocking(move || keep_record(file.as_deref(), Some(of), attempts));
-    let (stop, told) = watch::channel(false);
-    let writing = write(work(options, endpoint, place), record.clone(), told);
-    let ending = async {
+    let (sender, attempts) = mpsc::unbounded_channel();
+    let (file, recorded_location) = (options.history.clone(), location.clone());
+    let recorder = tokio::task::spawn_blocking(move || {
+        record_history(file.as_deref(), Some(recorded_location), attempts)
+    });
+    let (stop, stop_requested) = watch::channel(false);
+    let writing = run_write_workload(
+        workload_config(options, endpoint, location),
+        sender.clone(),
+        stop_requested,
+    );
+    let stop_trigger = async {
         tokio::select! {
             () = tokio::time::sleep(Duration::from_secs(options.seconds)) => {}
             // A dropped sender also stops the run.
             _ = stopped.wait_for(|stopped| *stopped) => {}
             // The recorder failed, so further writes could not be verified.
-            () = record.closed() => {}
+            () = sender.closed() => {}
         }
         let _ = stop.send(true);
         // The recorder finishes once all senders are dropped.
-        drop(record);
+        drop(sender);
     };
-    tokio::join!(writing, ending);
-    match keeping.await {
+    tokio::join!(writing, stop_trigger);
+    match recorder.await {
         Ok(history) => Ok(history?),
-        Err(source) => Err(KeepError::File {
+        Err(source) => Err(HistoryFileError::Io {
             path: options.history.clone().unwrap_or_default(),
             source: std::io::Error::other(source),
         })?,
     }
 }
 
-fn work(options: &Options, endpoint: &Endpoint, place: &Place) -> Work {
-    Work {
+fn workload_config(
+    options: &VerifyOptions,
+    endpoint: &MysqlEndpoint,
+    location: &TableLocation,
+) -> WorkloadConfig {
+    WorkloadConfig {
         endpoint: endpoint.clone(),
-        tables: place.tables(),
+        tables: location.tables(),
         clients: options.clients,
         pause: Duration::from_secs(1) * options.clients / options.rate,
-        probe_every: PROBE_EVERY,
-        probes_at_once: PROBES_AT_ONCE,
+        probe_interval: PROBE_INTERVAL,
+        max_concurrent_probes: MAX_CONCURRENT_PROBES,
         // A timestamp avoids reusing the IDs of an earlier run.
         first_id: wall_micros(),
-        gtids: true,
+        track_gtids: true,
     }
 }

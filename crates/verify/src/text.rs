@@ -2,126 +2,135 @@
 
 use std::fmt::{self, Display, Formatter};
 
-use super::forks::Fork;
-use super::report::{Instance, LostWrite, Outcome, Report};
+use super::forks::LogFork;
+use super::report::{InstanceReport, LostWrite, VerifyOutcome, VerifyReport};
 
 /// The maximum number of violations listed per kind. Counts are not truncated.
-const NAMED_MAX: usize = 20;
+const MAX_LISTED_VIOLATIONS: usize = 20;
 
-impl Report {
+impl VerifyReport {
     /// Truncates each list of violations to a readable length.
     #[must_use]
-    pub fn shortened(mut self) -> Self {
-        self.lost_writes.truncate(NAMED_MAX);
-        self.never_attempted_writes.truncate(NAMED_MAX);
-        self.forks.truncate(NAMED_MAX);
+    pub fn truncated(mut self) -> Self {
+        self.lost_writes.truncate(MAX_LISTED_VIOLATIONS);
+        self.never_attempted_writes.truncate(MAX_LISTED_VIOLATIONS);
+        self.forks.truncate(MAX_LISTED_VIOLATIONS);
         self
     }
 }
 
-impl Display for Report {
-    fn fmt(&self, to: &mut Formatter<'_>) -> fmt::Result {
+impl Display for VerifyReport {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         writeln!(
-            to,
+            f,
             "{} writes attempted: {} acknowledged, {} failed, {} unknown ({} of them committed)",
             self.attempted, self.ok, self.failed, self.unknown, self.recovered
         )?;
         if let Some(milliseconds) = self.longest_without_write_milliseconds {
             let (seconds, rest) = (milliseconds / 1000, milliseconds % 1000);
-            writeln!(to, "longest write downtime: {seconds}.{rest:03} s")?;
+            writeln!(f, "longest write downtime: {seconds}.{rest:03} s")?;
         }
-        for one in &self.acknowledged_by {
-            writeln!(to, "acknowledged by {} since {}", one.server, one.since)?;
+        for item in &self.acknowledged_by {
+            writeln!(f, "acknowledged by {} since {}", item.server, item.since)?;
         }
         for instance in &self.instances {
-            writeln!(to, "{instance}")?;
+            writeln!(f, "{instance}")?;
         }
         for note in &self.notes {
-            writeln!(to, "note: {note}")?;
+            writeln!(f, "note: {note}")?;
         }
-        self.broken_promises(to)?;
-        writeln!(to, "{}", self.sentence())
+        self.write_violations(f)?;
+        writeln!(f, "{}", self.summary_line())
     }
 }
 
-impl Report {
-    fn broken_promises(&self, to: &mut Formatter<'_>) -> fmt::Result {
-        list(to, "lost", self.lost, &self.lost_writes)?;
+impl VerifyReport {
+    fn write_violations(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        write_list(f, "lost", self.lost, &self.lost_writes)?;
         let rows = &self.never_attempted_writes;
-        list(to, "unexpected row", self.never_attempted, rows)?;
-        list(to, "fork", self.forked, &self.forks)
+        write_list(f, "unexpected row", self.never_attempted, rows)?;
+        write_list(f, "fork", self.forked, &self.forks)
     }
 
     /// Returns the last line of the report.
-    fn sentence(&self) -> String {
+    fn summary_line(&self) -> String {
         match self.outcome {
-            Outcome::Kept => format!("PASS: all {} acknowledged writes are present", self.ok),
-            Outcome::Broken if self.lost + self.never_attempted + self.forked == 0 => {
+            VerifyOutcome::Passed => {
+                format!("PASS: all {} acknowledged writes are present", self.ok)
+            }
+            VerifyOutcome::Failed if self.lost + self.never_attempted + self.forked == 0 => {
                 "FAIL: the instances have diverged; see above".to_owned()
             }
-            Outcome::Broken => format!(
+            VerifyOutcome::Failed => format!(
                 "FAIL: {} lost writes, {} unexpected rows, {} forks",
                 self.lost, self.never_attempted, self.forked
             ),
-            Outcome::Unclear => {
+            VerifyOutcome::Inconclusive => {
                 "INCONCLUSIVE: data loss could not be ruled out; see above".to_owned()
             }
         }
     }
 }
 
-fn list<T: Display>(to: &mut Formatter<'_>, what: &str, count: usize, named: &[T]) -> fmt::Result {
-    for one in named.iter().take(NAMED_MAX) {
-        writeln!(to, "{what}: {one}")?;
+fn write_list<T: Display>(
+    f: &mut Formatter<'_>,
+    label: &str,
+    count: usize,
+    items: &[T],
+) -> fmt::Result {
+    for item in items.iter().take(MAX_LISTED_VIOLATIONS) {
+        writeln!(f, "{label}: {item}")?;
     }
-    match count.saturating_sub(NAMED_MAX) {
+    match count.saturating_sub(MAX_LISTED_VIOLATIONS) {
         0 => Ok(()),
-        more => writeln!(to, "{what}: {more} more"),
+        more => writeln!(f, "{label}: {more} more"),
     }
 }
 
-impl Display for Instance {
-    fn fmt(&self, to: &mut Formatter<'_>) -> fmt::Result {
-        write!(to, "{}", self.address)?;
+impl Display for InstanceReport {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.address)?;
         if let Some(server) = &self.server {
-            write!(to, " ({server})")?;
+            write!(f, " ({server})")?;
         }
-        match (&self.not_compared, self.lacks) {
-            (Some(why), 0) => write!(to, ": inconclusive: {why}"),
-            (Some(why), lacks) => write!(to, ": missing writes: {lacks}; inconclusive: {why}"),
-            (None, 0) => write!(to, ": no missing writes"),
-            (None, lacks) => write!(to, ": missing writes: {lacks}"),
+        match (&self.not_compared, self.missing_writes) {
+            (Some(reason), 0) => write!(f, ": inconclusive: {reason}"),
+            (Some(reason), missing) => {
+                write!(f, ": missing writes: {missing}; inconclusive: {reason}")
+            }
+            (None, 0) => write!(f, ": no missing writes"),
+            (None, missing) => write!(f, ": missing writes: {missing}"),
         }?;
-        match self.beyond {
+        match self.extra_writes {
             0 => Ok(()),
-            beyond => write!(to, "; extra writes not on the endpoint: {beyond}"),
+            extra_writes => write!(f, "; extra writes not on the endpoint: {extra_writes}"),
         }
     }
 }
 
 impl Display for LostWrite {
-    fn fmt(&self, to: &mut Formatter<'_>) -> fmt::Result {
-        write!(to, "write {}", self.id)?;
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        write!(f, "write {}", self.id)?;
         if let Some((log, position)) = self.place {
-            write!(to, " (log {log}, position {position})")?;
+            write!(f, " (log {log}, position {position})")?;
         }
         match &self.server {
-            Some(server) => write!(to, ", acknowledged at {} by {server}", self.answered_at)?,
-            None => write!(to, ", not acknowledged, but read by an acknowledged append")?,
+            Some(server) => write!(f, ", acknowledged at {} by {server}", self.answered_at)?,
+            None => write!(f, ", not acknowledged, but read by an acknowledged append")?,
         }
         if let Some(gtid) = &self.gtid {
-            write!(to, ", GTID {gtid}")?;
+            write!(f, ", GTID {gtid}")?;
         }
-        write!(to, "; missing on {}", self.missing_on.join(", "))?;
+        write!(f, "; missing on {}", self.missing_on.join(", "))?;
         match self.still_on.is_empty() {
             true => Ok(()),
-            false => write!(to, "; still on {}", self.still_on.join(", ")),
+            false => write!(f, "; still on {}", self.still_on.join(", ")),
         }
     }
 }
 
-impl Display for Fork {
-    fn fmt(&self, to: &mut Formatter<'_>) -> fmt::Result {
+impl Display for LogFork {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let Self {
             log,
             position,
@@ -129,7 +138,7 @@ impl Display for Fork {
         } = self;
         let ids: Vec<String> = writes.iter().map(u64::to_string).collect();
         write!(
-            to,
+            f,
             "log {log}, position {position}: writes {}",
             ids.join(", ")
         )

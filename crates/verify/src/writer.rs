@@ -12,78 +12,78 @@ use mysql_async::prelude::Queryable;
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::timeout;
 
-use super::connect::{Endpoint, Session, answer_of};
-use super::record::{Answer, Attempt, Link, PROBE};
-use super::tables::Tables;
+use super::connect::{MysqlEndpoint, MysqlSession, classify_write_error};
+use super::history::{AppendPosition, PROBE_CLIENT, WriteAttempt, WriteOutcome};
+use super::tables::WorkloadTables;
 
-const RECONNECT_AFTER: Duration = Duration::from_millis(20);
+const RECONNECT_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The configuration of a write workload.
 #[derive(Debug, Clone)]
-pub struct Work {
+pub struct WorkloadConfig {
     /// The endpoint to write to.
-    pub endpoint: Endpoint,
+    pub endpoint: MysqlEndpoint,
     /// The tables to write to.
-    pub tables: Tables,
+    pub tables: WorkloadTables,
     /// The number of clients, excluding the probe. Each writes sequentially.
     pub clients: u32,
     /// The pause between a client's writes.
     pub pause: Duration,
     /// The interval between probe writes.
-    pub probe_every: Duration,
+    pub probe_interval: Duration,
     /// The maximum number of probes in flight.
-    pub probes_at_once: usize,
+    pub max_concurrent_probes: usize,
     /// The ID of the first write.
     pub first_id: u64,
     /// Whether to query the GTID of each acknowledged write.
-    pub gtids: bool,
+    pub track_gtids: bool,
 }
 
 /// State shared by all clients.
-pub(crate) struct Shared {
-    pub(crate) work: Work,
+pub(crate) struct WorkloadState {
+    pub(crate) config: WorkloadConfig,
     insert: String,
     started: Instant,
     next_id: AtomicU64,
-    ask_gtids: AtomicBool,
-    record: mpsc::UnboundedSender<Attempt>,
-    idle: Mutex<Vec<Session>>,
+    track_gtids: AtomicBool,
+    attempts: mpsc::UnboundedSender<WriteAttempt>,
+    idle_sessions: Mutex<Vec<MysqlSession>>,
 }
 
 #[derive(Clone, Copy)]
-pub(crate) struct Begun {
+pub(crate) struct PendingWrite {
     pub(crate) id: u64,
     pub(crate) client: u32,
     started_micros: u64,
 }
 
 /// Writes until `stopped` becomes true, sending each completed attempt to the channel.
-pub async fn write(
-    work: Work,
-    record: mpsc::UnboundedSender<Attempt>,
+pub async fn run_write_workload(
+    config: WorkloadConfig,
+    attempts: mpsc::UnboundedSender<WriteAttempt>,
     stopped: watch::Receiver<bool>,
 ) {
-    let shared = Arc::new(Shared {
+    let shared = Arc::new(WorkloadState {
         insert: format!(
             "INSERT INTO {} (id, client, server_uuid) VALUES (?, ?, @@server_uuid)",
-            work.tables.set
+            config.tables.set
         ),
         started: Instant::now(),
-        next_id: AtomicU64::new(work.first_id),
-        ask_gtids: AtomicBool::new(work.gtids),
-        work,
-        record,
-        idle: Mutex::new(Vec::new()),
+        next_id: AtomicU64::new(config.first_id),
+        track_gtids: AtomicBool::new(config.track_gtids),
+        config,
+        attempts,
+        idle_sessions: Mutex::new(Vec::new()),
     });
     let mut clients = tokio::task::JoinSet::new();
-    for client in 1..=shared.work.clients {
-        clients.spawn(write_for_ever(Arc::clone(&shared), client, stopped.clone()));
+    for client in 1..=shared.config.clients {
+        clients.spawn(run_client(Arc::clone(&shared), client, stopped.clone()));
     }
-    clients.spawn(probe_for_ever(shared, stopped));
+    clients.spawn(run_probes(shared, stopped));
     clients.join_all().await;
 }
 
-async fn write_for_ever(shared: Arc<Shared>, client: u32, stopped: watch::Receiver<bool>) {
+async fn run_client(shared: Arc<WorkloadState>, client: u32, stopped: watch::Receiver<bool>) {
     let mut session = None;
     let mut turn = client;
     while !*stopped.borrow() {
@@ -94,107 +94,117 @@ async fn write_for_ever(shared: Arc<Shared>, client: u32, stopped: watch::Receiv
         match connected {
             Ok(connected) => {
                 turn = turn.wrapping_add(1);
-                session = shared.one_write(client, turn, connected).await;
-                tokio::time::sleep(shared.work.pause).await;
+                session = shared.insert_or_append(client, turn, connected).await;
+                tokio::time::sleep(shared.config.pause).await;
             }
-            Err(_) => tokio::time::sleep(RECONNECT_AFTER).await,
+            Err(_) => tokio::time::sleep(RECONNECT_INTERVAL).await,
         }
     }
 }
 
-async fn probe_for_ever(shared: Arc<Shared>, stopped: watch::Receiver<bool>) {
-    let places = Arc::new(Semaphore::new(shared.work.probes_at_once));
-    let mut ticks = tokio::time::interval(shared.work.probe_every);
+async fn run_probes(shared: Arc<WorkloadState>, stopped: watch::Receiver<bool>) {
+    let permits = Arc::new(Semaphore::new(shared.config.max_concurrent_probes));
+    let mut ticks = tokio::time::interval(shared.config.probe_interval);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
     let mut probes = tokio::task::JoinSet::new();
     while !*stopped.borrow() {
         ticks.tick().await;
         while probes.try_join_next().is_some() {}
-        if let Ok(place) = Arc::clone(&places).try_acquire_owned() {
+        if let Ok(permit) = Arc::clone(&permits).try_acquire_owned() {
             let shared = Arc::clone(&shared);
             probes.spawn(async move {
                 shared.probe().await;
-                drop(place);
+                drop(permit);
             });
         }
     }
     probes.join_all().await;
 }
 
-impl Shared {
-    async fn connect(&self) -> Result<Session, String> {
-        let endpoint = &self.work.endpoint;
-        endpoint.connect(endpoint.patience.connect).await
+impl WorkloadState {
+    async fn connect(&self) -> Result<MysqlSession, String> {
+        let endpoint = &self.config.endpoint;
+        endpoint.connect(endpoint.timeouts.connect).await
     }
 
     /// Runs one probe on the most recently used idle connection, or on a new one.
     async fn probe(&self) {
-        let idle = self.idle().pop();
+        let idle = self.idle_sessions().pop();
         let started_micros = self.now_micros();
         let connected = match idle {
             Some(session) => Ok(session),
             None => self.connect().await,
         };
-        let begun = self.begin(PROBE);
+        let pending = self.begin_write(PROBE_CLIENT);
         match connected {
             Ok(session) => {
-                let session = self.insert(begun, session).await;
-                self.idle().extend(session);
+                let session = self.insert(pending, session).await;
+                self.idle_sessions().extend(session);
             }
             Err(why) => {
-                let begun = Begun {
+                let pending = PendingWrite {
                     started_micros,
-                    ..begun
+                    ..pending
                 };
-                self.note(begun, Answer::Failed { why }, None);
+                self.record_attempt(pending, WriteOutcome::Failed { why }, None);
             }
         }
     }
 
     /// Alternates between an insert and, if logs are configured, an append. Returns the connection
     /// if it is reusable.
-    async fn one_write(&self, client: u32, turn: u32, session: Session) -> Option<Session> {
-        let begun = self.begin(client);
-        match &self.work.tables.logs {
+    async fn insert_or_append(
+        &self,
+        client: u32,
+        turn: u32,
+        session: MysqlSession,
+    ) -> Option<MysqlSession> {
+        let pending = self.begin_write(client);
+        match &self.config.tables.logs {
             Some(logs) if turn.is_multiple_of(2) => {
                 let log = turn / 2 % logs.count;
-                self.append(begun, (logs, log), session).await
+                self.append(pending, (logs, log), session).await
             }
-            Some(_) | None => self.insert(begun, session).await,
+            Some(_) | None => self.insert(pending, session).await,
         }
     }
 
-    async fn insert(&self, begun: Begun, mut session: Session) -> Option<Session> {
-        let Begun { id, client, .. } = begun;
+    async fn insert(
+        &self,
+        pending: PendingWrite,
+        mut session: MysqlSession,
+    ) -> Option<MysqlSession> {
+        let PendingWrite { id, client, .. } = pending;
         let writing = session.connection.exec_drop(&self.insert, (id, client));
-        let answer = timeout(self.work.endpoint.patience.statement, writing).await;
-        self.answered(begun, None, answer, session).await
+        let answer = timeout(self.config.endpoint.timeouts.statement, writing).await;
+        self.record_commit_result(pending, None, answer, session)
+            .await
     }
 
     /// Records the result of a write that may have committed.
-    pub(crate) async fn answered(
+    pub(crate) async fn record_commit_result(
         &self,
-        begun: Begun,
-        link: Option<Link>,
+        pending: PendingWrite,
+        link: Option<AppendPosition>,
         answer: Result<Result<(), mysql_async::Error>, tokio::time::error::Elapsed>,
-        mut session: Session,
-    ) -> Option<Session> {
+        mut session: MysqlSession,
+    ) -> Option<MysqlSession> {
         let ended_micros = self.now_micros();
         let (answer, session) = match answer {
             Ok(Ok(())) => {
-                let (gtid, usable) = self.gtid_of_last(&mut session).await;
+                let (gtid, usable) = self.last_committed_gtid(&mut session).await;
                 let server = session.server.clone();
-                let answer = Answer::Acknowledged { server, gtid };
+                let answer = WriteOutcome::Acknowledged { server, gtid };
                 (answer, usable.then_some(session))
             }
-            Ok(Err(error)) => (answer_of(&error), None),
+            Ok(Err(error)) => (classify_write_error(&error), None),
             Err(_) => {
-                let patience = self.work.endpoint.patience.statement.as_millis();
-                let why = format!("timed out after {patience} ms");
-                (Answer::Unknown { why }, None)
+                let timeout_ms = self.config.endpoint.timeouts.statement.as_millis();
+                let why = format!("timed out after {timeout_ms} ms");
+                (WriteOutcome::Unknown { why }, None)
             }
         };
-        self.note_at(begun, answer, link, ended_micros);
+        self.record_attempt_at(pending, answer, link, ended_micros);
         session
     }
 
@@ -203,18 +213,18 @@ impl Shared {
     /// The driver does not request `session_track_gtids`, so this queries the Performance Schema. A
     /// server error, such as a missing privilege, disables further queries; the report then only
     /// lacks GTIDs.
-    async fn gtid_of_last(&self, session: &mut Session) -> (Option<Gtid>, bool) {
-        const LAST: &str = "SELECT gtid FROM performance_schema.events_transactions_history \
+    async fn last_committed_gtid(&self, session: &mut MysqlSession) -> (Option<Gtid>, bool) {
+        const LAST_GTID_QUERY: &str = "SELECT gtid FROM performance_schema.events_transactions_history \
              WHERE thread_id = PS_CURRENT_THREAD_ID() AND state = 'COMMITTED' AND gtid LIKE '%:%' \
              ORDER BY event_id DESC LIMIT 1";
-        if !self.ask_gtids.load(Ordering::Relaxed) {
+        if !self.track_gtids.load(Ordering::Relaxed) {
             return (None, true);
         }
-        let asking = session.connection.query_first::<String, _>(LAST);
-        match timeout(self.work.endpoint.patience.statement, asking).await {
+        let query = session.connection.query_first::<String, _>(LAST_GTID_QUERY);
+        match timeout(self.config.endpoint.timeouts.statement, query).await {
             Ok(Ok(gtid)) => (gtid.and_then(|gtid| gtid.parse().ok()), true),
             Ok(Err(mysql_async::Error::Server(_))) => {
-                self.ask_gtids.store(false, Ordering::Relaxed);
+                self.track_gtids.store(false, Ordering::Relaxed);
                 (None, true)
             }
             Ok(Err(_)) | Err(_) => (None, false),
@@ -222,18 +232,29 @@ impl Shared {
     }
 
     /// Records an attempt that completed just now.
-    pub(crate) fn note(&self, begun: Begun, answer: Answer, link: Option<Link>) {
-        self.note_at(begun, answer, link, self.now_micros());
+    pub(crate) fn record_attempt(
+        &self,
+        pending: PendingWrite,
+        answer: WriteOutcome,
+        link: Option<AppendPosition>,
+    ) {
+        self.record_attempt_at(pending, answer, link, self.now_micros());
     }
 
-    fn note_at(&self, begun: Begun, answer: Answer, link: Option<Link>, ended_micros: u64) {
-        let Begun {
+    fn record_attempt_at(
+        &self,
+        pending: PendingWrite,
+        answer: WriteOutcome,
+        link: Option<AppendPosition>,
+        ended_micros: u64,
+    ) {
+        let PendingWrite {
             id,
             client,
             started_micros,
-        } = begun;
+        } = pending;
         // Sending fails only if the recorder has failed, and it reports its own error.
-        let _ = self.record.send(Attempt {
+        let _ = self.attempts.send(WriteAttempt {
             id,
             client,
             started_micros,
@@ -243,8 +264,8 @@ impl Shared {
         });
     }
 
-    fn begin(&self, client: u32) -> Begun {
-        Begun {
+    fn begin_write(&self, client: u32) -> PendingWrite {
+        PendingWrite {
             id: self.next_id.fetch_add(1, Ordering::Relaxed),
             client,
             started_micros: self.now_micros(),
@@ -255,7 +276,9 @@ impl Shared {
         u64::try_from(self.started.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
-    fn idle(&self) -> std::sync::MutexGuard<'_, Vec<Session>> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+    fn idle_sessions(&self) -> std::sync::MutexGuard<'_, Vec<MysqlSession>> {
+        self.idle_sessions
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -6,4 +6,4 @@ pub const FAILED: u8 = 1;
 /// The MySQL image has no mysqlbinlog.
 pub const NO_MYSQLBINLOG: u8 = 3;
 /// The archive or file does not exist.
-pub const NOT_THERE: u8 = 4;
+pub const NOT_FOUND: u8 = 4;

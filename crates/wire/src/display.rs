@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::Serialize;
 
-use crate::{ArchiveReason, JobKind, Refusal};
+use crate::{JobKind, RejectionReason, RollbackArchiveReason};
 
 macro_rules! display_serialized_name {
     ($($name:ty),+) => {$(
@@ -17,4 +17,4 @@ macro_rules! display_serialized_name {
     )+};
 }
 
-display_serialized_name!(ArchiveReason, JobKind, Refusal);
+display_serialized_name!(RollbackArchiveReason, JobKind, RejectionReason);

@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::order::Outcome;
+use crate::command::CommandOutcome;
 
 /// `POST` a [`FaultRequest`] to get a [`FaultReply`]. Requires the game day client certificate that
 /// is mounted with the agent's own.
@@ -20,14 +20,14 @@ pub enum FaultRequest {
     /// Report the fault status.
     Look,
     /// Inject a fault. Repeating an ID has no effect and returns [`CommandOutcome::Done`].
-    Inject(Injection),
+    Inject(FaultInjection),
     /// Revert all active faults. Succeeds if there are none.
     Undo,
 }
 
 /// A fault and its target.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Injection<F = Fault> {
+pub struct FaultInjection<F = AgentFault> {
     /// Unique ID, chosen by the caller.
     pub id: String,
     /// UID of the MySQLCluster. Agents of other clusters reject the request.
@@ -43,7 +43,7 @@ pub struct Injection<F = Fault> {
 /// cleans up leftovers at startup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind")]
-pub enum Fault {
+pub enum AgentFault {
     /// SIGKILL to mysqld.
     Kill,
     /// SIGTERM to mysqld, simulating an external shutdown. Commits that are waiting for
@@ -88,7 +88,7 @@ pub enum Fault {
     },
 }
 
-impl Fault {
+impl AgentFault {
     /// Returns the duration, or 0 for an instantaneous fault.
     pub const fn seconds(self) -> u32 {
         match self {
@@ -105,7 +105,7 @@ impl Fault {
 
 /// Active and finished faults.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Faults {
+pub struct FaultStatus {
     /// Identifies the current mysqld process; `None` if it is not running.
     #[serde(default)]
     pub server: Option<String>,
@@ -114,20 +114,20 @@ pub struct Faults {
     pub active: Vec<String>,
     /// IDs of the finished faults known to this process.
     #[serde(default, rename = "over")]
-    pub over: Vec<String>,
+    pub finished: Vec<String>,
     /// IDs of finished [`AgentFault::Change`] faults that the agent had to revert itself.
     #[serde(default, rename = "neglected")]
-    pub neglected: Vec<String>,
+    pub self_reverted: Vec<String>,
     /// Why the operator rejects new faults: another cluster needs it. Agents do not set this.
     #[serde(default, rename = "unwilling", skip_serializing_if = "Option::is_none")]
-    pub unwilling: Option<String>,
+    pub blocked_reason: Option<String>,
 }
 
 /// The response to a [`FaultRequest`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultReply {
     /// Result of the request.
-    pub outcome: Outcome,
+    pub outcome: CommandOutcome,
     /// Fault status after the request.
-    pub faults: Faults,
+    pub faults: FaultStatus,
 }

@@ -54,7 +54,7 @@ pub const OPERATOR_COMMON_NAME: &str = "katazuke-operator";
 pub const GAMEDAY_COMMON_NAME: &str = "katazuke-gameday";
 /// Organization of an instance certificate, whose common name is `<cluster>-<ordinal>`. The
 /// instance's replication account requires this subject.
-pub const INSTANCE_ORGANISATION: &str = "katazuke-instance";
+pub const INSTANCE_ORGANIZATION: &str = "katazuke-instance";
 
 /// Arguments of `katazuke agent run`, without the leading dashes.
 pub mod args {

@@ -6,43 +6,47 @@
 //! numbers to docs/mysql-facts.md.
 
 pub mod archive_exit;
+mod command;
+mod config_validation;
 mod display;
 mod fault;
 pub mod layout;
 pub mod operator_fault;
-mod order;
 mod peer;
 mod state;
-mod trial;
 
+pub use command::{
+    Command, CommandOutcome, CommandRequest, CommandResponse, DurabilityLevel, MysqlEndpoint,
+    RecordRevision, RejectionReason, instance_of_peer, peer_name,
+};
 pub use fault::{
-    FAULT_SECONDS_MAX, Fault, FaultReply, FaultRequest, Faults, Injection, PATH_FAULTS,
+    AgentFault, FAULT_SECONDS_MAX, FaultInjection, FaultReply, FaultRequest, FaultStatus,
+    PATH_FAULTS,
 };
 pub use operator_fault::OperatorFault;
-pub use order::{
-    Acknowledge, Act, Endpoint, Order, Outcome, Refusal, Reply, Stamp, instance_of, peer_name,
-};
-pub use peer::{Follows, Member, Question, Testimony, Topology};
+pub use peer::{PeerReplicaStatus, PeerStatus, PeerStatusRequest, Topology, TopologyMember};
 pub use state::{
-    AgentState, Alone, Archive, ArchiveListing, ArchiveReason, BinlogPosition, Disk, Drift, Exit,
-    Flush, Frame, Job, JobKind, Mysqld, OnDisk, Receiver, RelayLog, Replication, SemiSyncSource,
-    Server, Tail, Told, Undo, Undoing, Volume,
+    AgentState, AutonomousStatus, BinlogFileSummary, BinlogPosition, DataDirState, DiskUsage,
+    FsyncLatency, JobKind, JobProgress, MysqldExit, MysqldState, PersistedTopology, ReceiverState,
+    RelayLogDurability, ReplicationStatus, RollbackArchive, RollbackArchiveListing,
+    RollbackArchiveReason, RollbackMarker, RollbackMethod, SemiSyncSource, ServerState,
+    SettingDrift, VolumeState, WatchFrame,
 };
 
-pub use trial::{Trial, Tried};
+pub use config_validation::{ConfigValidationRequest, ConfigValidationResponse};
 
 /// `GET` a stream with one JSON [`WatchFrame`] per line: the initial state, every change, and a
 /// heartbeat at least every [`HEARTBEAT_MILLISECONDS`].
 pub const PATH_WATCH: &str = "/v1/watch";
 /// `POST` a [`CommandRequest`] to get a [`CommandResponse`].
-pub const PATH_ORDER: &str = "/v1/order";
+pub const PATH_COMMAND: &str = "/v1/order";
 /// `POST` a [`PeerStatusRequest`] to get a [`PeerStatus`]. Only for agents of the same cluster.
 pub const PATH_PEER: &str = "/v1/peer";
 /// `POST` a [`ConfigValidationRequest`] to get a [`ConfigValidationResponse`]. Older agents lack
 /// this route.
-pub const PATH_TRIAL: &str = "/v1/trial";
+pub const PATH_CONFIG_VALIDATION: &str = "/v1/trial";
 /// Maximum interval between frames on a healthy watch stream.
 pub const HEARTBEAT_MILLISECONDS: u64 = 250;
 /// Exit code of `katazuke agent mysql` if the image has no mysql client, like a shell's "command
 /// not found". Other codes come from the client.
-pub const NO_CLIENT: u8 = 127;
+pub const EXIT_NO_MYSQL_CLIENT: u8 = 127;

@@ -4,16 +4,16 @@
 use serde::{Deserialize, Serialize};
 
 /// Environment variable that lists the clusters whose game days may inject operator faults.
-pub const VARIABLE: &str = "KATAZUKE_OPERATOR_FAULTS";
+pub const ENV_VAR: &str = "KATAZUKE_OPERATOR_FAULTS";
 /// Name of the ConfigMap, which exists only while operator faults are enabled.
 pub const CONFIG_MAP: &str = "katazuke-operator-faults";
 /// Key for the allowed clusters, one `namespace/name` per line. Written by the operator.
-pub const ALLOWED: &str = "allowed";
+pub const ALLOWED_KEY: &str = "allowed";
 /// Key for the JSON [`FaultStatus`](crate::FaultStatus). Written by the operator.
-pub const TOLD: &str = "told";
+pub const STATUS_KEY: &str = "told";
 /// Key for a JSON [`FaultInjection`](crate::FaultInjection). Written by the game day controller.
 /// The fault ends when it expires or the key is removed.
-pub const ASKED: &str = "asked";
+pub const REQUEST_KEY: &str = "asked";
 
 /// Upper limit on the duration of an operator fault, which affects every cluster.
 pub const OPERATOR_FAULT_SECONDS_MAX: u32 = 120;

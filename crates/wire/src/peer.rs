@@ -4,7 +4,8 @@
 use gtid::{GtidSet, Uuid};
 use serde::{Deserialize, Serialize};
 
-use crate::{order::Stamp, state::Receiver};
+use crate::command::RecordRevision;
+use crate::state::ReceiverState;
 
 /// The part of the HA record needed for autonomous recovery. Persisted with its version.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -12,11 +13,11 @@ pub struct Topology {
     /// Desired number of instances.
     pub instances: u32,
     /// The recorded primary.
-    pub primary: Option<Member>,
+    pub primary: Option<TopologyMember>,
     /// Acknowledgements that a commit waits for.
     pub k: u32,
     /// The recorded semi-sync replicas.
-    pub ackers: Vec<Member>,
+    pub ackers: Vec<TopologyMember>,
     /// GTIDs that every future primary must contain.
     pub watermark: GtidSet,
     /// ID of the transition in progress.
@@ -26,7 +27,7 @@ pub struct Topology {
 
 /// An instance in the HA record, with its agent's address.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Member {
+pub struct TopologyMember {
     /// Instance name `<cluster>-<ordinal>`.
     pub instance: String,
     /// MySQL server_uuid.
@@ -41,21 +42,21 @@ pub struct Member {
 
 /// A request for a peer's status.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Question {
+pub struct PeerStatusRequest {
     /// UID of the MySQLCluster. Agents of other clusters reject the request.
     pub cluster_uid: String,
 }
 
 /// The status that an agent reports to a peer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Testimony {
+pub struct PeerStatus {
     /// Instance name.
     pub instance: String,
     /// Current node boot and Pod identity.
     pub incarnation: String,
     /// Highest persisted record revision, read after all other fields.
     #[serde(rename = "seen")]
-    pub seen: Stamp,
+    pub highest_revision: RecordRevision,
     /// MySQL server_uuid.
     #[serde(default)]
     pub uuid: Option<Uuid>,
@@ -64,16 +65,16 @@ pub struct Testimony {
     pub received: Option<GtidSet>,
     /// Replication status, if mysqld is running as a replica.
     #[serde(default, rename = "follows")]
-    pub follows: Option<Follows>,
+    pub replication: Option<PeerReplicaStatus>,
 }
 
 /// The replication status of a peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Follows {
+pub struct PeerReplicaStatus {
     /// UUID of the source.
     pub source: Uuid,
     /// Receiver thread.
-    pub receiver: Receiver,
+    pub receiver: ReceiverState,
     /// rpl_semi_sync_replica_enabled.
     pub semi_sync_enabled: bool,
     /// Rpl_semi_sync_replica_status.

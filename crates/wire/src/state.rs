@@ -3,12 +3,12 @@
 use gtid::{GtidSet, Uuid};
 use serde::{Deserialize, Serialize};
 
-use crate::order::{Acknowledge, Stamp};
+use crate::command::{DurabilityLevel, RecordRevision};
 use crate::peer::Topology;
 
 /// One line of the watch stream.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Frame {
+pub struct WatchFrame {
     /// Full state, when it changed; `None` is a heartbeat.
     #[serde(default)]
     pub state: Option<Box<AgentState>>,
@@ -38,64 +38,64 @@ pub struct AgentState {
     pub sequence: u64,
     /// Highest record revision received and persisted.
     #[serde(rename = "seen")]
-    pub seen: Stamp,
+    pub highest_revision: RecordRevision,
     /// The revision at which the agent fenced itself. Resuming requires a higher one.
     #[serde(default)]
-    pub self_fenced: Option<Stamp>,
+    pub self_fenced: Option<RecordRevision>,
     /// Epochs in which commits may have succeeded without the required acknowledgements.
     #[serde(default)]
     pub not_strict: Vec<u64>,
     /// The data volume.
-    pub volume: Volume,
+    pub volume: VolumeState,
     /// The mysqld process.
-    pub mysqld: Mysqld,
+    pub mysqld: MysqldState,
     /// SIGTERM was received: the Pod is being deleted.
     #[serde(default)]
     pub terminating: bool,
     /// The running background job.
     #[serde(default)]
-    pub job: Option<Job>,
+    pub job: Option<JobProgress>,
     /// Error of the last background job, until one succeeds.
     #[serde(default)]
     pub job_failure: Option<String>,
     /// Space on the data volume.
     #[serde(default)]
-    pub disk: Disk,
+    pub disk: DiskUsage,
     /// Fsync latency of the data volume. `None` means unknown, not fast.
     #[serde(default, rename = "flush")]
-    pub flush: Option<Flush>,
+    pub fsync_latency: Option<FsyncLatency>,
     /// Rolled-back transactions saved on this volume.
     #[serde(default)]
-    pub archives: Vec<Archive>,
+    pub archives: Vec<RollbackArchive>,
     /// Result of autonomous recovery. Cleared by the next command.
     #[serde(default, rename = "alone")]
-    pub alone: Option<Alone>,
+    pub autonomous: Option<AutonomousStatus>,
     /// Topology at the highest revision; `None` if none was received or the agent is older.
     #[serde(default, rename = "told")]
-    pub told: Option<Box<Told>>,
+    pub last_topology: Option<Box<PersistedTopology>>,
 }
 
 /// The last topology received from the operator. It includes the cluster UID, because a volume may
 /// come from another cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Told {
+pub struct PersistedTopology {
     /// UID of the MySQLCluster.
     pub cluster_uid: String,
     /// The requested durability level.
-    pub acknowledge: Acknowledge,
+    pub acknowledge: DurabilityLevel,
     /// The topology from the HA record.
     pub topology: Topology,
 }
 
 /// The result of recovery while no operator is connected (section 12).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Alone {
+pub struct AutonomousStatus {
     /// Why the last check left client access disabled.
     #[serde(default, rename = "stays")]
-    pub stays: Option<String>,
+    pub blocked_reason: Option<String>,
     /// The revision at which the agent enabled writes autonomously.
     #[serde(default)]
-    pub resumed: Option<Stamp>,
+    pub resumed: Option<RecordRevision>,
     /// Unix time at which it enabled writes.
     #[serde(default)]
     pub resumed_at_seconds: Option<u64>,
@@ -104,7 +104,7 @@ pub struct Alone {
 /// The data volume, as read without a running mysqld.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind")]
-pub enum Volume {
+pub enum VolumeState {
     /// Another process holds the volume's lock; nothing was read.
     Locked,
     /// No data.
@@ -113,12 +113,12 @@ pub enum Volume {
     Partial {
         /// The interrupted job.
         #[serde(rename = "what")]
-        what: JobKind,
+        job: JobKind,
     },
     /// A data directory.
     Data {
         /// Read before mysqld starts and after each exit.
-        on_disk: OnDisk,
+        on_disk: DataDirState,
     },
     /// Reading failed. The volume must not be treated as empty.
     Unreadable {
@@ -129,7 +129,7 @@ pub enum Volume {
 
 /// State read from the data directory while mysqld is stopped.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OnDisk {
+pub struct DataDirState {
     /// From auto.cnf; `None` between a rollback and the next start.
     pub uuid: Option<Uuid>,
     /// GTIDs of the binlogs: the last file's Previous_gtids, and the GTIDs of the last two files.
@@ -138,15 +138,15 @@ pub struct OnDisk {
     pub relay: GtidSet,
     /// The last two binlog files, oldest first.
     #[serde(rename = "tail")]
-    pub tail: Vec<Tail>,
+    pub last_binlogs: Vec<BinlogFileSummary>,
     /// An unfinished rollback.
     #[serde(default, rename = "undo")]
-    pub undo: Option<Undo>,
+    pub rollback: Option<RollbackMarker>,
 }
 
 /// One of the last binlog files.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Tail {
+pub struct BinlogFileSummary {
     /// File name.
     pub file: String,
     /// GTIDs of the complete transactions in this file.
@@ -166,7 +166,7 @@ pub struct Tail {
 
 /// The persistent marker of a rollback in progress.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Undo {
+pub struct RollbackMarker {
     /// The server whose transactions are rolled back.
     pub uuid: Uuid,
     /// Epoch of the former primary record.
@@ -175,15 +175,15 @@ pub struct Undo {
     pub kept: GtidSet,
     /// The rollback method.
     #[serde(default, rename = "how")]
-    pub how: Undoing,
+    pub method: RollbackMethod,
     /// Why binlog truncation was abandoned; otherwise empty.
     #[serde(default, rename = "why")]
-    pub why: String,
+    pub fallback_reason: String,
 }
 
 /// How errant transactions are rolled back.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Undoing {
+pub enum RollbackMethod {
     /// Delete all data and re-clone.
     #[default]
     Discard,
@@ -194,25 +194,25 @@ pub enum Undoing {
 /// The mysqld process.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "kind")]
-pub enum Mysqld {
+pub enum MysqldState {
     /// Stopped until the agent is allowed to start it.
     Gated {
         /// The last exit under this agent process.
         #[serde(default)]
-        last_exit: Option<Exit>,
+        last_exit: Option<MysqldExit>,
     },
     /// Started, but not responding yet.
     Starting,
     /// Responding on the monitoring connection.
     Running {
         /// Result of the last poll.
-        server: Box<Server>,
+        server: Box<ServerState>,
     },
 }
 
 /// How mysqld exited.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Exit {
+pub struct MysqldExit {
     /// Exit code, when it exited.
     #[serde(default)]
     pub code: Option<i32>,
@@ -229,11 +229,11 @@ pub struct Exit {
 
 /// The state of a running server, from system variables, SHOW STATUS and SHOW REPLICA STATUS.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Server {
+pub struct ServerState {
     /// The highest revision when this poll *started*. If `as_of.version >= v`, the state was read
     /// after the command of version v ran.
     #[serde(default)]
-    pub as_of: Stamp,
+    pub as_of: RecordRevision,
     /// @@server_uuid.
     pub uuid: Uuid,
     /// @@version.
@@ -253,20 +253,20 @@ pub struct Server {
     pub semi_sync: SemiSyncSource,
     /// Durability of the received transactions.
     #[serde(default)]
-    pub relay_log: RelayLog,
+    pub relay_log: RelayLogDurability,
     /// Replica side, when a source is configured.
     #[serde(default)]
-    pub replication: Option<Replication>,
+    pub replication: Option<ReplicationStatus>,
     /// Managed variables whose runtime value differs.
     #[serde(default)]
-    pub drift: Vec<Drift>,
+    pub drift: Vec<SettingDrift>,
     /// A replication filter that was applied to this data. Rows may be missing even if the GTID set
     /// is complete.
     #[serde(default)]
     pub filtered: Option<String>,
     /// Accounts locked because an external replica used them to acknowledge transactions.
     #[serde(default, rename = "outsiders")]
-    pub outsiders: Vec<String>,
+    pub external_replica_accounts: Vec<String>,
     /// Client connections, excluding system and agent sessions.
     #[serde(default)]
     pub clients: u32,
@@ -276,10 +276,10 @@ pub struct Server {
     /// Peers whose replication accounts are unlocked. All others were locked and disconnected
     /// for the entire poll. `None` if unknown or changing.
     #[serde(default, rename = "open_to")]
-    pub open_to: Option<Vec<String>>,
+    pub unlocked_peers: Option<Vec<String>>,
 }
 
-impl Server {
+impl ServerState {
     /// Returns the executed and retrieved GTIDs. Retrieved_Gtid_Set alone omits transactions from a
     /// clone or an earlier source.
     pub fn received(&self) -> GtidSet {
@@ -324,7 +324,7 @@ pub struct SemiSyncSource {
 
 /// The observed durability of a replica's received transactions.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum RelayLog {
+pub enum RelayLogDurability {
     /// Written but not necessarily fsynced: `sync_relay_log` is not 1.
     #[default]
     Written,
@@ -336,7 +336,7 @@ pub enum RelayLog {
 
 /// State of the receiver thread.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Receiver {
+pub enum ReceiverState {
     /// Connected.
     Yes,
     /// Trying to connect. This does not count as stopped.
@@ -347,14 +347,14 @@ pub enum Receiver {
 
 /// The status of the replication channel.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Replication {
+pub struct ReplicationStatus {
     /// The source's server_uuid, once connected.
     #[serde(default)]
     pub source: Option<Uuid>,
     /// Configured host.
     pub host: String,
     /// Receiver thread.
-    pub receiver: Receiver,
+    pub receiver: ReceiverState,
     /// Whether the applier (coordinator) thread is running.
     pub applier: bool,
     /// Retrieved_Gtid_Set. See [`ServerState::received`] for the complete set.
@@ -381,7 +381,7 @@ pub struct Replication {
 
 /// A managed variable with an unexpected runtime value.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Drift {
+pub struct SettingDrift {
     /// Variable name.
     pub name: String,
     /// Required value.
@@ -408,7 +408,7 @@ pub enum JobKind {
 
 /// A running background job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Job {
+pub struct JobProgress {
     /// Job type.
     pub kind: JobKind,
     /// Description of the current stage.
@@ -420,7 +420,7 @@ pub struct Job {
 
 /// Space on the data volume, bytes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Disk {
+pub struct DiskUsage {
     /// Capacity.
     pub total_bytes: u64,
     /// Available space.
@@ -429,7 +429,7 @@ pub struct Disk {
 
 /// Recent fsync latency of the data volume. A pending fsync counts with its elapsed time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Flush {
+pub struct FsyncLatency {
     /// Approximate latency. To limit state updates, it changes only when the latency doubles or
     /// halves, and all values below 100 ms are treated as equal.
     pub milliseconds: u64,
@@ -439,7 +439,7 @@ pub struct Flush {
 
 /// The manifest of a saved set of rolled-back transactions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Archive {
+pub struct RollbackArchive {
     /// File or directory name, below the agent's archive directory.
     pub name: String,
     /// The server that wrote it.
@@ -459,12 +459,12 @@ pub struct Archive {
     pub kept: GtidSet,
     /// How the transactions were removed.
     #[serde(default)]
-    pub reason: ArchiveReason,
+    pub reason: RollbackArchiveReason,
 }
 
 /// How the transactions in a rollback archive were removed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ArchiveReason {
+pub enum RollbackArchiveReason {
     /// The last binlog was truncated, and all other data was kept.
     Trim,
     /// The data was deleted and the instance re-cloned.
@@ -479,9 +479,9 @@ pub enum ArchiveReason {
 
 /// An entry in the output of `katazuke agent archive list`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ArchiveListing {
+pub struct RollbackArchiveListing {
     /// The manifest.
-    pub archive: Archive,
+    pub archive: RollbackArchive,
     /// Binlog and relay log files, sorted by name.
     pub files: Vec<String>,
 }

@@ -5,12 +5,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// GTID_LOG_EVENT and GTID_TAGGED_LOG_EVENT: a transaction begins.
-const BEGINS: [u8; 2] = [33, 42];
-const HEADER: usize = 19;
-const MAGIC: usize = 4;
+const GTID_EVENT_TYPES: [u8; 2] = [33, 42];
+const EVENT_HEADER_LEN: usize = 19;
+const MAGIC_LEN: usize = 4;
 
 /// Returns the files listed in a log index, oldest first.
-pub(crate) fn named(datadir: &Path, basename: &str) -> io::Result<Vec<PathBuf>> {
+pub(crate) fn indexed_files(datadir: &Path, basename: &str) -> io::Result<Vec<PathBuf>> {
     let text = fs::read_to_string(datadir.join(format!("{basename}.index")))?;
     let names = text.lines().filter(|line| !line.is_empty());
     Ok(names
@@ -18,16 +18,16 @@ pub(crate) fn named(datadir: &Path, basename: &str) -> io::Result<Vec<PathBuf>> 
         .collect())
 }
 
-pub(crate) fn last(datadir: &Path, basename: &str) -> io::Result<PathBuf> {
-    named(datadir, basename)?
+pub(crate) fn last_file(datadir: &Path, basename: &str) -> io::Result<PathBuf> {
+    indexed_files(datadir, basename)?
         .pop()
         .ok_or_else(|| io::Error::other(format!("the {basename} index is empty")))
 }
 
 /// Removes the last `count` transactions from a log file.
-pub(crate) fn cut(path: &Path, count: usize) -> io::Result<()> {
+pub(crate) fn truncate_transactions(path: &Path, count: usize) -> io::Result<()> {
     let content = fs::read(path)?;
-    let begins = begins(&content);
+    let begins = transaction_offsets(&content);
     let at = begins
         .len()
         .checked_sub(count)
@@ -37,7 +37,7 @@ pub(crate) fn cut(path: &Path, count: usize) -> io::Result<()> {
 }
 
 /// Truncates the last event, as a torn write would.
-pub(crate) fn tear(path: &Path) -> io::Result<()> {
+pub(crate) fn tear_last_event(path: &Path) -> io::Result<()> {
     let length = fs::metadata(path)?.len();
     truncate(path, length - 5)
 }
@@ -48,15 +48,15 @@ fn truncate(path: &Path, length: u64) -> io::Result<()> {
     file.sync_all()
 }
 
-fn begins(content: &[u8]) -> Vec<usize> {
+fn transaction_offsets(content: &[u8]) -> Vec<usize> {
     let mut found = Vec::new();
-    let mut at = MAGIC;
-    while let Some(header) = content.get(at..at + HEADER) {
+    let mut at = MAGIC_LEN;
+    while let Some(header) = content.get(at..at + EVENT_HEADER_LEN) {
         let size = u32::from_le_bytes([header[9], header[10], header[11], header[12]]) as usize;
-        if size < HEADER {
+        if size < EVENT_HEADER_LEN {
             break;
         }
-        if BEGINS.contains(&header[4]) {
+        if GTID_EVENT_TYPES.contains(&header[4]) {
             found.push(at);
         }
         at += size;
@@ -65,9 +65,9 @@ fn begins(content: &[u8]) -> Vec<usize> {
 }
 
 /// The in-use flag of the format description (fact 4).
-pub(crate) fn in_use(path: &Path) -> io::Result<bool> {
+pub(crate) fn is_in_use(path: &Path) -> io::Result<bool> {
     use std::os::unix::fs::FileExt;
     let mut flags = [0];
-    File::open(path)?.read_exact_at(&mut flags, (MAGIC + 17) as u64)?;
+    File::open(path)?.read_exact_at(&mut flags, (MAGIC_LEN + 17) as u64)?;
     Ok(flags[0] & 1 == 1)
 }

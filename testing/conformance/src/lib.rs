@@ -5,12 +5,12 @@
 //! (`sim::scripted`), with a reason, instead of weakening the comparison.
 
 mod files;
-mod lab;
 mod mysqld;
+mod runner;
 mod script;
-mod side;
+mod servers;
 
-pub use lab::Lab;
-pub use script::{Case, Line, Real, parse};
-pub use side::{Failed, run};
-pub use sim::stand::Name as Server;
+pub use runner::{CaseFailure, run};
+pub use script::{Case, ScriptLine, ServerCheck, parse};
+pub use servers::RealServers;
+pub use sim::scripted::ServerId as Server;

@@ -12,30 +12,30 @@ use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, OptsBuilder, Row};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use sim::stand::Name;
-use wire::{Acknowledge, layout};
+use sim::scripted::ServerId;
+use wire::{DurabilityLevel, layout};
 
 /// Applies to each statement, startup and shutdown.
-const PATIENCE: Duration = Duration::from_mins(1);
-const KNOCK: Duration = Duration::from_millis(20);
+const OPERATION_TIMEOUT: Duration = Duration::from_mins(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A result whose error is a message for the test output.
 pub(crate) type Result<T> = std::result::Result<T, String>;
 
 /// A MySQL server and its directory. The process is killed on drop.
 pub(crate) struct Mysqld {
-    pub(crate) name: Name,
+    pub(crate) name: ServerId,
     pub(crate) directory: PathBuf,
     pub(crate) port: u16,
     /// Whose replication accounts are open.
-    pub(crate) peers: BTreeSet<Name>,
+    pub(crate) peers: BTreeSet<ServerId>,
     child: Option<std::process::Child>,
     /// Opened at boot, as the agent's: new logins may hang (fact 7).
     kept: Option<Conn>,
 }
 
 /// Builds the command that runs mysqld from `KATAZUKE_MYSQL_ROOT`.
-fn program() -> Result<(Command, String)> {
+fn mysqld_command() -> Result<(Command, String)> {
     let root = std::env::var("KATAZUKE_MYSQL_ROOT").map_err(|_| {
         "KATAZUKE_MYSQL_ROOT must name a root file system with mysqld in it; \
          `cargo xtask test --tier conformance` sets it"
@@ -66,8 +66,8 @@ fn program() -> Result<(Command, String)> {
 }
 
 /// Creates the template data directory.
-pub(crate) fn initialise(datadir: &Path, log: &Path) -> Result<()> {
-    let (mut command, _) = program()?;
+pub(crate) fn initialize(datadir: &Path, log: &Path) -> Result<()> {
+    let (mut command, _) = mysqld_command()?;
     let log = fs::File::create(log).map_err(|error| error.to_string())?;
     let status = command
         .arg("--initialize-insecure")
@@ -88,13 +88,13 @@ pub(crate) fn initialise(datadir: &Path, log: &Path) -> Result<()> {
 /// Finds a free port below the ephemeral range, so that no outgoing connection takes it during a
 /// restart.
 fn free_port() -> Result<u16> {
-    static TAKEN: AtomicU16 = AtomicU16::new(0);
+    static NEXT_OFFSET: AtomicU16 = AtomicU16::new(0);
     // Far from those of tests that were started together with this one.
-    let first = std::process::id().wrapping_mul(97) % u32::from(PORTS);
+    let first = std::process::id().wrapping_mul(97) % u32::from(PORT_COUNT);
     let first = u16::try_from(first).unwrap_or(0);
-    for _ in 0..PORTS {
-        let next = TAKEN.fetch_add(1, Ordering::Relaxed);
-        let port = FIRST_PORT + (first + next % PORTS) % PORTS;
+    for _ in 0..PORT_COUNT {
+        let next = NEXT_OFFSET.fetch_add(1, Ordering::Relaxed);
+        let port = FIRST_PORT + (first + next % PORT_COUNT) % PORT_COUNT;
         if TcpListener::bind(("127.0.0.1", port)).is_ok() {
             return Ok(port);
         }
@@ -103,10 +103,10 @@ fn free_port() -> Result<u16> {
 }
 
 const FIRST_PORT: u16 = 20_000;
-const PORTS: u16 = 12_000;
+const PORT_COUNT: u16 = 12_000;
 
 impl Mysqld {
-    pub(crate) fn new(name: Name, parent: &Path) -> Result<Mysqld> {
+    pub(crate) fn new(name: ServerId, parent: &Path) -> Result<Mysqld> {
         let directory = parent.join(name.to_string());
         fs::create_dir_all(directory.join("tmp")).map_err(|error| error.to_string())?;
         Ok(Mysqld {
@@ -124,7 +124,7 @@ impl Mysqld {
     }
 
     /// Where a clone is received.
-    pub(crate) fn incoming(&self) -> PathBuf {
+    pub(crate) fn clone_dir(&self) -> PathBuf {
         self.directory.join("incoming")
     }
 
@@ -144,7 +144,7 @@ impl Mysqld {
             "GRANT ALL ON katazuke_verify.* TO app".to_owned(),
             "GRANT SELECT ON performance_schema.* TO app".to_owned(),
         ];
-        for name in (0..3).map(Name) {
+        for name in (0..3).map(ServerId) {
             let user = format!("'kz_{name}'@'%'");
             let lock = match self.peers.contains(&name) {
                 true => "UNLOCK",
@@ -169,9 +169,9 @@ impl Mysqld {
             .append(true)
             .open(self.directory.join("log"))
             .map_err(failed)?;
-        let (mut command, _) = program()?;
+        let (mut command, _) = mysqld_command()?;
         command
-            .args(agent::forced_arguments(Acknowledge::Received))
+            .args(agent::forced_arguments(DurabilityLevel::Received))
             .arg(format!("--log-bin={}", layout::BINLOG_BASENAME))
             .arg(format!("--relay-log={}", layout::RELAY_LOG_BASENAME))
             .arg(format!("--server-id={}", 1 + self.name.0))
@@ -193,29 +193,29 @@ impl Mysqld {
             .stdout(log.try_clone().map_err(failed)?)
             .stderr(log);
         self.child = Some(command.spawn().map_err(failed)?);
-        self.kept = Some(self.knock().await?);
+        self.kept = Some(self.wait_for_connection().await?);
         Ok(())
     }
 
-    async fn knock(&mut self) -> Result<Conn> {
-        let deadline = Instant::now() + PATIENCE;
+    async fn wait_for_connection(&mut self) -> Result<Conn> {
+        let deadline = Instant::now() + OPERATION_TIMEOUT;
         loop {
             let error = match self.login("root").await {
                 Ok(conn) => return Ok(conn),
                 Err(error) => error,
             };
-            if self.has_ended() {
+            if self.has_exited() {
                 return Err(format!("{} exited during startup", self.name));
             }
             if Instant::now() > deadline {
                 return Err(format!("failed to connect to {}: {error}", self.name));
             }
-            tokio::time::sleep(KNOCK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Returns options for connecting through the Unix socket.
-    pub(crate) fn options(&self, user: &str) -> OptsBuilder {
+    pub(crate) fn connect_options(&self, user: &str) -> OptsBuilder {
         OptsBuilder::default()
             .socket(Some(self.socket().to_string_lossy()))
             .user(Some(user))
@@ -223,14 +223,14 @@ impl Mysqld {
     }
 
     pub(crate) async fn login(&self, user: &str) -> std::result::Result<Conn, mysql_async::Error> {
-        Conn::new(self.options(user)).await
+        Conn::new(self.connect_options(user)).await
     }
 
-    pub(crate) fn runs(&mut self) -> bool {
-        !self.has_ended()
+    pub(crate) fn is_running(&mut self) -> bool {
+        !self.has_exited()
     }
 
-    fn has_ended(&mut self) -> bool {
+    fn has_exited(&mut self) -> bool {
         let ended = match &mut self.child {
             None => true,
             Some(child) => !matches!(child.try_wait(), Ok(None)),
@@ -251,19 +251,19 @@ impl Mysqld {
     }
 
     /// Waits until the process has been reaped.
-    pub(crate) async fn ended(&mut self) -> Result<()> {
-        let deadline = Instant::now() + PATIENCE;
-        while !self.has_ended() {
+    pub(crate) async fn wait_for_exit(&mut self) -> Result<()> {
+        let deadline = Instant::now() + OPERATION_TIMEOUT;
+        while !self.has_exited() {
             if Instant::now() > deadline {
                 return Err(format!("timed out waiting for {} to exit", self.name));
             }
-            tokio::time::sleep(KNOCK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }
 
     /// Runs a statement on the persistent connection. The inner error comes from the server.
-    pub(crate) async fn tell(
+    pub(crate) async fn try_query(
         &mut self,
         statement: &str,
     ) -> Result<std::result::Result<Vec<Row>, mysql_async::ServerError>> {
@@ -271,7 +271,7 @@ impl Mysqld {
         let Some(kept) = &mut self.kept else {
             return Err(format!("{name} is not running"));
         };
-        let answer = tokio::time::timeout(PATIENCE, kept.query(statement)).await;
+        let answer = tokio::time::timeout(OPERATION_TIMEOUT, kept.query(statement)).await;
         match answer {
             Ok(Ok(rows)) => Ok(Ok(rows)),
             Ok(Err(mysql_async::Error::Server(error))) => Ok(Err(error)),
@@ -281,15 +281,15 @@ impl Mysqld {
     }
 
     /// Runs a statement that must succeed.
-    pub(crate) async fn rows(&mut self, statement: &str) -> Result<Vec<Row>> {
+    pub(crate) async fn query_rows(&mut self, statement: &str) -> Result<Vec<Row>> {
         let name = self.name;
-        let answer = self.tell(statement).await?;
+        let answer = self.try_query(statement).await?;
         answer.map_err(|error| format!("{name}: {statement}: {error}"))
     }
 
     /// The first value of the first row.
-    pub(crate) async fn value(&mut self, statement: &str) -> Result<String> {
-        let rows = self.rows(statement).await?;
+    pub(crate) async fn query_value(&mut self, statement: &str) -> Result<String> {
+        let rows = self.query_rows(statement).await?;
         let value: Option<Option<String>> = rows.first().and_then(|row| row.get(0));
         value
             .flatten()
@@ -297,13 +297,13 @@ impl Mysqld {
     }
 
     /// Kills a user's connections and waits until they are closed.
-    pub(crate) async fn cut_off(&mut self, user: &str) -> Result<()> {
+    pub(crate) async fn kill_connections(&mut self, user: &str) -> Result<()> {
         let connections = format!(
             "SELECT processlist_id FROM performance_schema.threads WHERE processlist_user='{user}'"
         );
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + OPERATION_TIMEOUT;
         loop {
-            let rows = self.rows(&connections).await?;
+            let rows = self.query_rows(&connections).await?;
             let ids: Vec<u64> = rows.iter().filter_map(|row| row.get(0)).collect();
             if ids.is_empty() {
                 return Ok(());
@@ -313,9 +313,9 @@ impl Mysqld {
             }
             for id in ids {
                 // It may be gone already.
-                let _gone = self.tell(&format!("KILL {id}")).await?;
+                let _gone = self.try_query(&format!("KILL {id}")).await?;
             }
-            tokio::time::sleep(KNOCK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 

@@ -1,6 +1,6 @@
 //! Parses conformance scripts. Expectations in a script must be measured MySQL behavior.
 
-use sim::stand::{Damage, Name, Signal, Statement, Step, Switch};
+use sim::scripted::{FileChange, ProcessControl, ServerId, Statement, Step, Switch};
 
 /// A test case: a title, a reference to docs/mysql-facts.md, and script lines.
 #[derive(Debug, Clone)]
@@ -10,38 +10,38 @@ pub struct Case {
     /// Facts that it repeats, or what it rests on.
     pub reference: String,
     /// In order.
-    pub lines: Vec<(String, Line)>,
+    pub lines: Vec<(String, ScriptLine)>,
 }
 
 /// A parsed script line.
 #[derive(Debug, Clone)]
-pub enum Line {
+pub enum ScriptLine {
     /// Told to both.
     Step(Step),
     /// Both pictures say this: a measured fact, by its number.
     Expect(String),
     /// Asked of the real server alone: the model has no such thing.
-    Real(Real),
+    ServerCheck(ServerCheck),
 }
 
 /// A check of something that the model lacks, run only on the real server.
 #[derive(Debug, Clone)]
-pub enum Real {
+pub enum ServerCheck {
     /// `real a @@variable = value`
-    Variable(Name, String, String),
+    Variable(ServerId, String, String),
     /// `real a status Name = value`
-    Status(Name, String, String),
+    Status(ServerId, String, String),
     /// `real a in-use on`: the flag of the last binlog but so many.
     InUse {
         /// Whose.
-        of: Name,
+        of: ServerId,
         /// 0 is the last file.
         before_last: usize,
         /// Set or not.
         set: Switch,
     },
     /// `real a previous a:1-2`: Previous_gtids of its last binlog file are empty or not.
-    PreviousEmpty(Name, bool),
+    PreviousEmpty(ServerId, bool),
 }
 
 /// Reads the cases of a file.
@@ -68,38 +68,41 @@ pub fn parse(text: &str) -> Result<Vec<Case>, String> {
             reference.clone_into(&mut case.reference);
             continue;
         }
-        for parsed in line_of(line).map_err(wrong)? {
+        for parsed in parse_line(line).map_err(wrong)? {
             case.lines.push((line.to_owned(), parsed));
         }
     }
     Ok(cases)
 }
 
-fn line_of(line: &str) -> Result<Vec<Line>, String> {
+fn parse_line(line: &str) -> Result<Vec<ScriptLine>, String> {
     if let Some(text) = line.strip_prefix("expect ") {
-        return Ok(vec![Line::Expect(text.trim().to_owned())]);
+        return Ok(vec![ScriptLine::Expect(text.trim().to_owned())]);
     }
     let words: Vec<&str> = line.split_whitespace().collect();
     match words.as_slice() {
-        ["real", rest @ ..] => Ok(vec![Line::Real(real(rest)?)]),
-        ["open", source, "k", k, "with", replicas @ ..] => open(source, k, replicas),
+        ["real", rest @ ..] => Ok(vec![ScriptLine::ServerCheck(parse_server_check(rest)?)]),
+        ["open", source, "k", k, "with", replicas @ ..] => expand_open(source, k, replicas),
         ["client", number, "killed"] => {
             let number = number.parse().map_err(|_| "invalid number".to_owned())?;
-            Ok(vec![Line::Step(Step::KillClient(number))])
+            Ok(vec![ScriptLine::Step(Step::KillClient(number))])
         }
-        [who, rest @ ..] => Ok(vec![Line::Step(step(name(who)?, rest)?)]),
+        [who, rest @ ..] => Ok(vec![ScriptLine::Step(parse_step(
+            parse_server(who)?,
+            rest,
+        )?)]),
         [] => Err("empty line".to_owned()),
     }
 }
 
 /// Expands `open` into the steps that set up a writable primary and its semi-sync replicas.
-fn open(source: &str, k: &str, replicas: &[&str]) -> Result<Vec<Line>, String> {
-    let source = name(source)?;
+fn expand_open(source: &str, k: &str, replicas: &[&str]) -> Result<Vec<ScriptLine>, String> {
+    let source = parse_server(source)?;
     let k = k.parse().map_err(|_| "invalid number".to_owned())?;
     let mut lines = Vec::new();
-    let mut tell = |who, statement| lines.push(Line::Step(Step::Statement(who, statement)));
+    let mut tell = |who, statement| lines.push(ScriptLine::Step(Step::Statement(who, statement)));
     for replica in replicas {
-        let replica = name(replica)?;
+        let replica = parse_server(replica)?;
         tell(replica, Statement::Source(source));
         tell(replica, Statement::Acks(Switch::On));
         tell(replica, Statement::Applier(Switch::On));
@@ -110,16 +113,16 @@ fn open(source: &str, k: &str, replicas: &[&str]) -> Result<Vec<Line>, String> {
     Ok(lines)
 }
 
-fn name(word: &str) -> Result<Name, String> {
+fn parse_server(word: &str) -> Result<ServerId, String> {
     match word {
-        "a" => Ok(Name(0)),
-        "b" => Ok(Name(1)),
-        "c" => Ok(Name(2)),
+        "a" => Ok(ServerId(0)),
+        "b" => Ok(ServerId(1)),
+        "c" => Ok(ServerId(2)),
         other => Err(format!("no server {other}")),
     }
 }
 
-fn switch(word: &str) -> Result<Switch, String> {
+fn parse_switch(word: &str) -> Result<Switch, String> {
     match word {
         "on" => Ok(Switch::On),
         "off" => Ok(Switch::Off),
@@ -127,70 +130,70 @@ fn switch(word: &str) -> Result<Switch, String> {
     }
 }
 
-fn step(who: Name, words: &[&str]) -> Result<Step, String> {
+fn parse_step(who: ServerId, words: &[&str]) -> Result<Step, String> {
     let number = |word: &str| word.parse().map_err(|_| format!("invalid number: {word}"));
     let told = |statement| Ok(Step::Statement(who, statement));
     match words {
         ["writes"] => Ok(Step::Write(who)),
-        ["is", "killed"] => Ok(Step::Process(who, Signal::Kill)),
-        ["is", "terminated"] => Ok(Step::Process(who, Signal::Terminate)),
-        ["is", "paused"] => Ok(Step::Process(who, Signal::Pause)),
-        ["boots"] => Ok(Step::Process(who, Signal::Boot)),
-        ["boots", "relay_log_recovery"] => Ok(Step::Process(who, Signal::BootRecovering)),
+        ["is", "killed"] => Ok(Step::Process(who, ProcessControl::Kill)),
+        ["is", "terminated"] => Ok(Step::Process(who, ProcessControl::Terminate)),
+        ["is", "paused"] => Ok(Step::Process(who, ProcessControl::Pause)),
+        ["boots"] => Ok(Step::Process(who, ProcessControl::Boot)),
+        ["boots", "relay_log_recovery"] => Ok(Step::Process(who, ProcessControl::BootRecovering)),
         ["opens"] => told(Statement::Open),
-        ["offline", to] => told(Statement::Offline(switch(to)?)),
+        ["offline", to] => told(Statement::Offline(parse_switch(to)?)),
         ["freezes"] => told(Statement::Freeze),
-        ["freezes", "for", "ever"] => told(Statement::FreezeForEver),
+        ["freezes", "for", "ever"] => told(Statement::FreezeWithoutTimeout),
         ["semi-sync", "off"] => told(Statement::SemiSync(None)),
         ["semi-sync", k] => told(Statement::SemiSync(Some(number(k)?))),
-        ["k", k] => told(Statement::Count(number(k)?)),
-        ["source", source] => told(Statement::Source(name(source)?)),
-        ["receiver", to] => told(Statement::Receiver(switch(to)?)),
-        ["applier", to] => told(Statement::Applier(switch(to)?)),
-        ["stall", to] => told(Statement::Stall(switch(to)?)),
-        ["acks", to] => told(Statement::Acks(switch(to)?)),
+        ["k", k] => told(Statement::AckCount(number(k)?)),
+        ["source", source] => told(Statement::Source(parse_server(source)?)),
+        ["receiver", to] => told(Statement::Receiver(parse_switch(to)?)),
+        ["applier", to] => told(Statement::Applier(parse_switch(to)?)),
+        ["stall", to] => told(Statement::Stall(parse_switch(to)?)),
+        ["acks", to] => told(Statement::Acks(parse_switch(to)?)),
         ["resets"] => told(Statement::Reset),
-        ["account", of, to] => told(Statement::Account(name(of)?, switch(to)?)),
+        ["account", of, to] => told(Statement::Account(parse_server(of)?, parse_switch(to)?)),
         ["flushes", "engine"] => told(Statement::FlushEngine),
         ["loses", "received", count] => Ok(Step::Disk(
             who,
-            Damage::LoseReceived(count.parse().map_err(|_| "invalid number".to_owned())?),
+            FileChange::TruncateRelayLog(count.parse().map_err(|_| "invalid number".to_owned())?),
         )),
-        ["tears", "received"] => Ok(Step::Disk(who, Damage::TearReceived)),
+        ["tears", "received"] => Ok(Step::Disk(who, FileChange::TearRelayLog)),
         ["is", "cut", count] => Ok(Step::Disk(
             who,
-            Damage::Cut(count.parse().map_err(|_| "invalid number".to_owned())?),
+            FileChange::TruncateBinlog(count.parse().map_err(|_| "invalid number".to_owned())?),
         )),
-        ["forgets"] => Ok(Step::Disk(who, Damage::Forget)),
+        ["forgets"] => Ok(Step::Disk(who, FileChange::RemoveAutoCnf)),
         ["clones", from] => Ok(Step::Clone {
             to: who,
-            from: name(from)?,
+            from: parse_server(from)?,
         }),
         _ => Err("unknown step".to_owned()),
     }
 }
 
-fn real(words: &[&str]) -> Result<Real, String> {
+fn parse_server_check(words: &[&str]) -> Result<ServerCheck, String> {
     match words {
-        [who, "status", status, "=", value] => Ok(Real::Status(
-            name(who)?,
+        [who, "status", status, "=", value] => Ok(ServerCheck::Status(
+            parse_server(who)?,
             (*status).to_owned(),
             (*value).to_owned(),
         )),
-        [who, "in-use", set] => Ok(Real::InUse {
-            of: name(who)?,
+        [who, "in-use", set] => Ok(ServerCheck::InUse {
+            of: parse_server(who)?,
             before_last: 0,
-            set: switch(set)?,
+            set: parse_switch(set)?,
         }),
-        [who, "in-use-before", set] => Ok(Real::InUse {
-            of: name(who)?,
+        [who, "in-use-before", set] => Ok(ServerCheck::InUse {
+            of: parse_server(who)?,
             before_last: 1,
-            set: switch(set)?,
+            set: parse_switch(set)?,
         }),
-        [who, "previous", "empty"] => Ok(Real::PreviousEmpty(name(who)?, true)),
-        [who, "previous", "full"] => Ok(Real::PreviousEmpty(name(who)?, false)),
-        [who, variable, "=", value] if variable.starts_with("@@") => Ok(Real::Variable(
-            name(who)?,
+        [who, "previous", "empty"] => Ok(ServerCheck::PreviousEmpty(parse_server(who)?, true)),
+        [who, "previous", "full"] => Ok(ServerCheck::PreviousEmpty(parse_server(who)?, false)),
+        [who, variable, "=", value] if variable.starts_with("@@") => Ok(ServerCheck::Variable(
+            parse_server(who)?,
             (*variable).to_owned(),
             (*value).to_owned(),
         )),
@@ -203,7 +206,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_case_is_read_and_a_wrong_line_is_named() {
+    fn parses_case_and_reports_invalid_line() {
         let text = "== one\n-- fact 5\nopen a k 1 with b\na writes  # a comment\nexpect 1 Ok\n";
         let cases = parse(text).unwrap();
         assert_eq!(cases.len(), 1);

@@ -10,7 +10,7 @@
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 
-use conformance::{Lab, Server};
+use conformance::{RealServers, Server};
 use gtid::{Expected, GtidSet, NUMBER_MAX};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed, TestRunner};
@@ -30,30 +30,37 @@ const TAGS: [&str; 5] = [
     "a2345678901234567890123456789012",
 ];
 
-fn gap() -> impl Strategy<Value = &'static str> {
+fn whitespace() -> impl Strategy<Value = &'static str> {
     prop_oneof![8 => Just(""), 1 => Just(" "), 1 => Just("\n\t ")]
 }
 
 /// Few numbers, at both ends of the range, so that intervals meet.
-fn number() -> impl Strategy<Value = u64> {
+fn transaction_number() -> impl Strategy<Value = u64> {
     prop_oneof![4 => 1..=14_u64, 1 => NUMBER_MAX - 5..=NUMBER_MAX]
 }
 
 fn interval() -> impl Strategy<Value = String> {
-    (number(), number(), gap(), gap(), any::<bool>()).prop_map(|(a, b, before, after, single)| {
-        let (first, last) = (a.min(b), a.max(b));
-        match single {
-            true => format!("{before}{first}{after}"),
-            false => format!("{before}{first}{after}-{before}{last}{after}"),
-        }
-    })
+    (
+        transaction_number(),
+        transaction_number(),
+        whitespace(),
+        whitespace(),
+        any::<bool>(),
+    )
+        .prop_map(|(a, b, before, after, single)| {
+            let (first, last) = (a.min(b), a.max(b));
+            match single {
+                true => format!("{before}{first}{after}"),
+                false => format!("{before}{first}{after}-{before}{last}{after}"),
+            }
+        })
 }
 
 /// `uuid:1-3:blue:5`: intervals, some behind a tag.
-fn item() -> impl Strategy<Value = String> {
+fn uuid_set() -> impl Strategy<Value = String> {
     let part = (prop::option::weighted(0.3, 0..TAGS.len()), interval());
     let parts = prop::collection::vec(part, 1..5);
-    (0..UUIDS.len(), any::<bool>(), gap(), parts).prop_map(|(uuid, upper, gap, parts)| {
+    (0..UUIDS.len(), any::<bool>(), whitespace(), parts).prop_map(|(uuid, upper, gap, parts)| {
         let mut text = match upper {
             true => UUIDS[uuid].to_uppercase(),
             false => UUIDS[uuid].to_owned(),
@@ -70,13 +77,13 @@ fn item() -> impl Strategy<Value = String> {
     })
 }
 
-fn set() -> impl Strategy<Value = String> {
+fn gtid_set() -> impl Strategy<Value = String> {
     let separator = prop_oneof![6 => Just(","), 1 => Just(" ,\n"), 1 => Just(",,")];
-    (prop::collection::vec(item(), 0..5), separator).prop_map(|(items, by)| items.join(by))
+    (prop::collection::vec(uuid_set(), 0..5), separator).prop_map(|(items, by)| items.join(by))
 }
 
 /// Pieces of the grammar in any order.
-fn nearly() -> impl Strategy<Value = String> {
+fn token_sequence() -> impl Strategy<Value = String> {
     let piece = prop_oneof![
         4 => Just(UUIDS[0].to_owned()),
         4 => Just(":".to_owned()),
@@ -94,24 +101,26 @@ fn nearly() -> impl Strategy<Value = String> {
     prop::collection::vec(piece, 0..9).prop_map(|pieces| pieces.concat())
 }
 
-struct Real {
+struct ReferenceServer {
     runtime: Runtime,
-    lab: RefCell<Lab>,
+    lab: RefCell<RealServers>,
 }
 
-impl Real {
-    fn new() -> Real {
+impl ReferenceServer {
+    fn new() -> ReferenceServer {
         let runtime = Runtime::new().unwrap();
-        let lab = runtime.block_on(Lab::new(1));
+        let lab = runtime.block_on(RealServers::new(1));
         let lab = RefCell::new(lab.unwrap_or_else(|why| panic!("{why}")));
-        Real { runtime, lab }
+        ReferenceServer { runtime, lab }
     }
 
     /// Returns `None` if the server reports a malformed GTID set.
-    fn ask(&self, expression: &str) -> Option<String> {
+    fn evaluate(&self, expression: &str) -> Option<String> {
         let statement = format!("SELECT {expression}");
         let mut lab = self.lab.borrow_mut();
-        let answer = self.runtime.block_on(lab.try_value(Server(0), &statement));
+        let answer = self
+            .runtime
+            .block_on(lab.try_query_value(Server(0), &statement));
         match answer.unwrap_or_else(|why| panic!("{why}")) {
             Ok(value) => Some(value),
             // ER_MALFORMED_GTID_SET_SPECIFICATION
@@ -120,8 +129,8 @@ impl Real {
         }
     }
 
-    fn normal(&self, text: &str) -> Option<String> {
-        self.ask(&format!("GTID_SUBTRACT('{text}', '')"))
+    fn normalize(&self, text: &str) -> Option<String> {
+        self.evaluate(&format!("GTID_SUBTRACT('{text}', '')"))
     }
 }
 
@@ -145,10 +154,10 @@ fn runner() -> TestRunner {
 }
 
 #[test]
-fn sets_are_what_the_servers_functions_say() {
-    let real = Real::new();
+fn set_operations_match_mysql() {
+    let real = ReferenceServer::new();
     let (subsets, empty) = (Cell::new(0), Cell::new(0));
-    let pairs = (set(), set(), any::<bool>());
+    let pairs = (gtid_set(), gtid_set(), any::<bool>());
     let checked = runner().run(&pairs, |(a, other, within)| {
         // Otherwise a subset would hardly be met.
         let b = match within {
@@ -160,24 +169,28 @@ fn sets_are_what_the_servers_functions_say() {
                 .unwrap_or_else(|why| panic!("{why}: {text}"))
         };
         let (set_a, set_b) = (ours(&a), ours(&b));
-        prop_assert_eq!(real.normal(&a), Some(format!("{set_a:#}")), "normal form");
+        prop_assert_eq!(
+            real.normalize(&a),
+            Some(format!("{set_a:#}")),
+            "normal form"
+        );
         let subtract = format!("GTID_SUBTRACT('{a}', '{b}')");
         let difference = set_a.subtract(&set_b);
         prop_assert_eq!(
-            real.ask(&subtract),
+            real.evaluate(&subtract),
             Some(format!("{difference:#}")),
             "difference"
         );
         let subset = set_b.contains(&set_a);
         subsets.set(subsets.get() + u32::from(subset));
         empty.set(empty.get() + u32::from(difference.is_empty()));
-        let answer = real.ask(&format!("GTID_SUBSET('{a}', '{b}')"));
+        let answer = real.evaluate(&format!("GTID_SUBSET('{a}', '{b}')"));
         prop_assert_eq!(answer, Some(u8::from(subset).to_string()), "subset");
         let union = set_a.union(&set_b);
         let both = format!("{a},{b}");
-        prop_assert_eq!(real.normal(&both), Some(format!("{union:#}")), "union");
+        prop_assert_eq!(real.normalize(&both), Some(format!("{union:#}")), "union");
         let common = set_a.intersect(&set_b);
-        let answer = real.ask(&format!("GTID_SUBTRACT('{a}', {subtract})"));
+        let answer = real.evaluate(&format!("GTID_SUBTRACT('{a}', {subtract})"));
         prop_assert_eq!(answer, Some(format!("{common:#}")), "intersection");
         Ok(())
     });
@@ -189,12 +202,12 @@ fn sets_are_what_the_servers_functions_say() {
 /// Input that only MySQL accepts must be a known difference. Parsing as leniently would turn a
 /// corrupt set into an empty one.
 #[test]
-fn every_text_that_is_a_set_here_is_the_same_set_there() {
-    let real = Real::new();
+fn parser_agrees_with_mysql() {
+    let real = ReferenceServer::new();
     let (same, refused) = (Cell::new(0), Cell::new(0));
     let lenient = RefCell::new(BTreeMap::<String, (u32, String)>::new());
-    let checked = runner().run(&nearly(), |text| {
-        let there = real.normal(&text);
+    let checked = runner().run(&token_sequence(), |text| {
+        let there = real.normalize(&text);
         match (text.parse::<GtidSet>(), there) {
             (Ok(here), there) => {
                 prop_assert_eq!(there, Some(format!("{here:#}")), "{}", text);
@@ -221,7 +234,7 @@ fn every_text_that_is_a_set_here_is_the_same_set_there() {
     let kinds: Vec<&str> = lenient.keys().map(String::as_str).collect();
     for kind in kinds {
         assert!(
-            LENIENT.contains(&kind),
+            KNOWN_PARSER_DIFFERENCES.contains(&kind),
             "MySQL accepts input for which gtid expected {kind}"
         );
     }
@@ -230,7 +243,7 @@ fn every_text_that_is_a_set_here_is_the_same_set_there() {
 
 /// Parse errors for input that MySQL accepts: a reversed interval, a UUID or tag without a number
 /// (all read as empty), and a UUID without hyphens, which no server prints.
-const LENIENT: [&str; 5] = [
+const KNOWN_PARSER_DIFFERENCES: [&str; 5] = [
     "a uuid such as 3e11fa47-71ca-11e1-9e33-c80aa9429562",
     "an interval that does not end before it starts",
     "a colon",
@@ -239,9 +252,9 @@ const LENIENT: [&str; 5] = [
 ];
 
 #[test]
-fn a_tag_behind_a_tag_is_nothing_there_and_refused_here() {
+fn rejects_consecutive_tags_that_mysql_ignores() {
     let text = format!("{}:blue:red", UUIDS[0]);
-    assert_eq!(Real::new().normal(&text), Some(String::new()));
+    assert_eq!(ReferenceServer::new().normalize(&text), Some(String::new()));
     let refused = text.parse::<GtidSet>().unwrap_err();
     assert_eq!(refused.expected, Expected::NumberOfTag);
 }

@@ -7,7 +7,7 @@
 
 use std::time::Instant;
 
-use conformance::{Case, Lab, parse, run};
+use conformance::{Case, RealServers, parse, run};
 
 const FILES: [(&str, &str); 4] = [
     ("waiting", include_str!("../cases/waiting.txt")),
@@ -28,13 +28,15 @@ fn cases() -> Vec<(&'static str, Case)> {
 }
 
 /// Each worker has its own servers. Cases spend most of their time waiting.
-const LANES: usize = 2;
+const WORKER_COUNT: usize = 2;
 
 /// Runs this worker's share of the cases. Returns the number passed and the failed titles.
-async fn lane(number: usize) -> (usize, Vec<String>) {
-    let mut lab = Lab::new(3).await.unwrap_or_else(|why| panic!("{why}"));
+async fn run_worker(number: usize) -> (usize, Vec<String>) {
+    let mut lab = RealServers::new(3)
+        .await
+        .unwrap_or_else(|why| panic!("{why}"));
     let (mut held, mut broken) = (0, Vec::new());
-    for (file, case) in cases().into_iter().skip(number).step_by(LANES) {
+    for (file, case) in cases().into_iter().skip(number).step_by(WORKER_COUNT) {
         let begun = Instant::now();
         let ended = run(&mut lab, &case).await;
         let seconds = begun.elapsed().as_secs_f64();
@@ -60,10 +62,10 @@ async fn lane(number: usize) -> (usize, Vec<String>) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_model_behaves_as_the_server_does() {
+async fn model_matches_real_mysql() {
     let begun = Instant::now();
-    let lanes: Vec<_> = (0..LANES)
-        .map(|number| tokio::spawn(lane(number)))
+    let lanes: Vec<_> = (0..WORKER_COUNT)
+        .map(|number| tokio::spawn(run_worker(number)))
         .collect();
     let (mut held, mut broken) = (0, Vec::new());
     for lane in lanes {

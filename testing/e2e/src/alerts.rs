@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use testbed::prometheus::{DASHBOARD, RULES, queries, quick};
-use testbed::stage::{Monitored, Name, Stage, StageError, Wait};
+use testbed::harness::{ClusterMonitor, HarnessError, MysqlClusterName, TestHarness, WaitOptions};
+use testbed::prometheus::{DASHBOARD, RULES, accelerate_rules, queries};
 use testbed::terminal::Terminal;
 
-use crate::stage;
+use crate::test_bed;
 
 /// Alerts that cannot be triggered quickly on a real cluster. `monitoring.rs` tests them with
 /// simulated metrics.
-pub const NOT_CAUSED: [&str; 5] = [
+pub const SIMULATED_ALERTS: [&str; 5] = [
     "KatazukeApiRefuses",
     "KatazukeCertificateEnding",
     "KatazukeGameDayFailed",
@@ -23,26 +23,28 @@ const SECONDS_MAX: u64 = 120;
 
 /// A Prometheus server and the alerts seen so far.
 #[derive(Debug)]
-pub struct Alarms {
+pub struct AlertWatcher {
     /// It.
-    pub prometheus: Monitored<'static>,
+    pub prometheus: ClusterMonitor<'static>,
     fired: BTreeSet<String>,
-    about: Name,
+    about: MysqlClusterName,
 }
 
-impl Alarms {
+impl AlertWatcher {
     /// Starts Prometheus. Timeout errors describe the cluster `about`.
-    pub fn watch(about: &Name) -> Self {
+    pub fn watch(about: &MysqlClusterName) -> Self {
         Self {
-            prometheus: stage().monitor(&quick(RULES).unwrap()).unwrap(),
+            prometheus: test_bed()
+                .monitor(&accelerate_rules(RULES).unwrap())
+                .unwrap(),
             fired: BTreeSet::new(),
             about: about.clone(),
         }
     }
 
     /// Waits until every dashboard query returns data and no alert is firing.
-    pub fn all_is_well(&self) {
-        let Name { namespace, name } = &self.about;
+    pub fn wait_until_healthy(&self) {
+        let MysqlClusterName { namespace, name } = &self.about;
         let queries = queries(DASHBOARD, namespace, name).unwrap();
         self.wait(
             "all dashboard queries to return data and no alert to fire",
@@ -52,16 +54,16 @@ impl Alarms {
                         return Ok(Some(format!("no data for {query:?}")));
                     }
                 }
-                let firing = prometheus.firing()?;
+                let firing = prometheus.firing_alerts()?;
                 Ok((!firing.is_empty()).then(|| format!("{firing:?}")))
             },
         );
     }
 
     /// Waits until all of these fire.
-    pub fn fire(&mut self, wanted: &[String]) {
+    pub fn wait_until_firing(&mut self, wanted: &[String]) {
         self.wait(&format!("{wanted:?} to fire"), |prometheus| {
-            let firing = prometheus.firing()?;
+            let firing = prometheus.firing_alerts()?;
             let fires = wanted.iter().all(|alert| firing.contains(alert));
             Ok((!fires).then(|| format!("{firing:?}")))
         });
@@ -70,9 +72,9 @@ impl Alarms {
     }
 
     /// Waits until none of these fires any more.
-    pub fn clear(&self, wanted: &[String]) {
+    pub fn wait_until_resolved(&self, wanted: &[String]) {
         self.wait(&format!("{wanted:?} to clear"), |prometheus| {
-            let firing = prometheus.firing()?;
+            let firing = prometheus.firing_alerts()?;
             let fires = wanted.iter().any(|alert| firing.contains(alert));
             Ok(fires.then(|| format!("{firing:?}")))
         });
@@ -88,15 +90,15 @@ impl Alarms {
     fn wait(
         &self,
         what: &str,
-        mut in_the_way: impl FnMut(&Monitored<'_>) -> Result<Option<String>, StageError>,
+        mut in_the_way: impl FnMut(&ClusterMonitor<'_>) -> Result<Option<String>, HarnessError>,
     ) {
-        let wait = Wait {
+        let wait = WaitOptions {
             what,
             seconds_max: SECONDS_MAX,
         };
         let mut last = None;
         let mut terminal = Terminal::new();
-        let waited = stage().wait(&wait, &mut terminal, &self.about, |_: &Stage| {
+        let waited = test_bed().wait(&wait, &mut terminal, &self.about, |_: &TestHarness| {
             last = in_the_way(&self.prometheus)?;
             Ok(last.is_none().then_some(()))
         });

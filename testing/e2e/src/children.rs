@@ -1,15 +1,15 @@
 //! Access to a cluster's child objects through kubectl.
 
 use serde_json::Value;
-use testbed::stage::Name;
+use testbed::harness::MysqlClusterName;
 
-use crate::{Field, stage};
+use crate::{ClusterFixture, test_bed};
 
 /// Every kind of child.
 const KINDS: &str =
     "pods,services,configmaps,secrets,persistentvolumeclaims,poddisruptionbudgets.policy";
 
-impl Field {
+impl ClusterFixture {
     /// The sorted names of all child objects, such as `service/shop-primary`.
     pub fn children(&self) -> Vec<String> {
         let label = format!("{}={}", manifests::labels::CLUSTER, self.name.name);
@@ -50,7 +50,7 @@ impl Field {
         for key in ["name", "namespace"] {
             wanted["metadata"][key] = live["metadata"][key].clone();
         }
-        stage().apply_as(manager, &wanted.to_string()).unwrap();
+        test_bed().apply_as(manager, &wanted.to_string()).unwrap();
     }
 
     /// Names and uids of its Pods.
@@ -59,7 +59,7 @@ impl Field {
     }
 
     /// The messages of the namespace's events with this reason.
-    pub fn told(&self, reason: &str) -> Vec<String> {
+    pub fn event_messages(&self, reason: &str) -> Vec<String> {
         let selector = format!("reason={reason}");
         let words = [
             "get",
@@ -76,8 +76,8 @@ impl Field {
     }
 }
 
-fn pods_of(name: &Name) -> Vec<(String, String)> {
-    let pods = stage().pods(name).unwrap();
+fn pods_of(name: &MysqlClusterName) -> Vec<(String, String)> {
+    let pods = test_bed().pods(name).unwrap();
     let named = pods
         .into_iter()
         .map(|pod| (pod.metadata.name.unwrap(), pod.metadata.uid.unwrap()));

@@ -9,14 +9,14 @@
 
 mod alerts;
 mod children;
-mod explained;
-mod inside;
-mod quiet;
+mod diagnostics;
+mod idle;
+mod mysql_objects;
 mod situations;
 
-pub use alerts::{Alarms, NOT_CAUSED};
-pub use quiet::position;
-pub use situations::situations;
+pub use alerts::{AlertWatcher, SIMULATED_ALERTS};
+pub use idle::audit_log_position;
+pub use situations::create_unhealthy_clusters;
 
 use std::sync::{Mutex, OnceLock, PoisonError};
 
@@ -25,31 +25,31 @@ use kube::api::DeleteParams;
 use kube::{Api, CustomResourceExt};
 use serde_json::{Value, json};
 use testbed::cluster::{CLIENT_NAMESPACE, Cluster};
+use testbed::harness::{Leftover, MysqlClusterName, StatusSnapshot, TestHarness, WaitOptions};
 use testbed::host::project_root;
 use testbed::image::MYSQL;
-use testbed::stage::{Leftover, Name, Picture, Stage, Wait};
 use testbed::terminal::Terminal;
-use testbed::workload::{History, RunArguments, Writer};
+use testbed::workload::{RunArguments, WriteHistory, Writer};
 
 /// The timeout for a new cluster to become Healthy while others are running.
 const HEALTHY_SECONDS_MAX: u64 = 240;
 /// The timeout for a problem to be reported. Replication lag must first exceed 30 s for 30 s.
-const SAID_SECONDS_MAX: u64 = 120;
+const REPORT_SECONDS_MAX: u64 = 120;
 /// The timeout for all objects to be deleted.
-const GONE_SECONDS_MAX: u64 = 180;
+const DELETE_SECONDS_MAX: u64 = 180;
 
-static STAGE: OnceLock<Stage> = OnceLock::new();
+static TEST_BED: OnceLock<TestHarness> = OnceLock::new();
 
 /// A local Kubernetes, without Katazuke.
-pub fn bare_stage() -> Stage {
+pub fn bare_test_bed() -> TestHarness {
     let up = "these tests need the local cluster: cargo xtask cluster up";
-    Stage::on(Cluster::attach().expect(up)).unwrap()
+    TestHarness::new(Cluster::attach().expect(up)).unwrap()
 }
 
 /// A local Kubernetes with Katazuke on it, installed once.
-pub fn stage() -> &'static Stage {
-    STAGE.get_or_init(|| {
-        let stage = bare_stage();
+pub fn test_bed() -> &'static TestHarness {
+    TEST_BED.get_or_init(|| {
+        let stage = bare_test_bed();
         stage.install(&mut Terminal::new()).unwrap();
         stage
     })
@@ -57,58 +57,58 @@ pub fn stage() -> &'static Stage {
 
 /// Installs the last release; [`stage`] then does not install this checkout.
 pub fn install_release() {
-    let stage = bare_stage();
+    let stage = bare_test_bed();
     let crd = api::MySQLCluster::crd_name();
     let installed = stage
         .cluster
         .kubectl(["get", "crd", crd, "--ignore-not-found"]);
     assert!(
-        installed.unwrap().is_empty() && STAGE.set(stage).is_ok(),
+        installed.unwrap().is_empty() && TEST_BED.set(stage).is_ok(),
         "Katazuke is already installed, but the upgrade test must run alone on a fresh \
          cluster: cargo xtask test --tier upgrade"
     );
-    if let Err(error) = self::stage().install_release(&mut Terminal::new()) {
+    if let Err(error) = self::test_bed().install_release(&mut Terminal::new()) {
         panic_with(&format!("{error}\n{error:?}"));
     }
 }
 
 /// A MySQLCluster in its own namespace, which is deleted on drop.
 #[derive(Debug)]
-pub struct Field {
+pub struct ClusterFixture {
     /// The cluster.
-    pub name: Name,
+    pub name: MysqlClusterName,
     terminal: Mutex<Terminal>,
 }
 
-impl Field {
+impl ClusterFixture {
     /// Creates a cluster. `spec` overrides the single-instance defaults.
-    pub fn with(test: &str, spec: &Value) -> Self {
-        Self::within(&format!("e2e-{test}"), spec)
+    pub fn create(test: &str, spec: &Value) -> Self {
+        Self::create_in(&format!("e2e-{test}"), spec)
     }
 
     /// Creates a cluster in the given namespace, which is also deleted on drop.
-    pub fn within(namespace: &str, spec: &Value) -> Self {
+    pub fn create_in(namespace: &str, spec: &Value) -> Self {
         let field = Self {
-            name: Name::new(namespace, "shop"),
+            name: MysqlClusterName::new(namespace, "shop"),
             terminal: Mutex::new(Terminal::new()),
         };
-        stage().make_namespace(&field.name.namespace).unwrap();
-        field.set(spec);
+        test_bed().ensure_namespace(&field.name.namespace).unwrap();
+        field.apply_spec(spec);
         field
     }
 
     /// A handle for a cluster that the caller creates in the namespace of `other`.
-    pub fn beside(other: &Self, name: &str) -> Self {
+    pub fn sibling(other: &Self, name: &str) -> Self {
         Self {
-            name: Name::new(&other.name.namespace, name),
+            name: MysqlClusterName::new(&other.name.namespace, name),
             terminal: Mutex::new(Terminal::new()),
         }
     }
 
     /// Creates only the namespace. The caller creates the cluster.
-    pub fn empty(test: &str) -> Self {
-        let name = Name::new(&format!("e2e-{test}"), "shop");
-        stage().make_namespace(&name.namespace).unwrap();
+    pub fn namespace_only(test: &str) -> Self {
+        let name = MysqlClusterName::new(&format!("e2e-{test}"), "shop");
+        test_bed().ensure_namespace(&name.namespace).unwrap();
         Self {
             name,
             terminal: Mutex::new(Terminal::new()),
@@ -116,8 +116,8 @@ impl Field {
     }
 
     /// Applies the default spec with these overrides.
-    pub fn set(&self, spec: &Value) {
-        let Name { namespace, name } = &self.name;
+    pub fn apply_spec(&self, spec: &Value) {
+        let MysqlClusterName { namespace, name } = &self.name;
         let mut wanted = json!({
             "replicas": 1,
             "image": MYSQL,
@@ -133,91 +133,100 @@ impl Field {
             "metadata": {"name": name, "namespace": namespace},
             "spec": wanted,
         });
-        stage().apply_text(&resource.to_string()).unwrap();
+        test_bed().apply_text(&resource.to_string()).unwrap();
     }
 
     /// Waits until the MySQLCluster satisfies the predicate.
-    pub fn until(&self, what: &str, is_so: impl FnMut(&Picture) -> bool) -> Picture {
+    pub fn wait_until(
+        &self,
+        what: &str,
+        is_so: impl FnMut(&StatusSnapshot) -> bool,
+    ) -> StatusSnapshot {
         self.wait(what, HEALTHY_SECONDS_MAX, is_so)
     }
 
-    fn wait(&self, what: &str, seconds_max: u64, is_so: impl FnMut(&Picture) -> bool) -> Picture {
+    fn wait(
+        &self,
+        what: &str,
+        seconds_max: u64,
+        is_so: impl FnMut(&StatusSnapshot) -> bool,
+    ) -> StatusSnapshot {
         let mut terminal = self.terminal.lock().unwrap_or_else(PoisonError::into_inner);
-        let wait = Wait { what, seconds_max };
-        match stage().wait_until(&wait, &mut terminal, &self.name, is_so) {
+        let wait = WaitOptions { what, seconds_max };
+        match test_bed().wait_until(&wait, &mut terminal, &self.name, is_so) {
             Ok(picture) => picture,
             Err(error) => panic_with(&error.to_string()),
         }
     }
 
     /// Waits for a predicate, whether or not the MySQLCluster exists.
-    pub fn until_there(&self, what: &str, holds: impl FnMut() -> bool) {
-        self.until_there_within(SAID_SECONDS_MAX, what, holds);
+    pub fn poll_until(&self, what: &str, holds: impl FnMut() -> bool) {
+        self.poll_with_timeout(REPORT_SECONDS_MAX, what, holds);
     }
 
     /// Like `poll_until`, with a custom timeout.
-    pub fn until_there_within(
-        &self,
-        seconds_max: u64,
-        what: &str,
-        mut holds: impl FnMut() -> bool,
-    ) {
-        let wait = Wait { what, seconds_max };
+    pub fn poll_with_timeout(&self, seconds_max: u64, what: &str, mut holds: impl FnMut() -> bool) {
+        let wait = WaitOptions { what, seconds_max };
         let mut terminal = self.terminal.lock().unwrap_or_else(PoisonError::into_inner);
-        let there = |_: &Stage| Ok(holds().then_some(()));
-        stage()
+        let there = |_: &TestHarness| Ok(holds().then_some(()));
+        test_bed()
             .wait(&wait, &mut terminal, &self.name, there)
             .unwrap();
     }
 
     /// Waits until the cluster is Healthy and matches its spec.
-    pub fn is_healthy(&self) -> Picture {
-        self.until(&format!("{} to be Healthy", self.name), Picture::is_settled)
+    pub fn wait_until_healthy(&self) -> StatusSnapshot {
+        self.wait_until(
+            &format!("{} to be Healthy", self.name),
+            StatusSnapshot::is_ready_and_healthy,
+        )
     }
 
     /// Waits until the cluster is not Ready and its status contains all `words`.
-    pub fn says(&self, words: &[&str]) {
+    pub fn wait_for_problem(&self, words: &[&str]) {
         self.wait(
             &format!("{} to report {words:?}", self.name),
-            SAID_SECONDS_MAX,
+            REPORT_SECONDS_MAX,
             |picture| {
-                let text = everything_said(picture);
-                words.iter().all(|word| text.contains(word)) && !picture.is("Ready")
+                let text = status_text(picture);
+                words.iter().all(|word| text.contains(word)) && !picture.is_condition_true("Ready")
             },
         );
     }
 
     /// Waits until the namespace no longer exists.
-    pub fn namespace_ends(&self, seconds_max: u64) {
-        let namespaces: Api<Namespace> = Api::all(stage().client());
+    pub fn wait_for_namespace_deletion(&self, seconds_max: u64) {
+        let namespaces: Api<Namespace> = Api::all(test_bed().client());
         let name = &self.name.namespace;
         let what = format!("namespace {name} to be gone");
-        let wait = Wait {
+        let wait = WaitOptions {
             what: &what,
             seconds_max,
         };
         let mut terminal = self.terminal.lock().unwrap_or_else(PoisonError::into_inner);
-        let gone = |stage: &Stage| {
-            let there = stage.ask("read the namespace", namespaces.get_opt(name))?;
+        let gone = |stage: &TestHarness| {
+            let there = stage.api_request("read the namespace", namespaces.get_opt(name))?;
             Ok(there.is_none().then_some(()))
         };
-        stage()
+        test_bed()
             .wait(&wait, &mut terminal, &self.name, gone)
             .unwrap();
     }
 
     /// Deletes the namespace and does not wait.
     pub fn delete_namespace(&self) {
-        let namespaces: Api<Namespace> = Api::all(stage().client());
+        let namespaces: Api<Namespace> = Api::all(test_bed().client());
         let now = DeleteParams::default();
         let deleted = namespaces.delete(&self.name.namespace, &now);
-        stage().ask("delete the namespace", deleted).unwrap();
+        test_bed()
+            .api_request("delete the namespace", deleted)
+            .unwrap();
     }
 
     /// Runs `katazuke explain` in the operator leader's Pod.
-    pub fn explained(&self) -> String {
-        let leader = stage().leader().unwrap().metadata.name.unwrap();
-        let Name { namespace, name } = &self.name;
+    pub fn explain(&self) -> String {
+        let leader = test_bed().leader().unwrap().metadata.name.unwrap();
+        let MysqlClusterName { namespace, name } = &self.name;
         let words = [
             "--namespace",
             manifests::OPERATOR_NAMESPACE,
@@ -229,13 +238,13 @@ impl Field {
             namespace,
             name,
         ];
-        stage().cluster.kubectl(words).unwrap()
+        test_bed().cluster.kubectl(words).unwrap()
     }
 
     /// The UID of the MySQLCluster.
     pub fn uid(&self) -> String {
-        stage()
-            .look(&self.name)
+        test_bed()
+            .snapshot(&self.name)
             .unwrap()
             .unwrap()
             .resource
@@ -248,30 +257,30 @@ impl Field {
     pub fn kubectl(&self, words: &[&str]) -> String {
         let mut all = vec!["--namespace", self.name.namespace.as_str()];
         all.extend(words);
-        stage().cluster.kubectl(all).unwrap()
+        test_bed().cluster.kubectl(all).unwrap()
     }
 
     /// Deletes the resource and does not wait.
     pub fn delete(&self) {
         let clusters: Api<api::MySQLCluster> =
-            Api::namespaced(stage().client(), &self.name.namespace);
+            Api::namespaced(test_bed().client(), &self.name.namespace);
         let parameters = DeleteParams::default();
-        stage()
-            .ask("delete", clusters.delete(&self.name.name, &parameters))
+        test_bed()
+            .api_request("delete", clusters.delete(&self.name.name, &parameters))
             .unwrap();
     }
 
     /// Waits until nothing of the cluster is left, except retained volumes.
-    pub fn leaves_nothing(&self, uid: &str, retained: bool) {
+    pub fn assert_no_leftovers(&self, uid: &str, retained: bool) {
         let mut left: Vec<Leftover> = Vec::new();
         let mut terminal = self.terminal.lock().unwrap_or_else(PoisonError::into_inner);
-        let wait = Wait {
+        let wait = WaitOptions {
             what: "all objects to be deleted",
-            seconds_max: GONE_SECONDS_MAX,
+            seconds_max: DELETE_SECONDS_MAX,
         };
-        let waited = stage().wait(&wait, &mut terminal, &self.name, |stage| {
+        let waited = test_bed().wait(&wait, &mut terminal, &self.name, |stage| {
             left = stage.leftovers(&self.name, uid, retained)?;
-            left.extend(stage.stray_mysqlds()?);
+            left.extend(stage.orphaned_mysqlds()?);
             Ok(left.is_empty().then_some(()))
         });
         assert!(waited.is_ok(), "left behind: {left:#?}\n{waited:?}");
@@ -280,14 +289,14 @@ impl Field {
     /// Starts a writer on the primary Service. Keep `clients` low enough for the replicas to keep
     /// up, because lag blocks switchovers.
     pub fn writer(&self, clients: u32) -> Writer {
-        self.writer_that_pauses(clients, 10)
+        self.throttled_writer(clients, 10)
     }
 
     /// Starts a writer whose clients pause between writes.
-    pub fn writer_that_pauses(&self, clients: u32, pause_milliseconds: u64) -> Writer {
+    pub fn throttled_writer(&self, clients: u32, pause_milliseconds: u64) -> Writer {
         let record = project_root().join(format!("target/e2e/{}.jsonl", self.name.namespace));
         let arguments = RunArguments {
-            target: stage().primary(&self.name, TABLE).unwrap(),
+            target: test_bed().primary_target(&self.name, TABLE).unwrap(),
             record,
             clients,
             pause_milliseconds,
@@ -297,41 +306,45 @@ impl Field {
     }
 
     /// Stops the writer and verifies its history.
-    pub fn keeps_its_promises(&self, writer: Writer) {
-        self.holds(&writer.stop().unwrap());
+    pub fn stop_and_verify(&self, writer: Writer) {
+        self.verify_history(&writer.stop().unwrap());
     }
 
     /// Asserts that all instances are identical and have every acknowledged write.
-    pub fn holds(&self, history: &History) {
+    pub fn verify_history(&self, history: &WriteHistory) {
         assert!(
-            history.acknowledged().count() > 100,
+            history.acknowledged_writes().count() > 100,
             "too few acknowledged writes"
         );
         let mut terminal = self.terminal.lock().unwrap_or_else(PoisonError::into_inner);
-        let agreement = stage()
-            .agreement(&self.name, TABLE, history, &mut terminal)
+        let agreement = test_bed()
+            .check_consistency(&self.name, TABLE, history, &mut terminal)
             .unwrap();
-        assert!(agreement.verdict.holds(), "{:#?}", agreement.verdict);
+        assert!(
+            agreement.verdict.is_consistent(),
+            "{:#?}",
+            agreement.verdict
+        );
     }
 }
 
 /// The table that writers fill.
 pub const TABLE: &str = "katazuke_writes";
 
-impl Drop for Field {
+impl Drop for ClusterFixture {
     fn drop(&mut self) {
-        let namespaces: Api<Namespace> = Api::all(stage().client());
+        let namespaces: Api<Namespace> = Api::all(test_bed().client());
         let name = &self.name.namespace;
         // A failed test must not fail those after it.
-        let _ = stage().ask("delete the namespace", async {
+        let _ = test_bed().api_request("delete the namespace", async {
             namespaces.delete(name, &DeleteParams::background()).await
         });
     }
 }
 
 /// All reasons and messages in the status.
-pub fn everything_said(picture: &Picture) -> String {
-    let mut text = picture.sentence();
+pub fn status_text(picture: &StatusSnapshot) -> String {
+    let mut text = picture.summary();
     let status = picture.resource.status.clone().unwrap_or_default();
     for condition in status.conditions {
         text = format!("{text}\n{} {}", condition.reason, condition.message);

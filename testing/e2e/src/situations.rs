@@ -2,13 +2,13 @@
 
 use serde_json::{Value, json};
 
-use crate::{Field, stage};
+use crate::{ClusterFixture, test_bed};
 
 const NO_SUCH_IMAGE: &str = "localhost/katazuke/no-such:1";
 
 /// Creates clusters that are starting, failing over, paused, offline or stuck.
-pub fn situations(test: &str) -> Vec<Field> {
-    let with = |name: &str, spec: Value| Field::with(&format!("{test}-{name}"), &spec);
+pub fn create_unhealthy_clusters(test: &str) -> Vec<ClusterFixture> {
+    let with = |name: &str, spec: Value| ClusterFixture::create(&format!("{test}-{name}"), &spec);
     let failing = with("failing-over", json!({"replicas": 3}));
     let (paused, offline) = (with("paused", json!({})), with("offline", json!({})));
     let lost = with("lost", json!({}));
@@ -18,28 +18,28 @@ pub fn situations(test: &str) -> Vec<Field> {
         "unschedulable",
         json!({"resources": {"requests": {"cpu": "900"}}}),
     );
-    image.says(&["no-such"]);
-    config.says(&["no_such_setting"]);
-    cpu.says(&["Insufficient cpu"]);
-    paused.is_healthy();
-    paused.set(&json!({"paused": true}));
-    paused.until("it to be paused", |picture| picture.situation() == "Paused");
-    offline.is_healthy();
-    offline.set(&json!({"offline": true}));
-    offline.until("it to be offline", |picture| {
+    image.wait_for_problem(&["no-such"]);
+    config.wait_for_problem(&["no_such_setting"]);
+    cpu.wait_for_problem(&["Insufficient cpu"]);
+    paused.wait_until_healthy();
+    paused.apply_spec(&json!({"paused": true}));
+    paused.wait_until("it to be paused", |picture| picture.situation() == "Paused");
+    offline.wait_until_healthy();
+    offline.apply_spec(&json!({"offline": true}));
+    offline.wait_until("it to be offline", |picture| {
         picture.situation() == "Offline"
     });
-    lost.is_healthy();
+    lost.wait_until_healthy();
     lost.kubectl(&["delete", "--wait=false", "pvc/data-shop-0-0", "pod/shop-0"]);
-    lost.until("its data to be lost", |picture| {
+    lost.wait_until("its data to be lost", |picture| {
         picture.situation() == "AckedDataUncertain"
     });
-    let before = failing.is_healthy();
+    let before = failing.wait_until_healthy();
     let primary = before.primary().unwrap().to_owned();
-    stage()
+    test_bed()
         .kill_mysqld(&failing.name.namespace, &primary)
         .unwrap();
-    stage()
+    test_bed()
         .force_delete(&failing.name.namespace, &primary)
         .unwrap();
     let new = with("new", json!({"replicas": 3}));

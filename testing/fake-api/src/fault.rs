@@ -11,7 +11,7 @@ pub struct Call<'a> {
 }
 
 impl Call<'_> {
-    pub fn writes(&self) -> bool {
+    pub fn is_write(&self) -> bool {
         self.method != http::Method::GET
     }
 }
@@ -20,13 +20,13 @@ impl Call<'_> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
     /// The request is rejected with this HTTP status code.
-    Refuse(u16),
+    Reject(u16),
     /// The request is rejected because the namespace is terminating.
-    NamespaceEnds,
+    NamespaceTerminating,
     /// The connection fails before the request is delivered.
-    Cut,
+    Disconnect,
     /// The request takes effect, but the client gets a connection error.
-    LoseAnswer,
+    LoseResponse,
     /// The request is never delivered and never returns.
     Hang,
     /// The request is delayed.
@@ -37,12 +37,12 @@ pub enum Fault {
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Lag {
     /// How stale lists and watches are.
-    pub behind: Duration,
+    pub delay: Duration,
     /// Whether every watch event is delivered twice.
-    pub twice: bool,
+    pub duplicate_events: bool,
     /// Drops every n-th watch event; 0 drops none. Tests must expire such a watch to force a
     /// relist.
-    pub misses: u32,
+    pub drop_every: u32,
 }
 
-pub type Decide = Box<dyn FnMut(&Call<'_>) -> Option<Fault> + Send>;
+pub type FaultPolicy = Box<dyn FnMut(&Call<'_>) -> Option<Fault> + Send>;

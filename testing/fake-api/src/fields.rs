@@ -9,10 +9,10 @@ use serde_json::Value;
 type Path = Vec<String>;
 
 #[derive(Debug, Clone, Default)]
-pub struct Owners(BTreeMap<String, BTreeSet<Path>>);
+pub struct ManagedFields(BTreeMap<String, BTreeSet<Path>>);
 
 /// Metadata fields that no field manager owns.
-const NOBODYS: [&str; 8] = [
+const UNMANAGED_METADATA: [&str; 8] = [
     "name",
     "namespace",
     "uid",
@@ -23,10 +23,10 @@ const NOBODYS: [&str; 8] = [
     "managedFields",
 ];
 
-impl Owners {
+impl ManagedFields {
     /// Records the ownership changes of a create, update or merge patch.
     pub(crate) fn update(&mut self, former: &Value, object: &Value, by: &str) {
-        let (before, after) = (leaves(former), leaves(object));
+        let (before, after) = (leaf_fields(former), leaf_fields(object));
         let touched = |path: &Path| before.get(path) != after.get(path);
         for owned in self.0.values_mut() {
             owned.retain(|path| !touched(path));
@@ -43,7 +43,7 @@ impl Owners {
         by: &str,
         force: bool,
     ) -> Result<Value, Vec<(String, String)>> {
-        let (present, set) = (leaves(former), leaves(wanted));
+        let (present, set) = (leaf_fields(former), leaf_fields(wanted));
         let mut conflicts = Vec::new();
         for (path, value) in set
             .iter()
@@ -70,7 +70,7 @@ impl Owners {
         let mut object = former.clone();
         for path in former_names.difference(&names) {
             if !self.0.values().any(|owned| owned.contains(path)) {
-                take_out(&mut object, path);
+                remove_field(&mut object, path);
             }
         }
         merge(&mut object, wanted, false);
@@ -78,13 +78,17 @@ impl Owners {
     }
 }
 
-fn leaves(object: &Value) -> BTreeMap<Path, &Value> {
+fn leaf_fields(object: &Value) -> BTreeMap<Path, &Value> {
     let mut found = BTreeMap::new();
-    collect(object, &mut Vec::new(), &mut found);
+    collect_leaf_fields(object, &mut Vec::new(), &mut found);
     found
 }
 
-fn collect<'v>(value: &'v Value, path: &mut Path, found: &mut BTreeMap<Path, &'v Value>) {
+fn collect_leaf_fields<'v>(
+    value: &'v Value,
+    path: &mut Path,
+    found: &mut BTreeMap<Path, &'v Value>,
+) {
     let Value::Object(fields) = value else {
         if !value.is_null() {
             found.insert(path.clone(), value);
@@ -94,18 +98,18 @@ fn collect<'v>(value: &'v Value, path: &mut Path, found: &mut BTreeMap<Path, &'v
     for (key, inner) in fields {
         let nobodys = match path.as_slice() {
             [] => ["apiVersion", "kind"].contains(&key.as_str()),
-            [one] => one == "metadata" && NOBODYS.contains(&key.as_str()),
+            [one] => one == "metadata" && UNMANAGED_METADATA.contains(&key.as_str()),
             _ => false,
         };
         if !nobodys {
             path.push(key.clone());
-            collect(inner, path, found);
+            collect_leaf_fields(inner, path, found);
             path.pop();
         }
     }
 }
 
-fn take_out(object: &mut Value, path: &[String]) {
+fn remove_field(object: &mut Value, path: &[String]) {
     match path {
         [] => {}
         [last] => {
@@ -115,7 +119,7 @@ fn take_out(object: &mut Value, path: &[String]) {
         }
         [first, rest @ ..] => {
             if let Some(inner) = object.get_mut(first) {
-                take_out(inner, rest);
+                remove_field(inner, rest);
             }
         }
     }

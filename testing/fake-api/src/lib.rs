@@ -10,11 +10,11 @@
     reason = "a part of tests that two crates share"
 )]
 
-pub mod border;
-pub mod definition;
+pub mod crash;
 pub mod fault;
 mod fields;
 mod request;
+pub mod schema;
 pub mod store;
 mod watch;
 
@@ -31,13 +31,13 @@ use serde_json::Value;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-use border::Border;
-use fault::{Call, Decide, Fault, Lag};
-use request::{Asked, status};
-use store::{Change, Place, Store};
+use crash::CrashInjector;
+use fault::{Call, Fault, FaultPolicy, Lag};
+use request::{ApiRequest, status};
+use store::{Change, ObjectKey, Store};
 
 pub type ResponseBody = UnsyncBoxBody<Bytes, std::io::Error>;
-pub type Hook = Box<dyn FnMut(&Change) + Send>;
+pub type ChangeHook = Box<dyn FnMut(&Change) + Send>;
 
 /// One of the two servers.
 #[derive(Clone, Default)]
@@ -52,10 +52,10 @@ struct Shared {
     store: Mutex<Store>,
     /// `Notify` wakes waiters in a deterministic order, unlike a watch channel.
     changed: Notify,
-    decide: Mutex<Option<Decide>>,
+    fault_policy: Mutex<Option<FaultPolicy>>,
     servers: Mutex<[Server; 2]>,
     writes: Mutex<Vec<String>>,
-    hook: Mutex<Option<Hook>>,
+    hook: Mutex<Option<ChangeHook>>,
 }
 
 #[derive(Clone)]
@@ -63,16 +63,16 @@ pub struct FakeApi(Arc<Shared>);
 
 impl Default for FakeApi {
     fn default() -> Self {
-        Self::over(Store::default())
+        Self::from_store(Store::default())
     }
 }
 
 impl FakeApi {
-    pub fn over(store: Store) -> Self {
+    pub fn from_store(store: Store) -> Self {
         Self(Arc::new(Shared {
             changed: Notify::new(),
             store: Mutex::new(store),
-            decide: Mutex::default(),
+            fault_policy: Mutex::default(),
             servers: Mutex::default(),
             writes: Mutex::default(),
             hook: Mutex::default(),
@@ -80,7 +80,7 @@ impl FakeApi {
     }
 
     /// Gives direct access to the store and notifies watches of any changes.
-    pub fn with<T>(&self, f: impl FnOnce(&mut Store) -> T) -> T {
+    pub fn with_store<T>(&self, f: impl FnOnce(&mut Store) -> T) -> T {
         let mut store = self.0.store.lock().unwrap();
         let before = store.history.len();
         let result = f(&mut store);
@@ -96,7 +96,7 @@ impl FakeApi {
     }
 
     /// Sets a hook that is called synchronously for every change.
-    pub fn set_hook(&self, hook: Hook) {
+    pub fn set_hook(&self, hook: ChangeHook) {
         *self.0.hook.lock().unwrap() = Some(hook);
     }
 
@@ -117,8 +117,8 @@ impl FakeApi {
             .collect()
     }
 
-    pub fn set_faults(&self, decide: Option<Decide>) {
-        *self.0.decide.lock().unwrap() = decide;
+    pub fn set_faults(&self, decide: Option<FaultPolicy>) {
+        *self.0.fault_policy.lock().unwrap() = decide;
     }
 
     pub fn set_lag(&self, server: usize, lag: Lag) {
@@ -133,20 +133,20 @@ impl FakeApi {
             std::mem::take(&mut server.watches)
         };
         if gone {
-            self.with(|store| store.compacted = store.version());
+            self.with_store(|store| store.compacted = store.version());
         }
         former.cancel();
     }
 
     pub fn all(&self, plural: &str) -> Vec<Value> {
-        self.with(|store| {
+        self.with_store(|store| {
             let of = store.all().filter(|(place, _)| place.plural == plural);
             of.map(|(_, object)| object.clone()).collect()
         })
     }
 
     pub fn get(&self, plural: &str, namespace: &str, name: &str) -> Option<Value> {
-        self.with(|store| {
+        self.with_store(|store| {
             let mut all = store.all();
             let found = all.find(|(place, _)| {
                 place.plural == plural && place.namespace == namespace && place.name == name
@@ -163,19 +163,19 @@ impl FakeApi {
                 .unwrap_or_default()
                 .to_owned()
         };
-        let place = Place {
+        let place = ObjectKey {
             group_version: group_version.into(),
             plural: plural.into(),
             namespace: text("namespace"),
             name: text("name"),
         };
-        self.with(|store| store.create(place, object, "somebody"))
+        self.with_store(|store| store.create(place, object, "somebody"))
             .unwrap();
     }
 
     /// Requests the deletion of an object as an external client.
     pub fn delete(&self, plural: &str, name: &str) {
-        self.with(|store| {
+        self.with_store(|store| {
             if let Some(place) = store.find(plural, name).cloned() {
                 store.delete(&place, &Value::Null).unwrap();
             }
@@ -184,7 +184,7 @@ impl FakeApi {
 
     /// Updates an object as an external client.
     pub fn change(&self, plural: &str, name: &str, change: impl FnOnce(&mut Value)) {
-        self.with(|store| {
+        self.with_store(|store| {
             let Some(place) = store.find(plural, name).cloned() else {
                 return;
             };
@@ -194,54 +194,56 @@ impl FakeApi {
         });
     }
 
-    fn decide(&self, call: &Call<'_>) -> Option<Fault> {
-        self.0.decide.lock().unwrap().as_mut()?(call)
+    fn select_fault(&self, call: &Call<'_>) -> Option<Fault> {
+        self.0.fault_policy.lock().unwrap().as_mut()?(call)
     }
 }
 
 /// A controller process's connection to one of the servers.
 #[derive(Clone)]
-pub struct Door {
+pub struct ApiConnection {
     pub api: FakeApi,
     pub server: usize,
-    pub border: Border,
+    pub crash_injector: CrashInjector,
 }
 
-impl Door {
-    async fn serve(&self, asked: Asked) -> Result<Response<ResponseBody>, std::io::Error> {
-        let passage = self.border.arrive(|| asked.words()).await;
-        let fault = self.api.decide(&asked.call());
+impl ApiConnection {
+    async fn serve(&self, asked: ApiRequest) -> Result<Response<ResponseBody>, std::io::Error> {
+        let passage = self.crash_injector.before_call(|| asked.describe()).await;
+        let fault = self.api.select_fault(&asked.call());
         match fault {
-            Some(Fault::Cut) => return Err(std::io::Error::other("the connection was cut")),
+            Some(Fault::Disconnect) => return Err(std::io::Error::other("the connection was cut")),
             Some(Fault::Delay(time)) => tokio::time::sleep(time).await,
             Some(Fault::Hang) => std::future::pending().await,
-            Some(Fault::Refuse(_) | Fault::NamespaceEnds | Fault::LoseAnswer) | None => {}
+            Some(Fault::Reject(_) | Fault::NamespaceTerminating | Fault::LoseResponse) | None => {}
         }
         let answer = match fault {
-            Some(Fault::Refuse(code)) => respond(&status(code, "Refused", "refused by the test")),
-            Some(Fault::NamespaceEnds) => respond(&request::namespace_ends()),
+            Some(Fault::Reject(code)) => respond(&status(code, "Refused", "refused by the test")),
+            Some(Fault::NamespaceTerminating) => respond(&request::namespace_terminating_error()),
             _ if asked.is_watch() => {
-                let body = watch::begin(&self.api, self.server, &asked);
+                let body = watch::start(&self.api, self.server, &asked);
                 Response::new(body)
             }
-            _ => respond(&self.answer(&asked)),
+            _ => respond(&self.handle_request(&asked)),
         };
-        self.border.leave(passage).await;
+        self.crash_injector.after_call(passage).await;
         match fault {
-            Some(Fault::LoseAnswer) => Err(std::io::Error::other("the answer was lost")),
+            Some(Fault::LoseResponse) => Err(std::io::Error::other("the answer was lost")),
             _ => Ok(answer),
         }
     }
 
-    fn answer(&self, asked: &Asked) -> (u16, Value) {
-        if asked.writes() {
-            self.api.0.writes.lock().unwrap().push(asked.words());
+    fn handle_request(&self, asked: &ApiRequest) -> (u16, Value) {
+        if asked.is_write() {
+            self.api.0.writes.lock().unwrap().push(asked.describe());
         }
         if asked.is_list() {
-            let behind = self.api.0.servers.lock().unwrap()[self.server].lag.behind;
-            return self.api.with(|store| request::list(store, asked, behind));
+            let behind = self.api.0.servers.lock().unwrap()[self.server].lag.delay;
+            return self
+                .api
+                .with_store(|store| request::list(store, asked, behind));
         }
-        self.api.with(|store| request::answer(store, asked))
+        self.api.with_store(|store| request::handle(store, asked))
     }
 }
 
@@ -251,7 +253,7 @@ fn respond((code, body): &(u16, Value)) -> Response<ResponseBody> {
     Response::builder().status(*code).body(body).unwrap()
 }
 
-impl tower::Service<Request<Body>> for Door {
+impl tower::Service<Request<Body>> for ApiConnection {
     type Response = Response<ResponseBody>;
     type Error = std::io::Error;
     type Future = BoxFuture<'static, Result<Self::Response, Self::Error>>;
@@ -263,6 +265,6 @@ impl tower::Service<Request<Body>> for Door {
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         let this = self.clone();
         // Nothing happens before the first poll: a call of a life that ended is never made.
-        Box::pin(async move { this.serve(Asked::read(request).await).await })
+        Box::pin(async move { this.serve(ApiRequest::read(request).await).await })
     }
 }

@@ -8,16 +8,16 @@ use kube::client::Body;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::definition;
 use super::fault::Call;
 use super::fields::merge;
-use super::store::{CONFLICT, Change, NOT_FOUND, Place, Refused, Store};
+use super::schema;
+use super::store::{CONFLICT, Change, NOT_FOUND, ObjectKey, StatusError, Store};
 
 /// A parsed API request.
 #[derive(Clone)]
-pub(crate) struct Asked {
+pub(crate) struct ApiRequest {
     method: Method,
-    pub(crate) place: Place,
+    pub(crate) key: ObjectKey,
     /// `status`, `eviction`, or empty for the main resource.
     subresource: String,
     query: Vec<(String, String)>,
@@ -25,25 +25,25 @@ pub(crate) struct Asked {
     body: Value,
 }
 
-impl Asked {
+impl ApiRequest {
     pub(crate) async fn read(request: Request<Body>) -> Self {
         let (head, body) = request.into_parts();
         let body = body.collect().await.unwrap().to_bytes();
         let content = head.headers.get(http::header::CONTENT_TYPE);
         let apply =
             content.is_some_and(|kind| kind.as_bytes().starts_with(b"application/apply-patch"));
-        let (mut place, subresource) = parse(head.uri.path());
+        let (mut key, subresource) = parse_path(head.uri.path());
         let body: Value = serde_json::from_slice(&body).unwrap_or_default();
         if head.method == Method::POST
             && let Some(name) = body["metadata"]["name"].as_str()
         {
-            place.name = name.to_owned();
+            key.name = name.to_owned();
         }
         Self {
             method: head.method,
-            place,
+            key,
             subresource,
-            query: pairs(head.uri.query().unwrap_or_default()),
+            query: parse_query(head.uri.query().unwrap_or_default()),
             apply,
             body,
         }
@@ -52,8 +52,8 @@ impl Asked {
     pub(crate) fn call(&self) -> Call<'_> {
         Call {
             method: &self.method,
-            plural: &self.place.plural,
-            name: &self.place.name,
+            plural: &self.key.plural,
+            name: &self.key.name,
             body: &self.body,
         }
     }
@@ -63,7 +63,7 @@ impl Asked {
         found.map(|(_, value)| value.as_str())
     }
 
-    pub(crate) fn writes(&self) -> bool {
+    pub(crate) fn is_write(&self) -> bool {
         self.method != Method::GET
     }
 
@@ -72,11 +72,11 @@ impl Asked {
     }
 
     pub(crate) fn is_list(&self) -> bool {
-        self.method == Method::GET && self.place.name.is_empty()
+        self.method == Method::GET && self.key.name.is_empty()
     }
 
     /// Whether the object matches the label and field selectors.
-    pub(crate) fn selects(&self, object: &Value) -> bool {
+    pub(crate) fn matches_selectors(&self, object: &Value) -> bool {
         let wanted = |selector: &str| {
             let all = self.query(selector).unwrap_or_default().split(',');
             all.filter_map(|one| one.split_once('='))
@@ -90,7 +90,7 @@ impl Asked {
     }
 
     /// Describes the request, such as `PATCH pods/shop-0 katazuke/routing`.
-    pub(crate) fn words(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         let verb = match (self.is_watch(), self.apply) {
             (true, _) => "WATCH",
             (false, true) => "APPLY",
@@ -106,7 +106,7 @@ impl Asked {
         } else {
             " ha"
         };
-        format!("{verb} {}{sub} {by}{record}", self.place.words())
+        format!("{verb} {}{sub} {by}{record}", self.key.describe())
             .trim_end()
             .to_owned()
     }
@@ -114,11 +114,11 @@ impl Asked {
 
 /// Parses `/apis/<group>/<version>/namespaces/<namespace>/<plural>/<name>/status` or an OpenAPI
 /// path.
-fn parse(path: &str) -> (Place, String) {
+fn parse_path(path: &str) -> (ObjectKey, String) {
     if let Some(document) = path.strip_prefix("/openapi/v3/") {
-        let place = Place {
+        let place = ObjectKey {
             group_version: "v3".to_owned(),
-            plural: definition::PLURAL.to_owned(),
+            plural: schema::PLURAL.to_owned(),
             namespace: String::new(),
             name: document.to_owned(),
         };
@@ -135,7 +135,7 @@ fn parse(path: &str) -> (Place, String) {
         rest => ("", rest),
     };
     let part = |at: usize| rest.get(at).copied().unwrap_or_default().to_owned();
-    let place = Place {
+    let place = ObjectKey {
         group_version,
         plural: part(0),
         namespace: namespace.to_owned(),
@@ -144,7 +144,7 @@ fn parse(path: &str) -> (Place, String) {
     (place, part(2))
 }
 
-fn pairs(query: &str) -> Vec<(String, String)> {
+fn parse_query(query: &str) -> Vec<(String, String)> {
     let decode = |text: &str| {
         let text = text.replace("%2F", "/").replace("%3D", "=");
         text.replace("%2C", ",")
@@ -164,7 +164,7 @@ pub(crate) fn status(code: u16, reason: &str, message: &str) -> (u16, Value) {
 }
 
 /// The strict field validation error, which quotes the whole object.
-fn not_known(object: &Value, unknown: &[String]) -> (u16, Value) {
+fn unknown_fields_error(object: &Value, unknown: &[String]) -> (u16, Value) {
     let each = unknown
         .iter()
         .map(|path| format!("unknown field \"{path}\""));
@@ -181,7 +181,7 @@ fn success() -> Value {
 }
 
 /// The error returned by the NamespaceLifecycle admission plugin.
-pub(crate) fn namespace_ends() -> (u16, Value) {
+pub(crate) fn namespace_terminating_error() -> (u16, Value) {
     let message = "unable to create new content in namespace db because it is being terminated";
     let (code, mut answer) = status(403, "Forbidden", message);
     let cause = json!({"reason": "NamespaceTerminating", "field": "metadata.namespace"});
@@ -190,7 +190,7 @@ pub(crate) fn namespace_ends() -> (u16, Value) {
 }
 
 /// The newest resource version visible on a server with the given lag.
-pub(crate) fn visible(store: &Store, behind: Duration) -> u64 {
+pub(crate) fn visible_version(store: &Store, behind: Duration) -> u64 {
     if behind.is_zero() {
         return store.version();
     }
@@ -201,12 +201,12 @@ pub(crate) fn visible(store: &Store, behind: Duration) -> u64 {
 }
 
 /// Lists objects as seen by a server with the given lag.
-pub(crate) fn list(store: &Store, asked: &Asked, behind: Duration) -> (u16, Value) {
-    let version = visible(store, behind);
-    let then = store.at(version, &asked.place);
+pub(crate) fn list(store: &Store, asked: &ApiRequest, behind: Duration) -> (u16, Value) {
+    let version = visible_version(store, behind);
+    let then = store.objects_at(version, &asked.key);
     let items: Vec<&Value> = then
         .into_values()
-        .filter(|object| asked.selects(object))
+        .filter(|object| asked.matches_selectors(object))
         .collect();
     (
         200,
@@ -214,23 +214,23 @@ pub(crate) fn list(store: &Store, asked: &Asked, behind: Duration) -> (u16, Valu
     )
 }
 
-pub(crate) fn answer(store: &mut Store, asked: &Asked) -> (u16, Value) {
+pub(crate) fn handle(store: &mut Store, asked: &ApiRequest) -> (u16, Value) {
     let by = asked.query("fieldManager").unwrap_or("nobody").to_owned();
     let done = match (asked.method.as_str(), asked.apply) {
         ("GET", _) => store
-            .get(&asked.place)
+            .get(&asked.key)
             .cloned()
             .map(|found| (200, found))
             .ok_or(NOT_FOUND),
         // What budgets say is said by a test.
         ("POST", _) if asked.subresource == "eviction" => store
-            .delete(&asked.place, &asked.body["deleteOptions"])
+            .delete(&asked.key, &asked.body["deleteOptions"])
             .map(|()| (201, success())),
         ("POST", _) => store
-            .create(asked.place.clone(), asked.body.clone(), &by)
+            .create(asked.key.clone(), asked.body.clone(), &by)
             .map(|made| (201, made)),
         ("DELETE", _) => store
-            .delete(&asked.place, &asked.body)
+            .delete(&asked.key, &asked.body)
             .map(|()| (200, success())),
         ("PATCH", true) => return apply(store, asked, &by),
         ("PATCH" | "PUT", _) => update(store, asked, &by),
@@ -240,7 +240,7 @@ pub(crate) fn answer(store: &mut Store, asked: &Asked) -> (u16, Value) {
 }
 
 /// Checks the request's UID and resource version against the stored object.
-fn fits(found: &Value, asked: &Value) -> Result<(), Refused> {
+fn check_preconditions(found: &Value, asked: &Value) -> Result<(), StatusError> {
     let other = |field: &str| !asked[field].is_null() && asked[field] != found["metadata"][field];
     if other("uid") || other("resourceVersion") {
         return Err(CONFLICT);
@@ -248,9 +248,9 @@ fn fits(found: &Value, asked: &Value) -> Result<(), Refused> {
     Ok(())
 }
 
-fn update(store: &mut Store, asked: &Asked, by: &str) -> Result<(u16, Value), Refused> {
-    let found = store.get(&asked.place).cloned().ok_or(NOT_FOUND)?;
-    fits(&found, &asked.body["metadata"])?;
+fn update(store: &mut Store, asked: &ApiRequest, by: &str) -> Result<(u16, Value), StatusError> {
+    let found = store.get(&asked.key).cloned().ok_or(NOT_FOUND)?;
+    check_preconditions(&found, &asked.body["metadata"])?;
     let mut object = found.clone();
     if asked.method == Method::PUT {
         object = asked.body.clone();
@@ -263,34 +263,34 @@ fn update(store: &mut Store, asked: &Asked, by: &str) -> Result<(u16, Value), Re
         merge(&mut object, &asked.body, true);
     }
     if let Some(admission) = store.admission {
-        admission(&asked.place.plural, &mut object);
+        admission(&asked.key.plural, &mut object);
     }
-    let unknown = definition::prune(store, &asked.place, &mut object);
+    let unknown = schema::prune(store, &asked.key, &mut object);
     if !unknown.is_empty() && asked.query("fieldValidation") == Some("Strict") {
-        return Ok(not_known(&object, &unknown));
+        return Ok(unknown_fields_error(&object, &unknown));
     }
-    let stored = store.update(&asked.place, object, by);
+    let stored = store.update(&asked.key, object, by);
     stored.map(|stored| (200, stored)).ok_or(NOT_FOUND)
 }
 
-fn apply(store: &mut Store, asked: &Asked, by: &str) -> (u16, Value) {
-    let Some(found) = store.get(&asked.place).cloned() else {
+fn apply(store: &mut Store, asked: &ApiRequest, by: &str) -> (u16, Value) {
+    let Some(found) = store.get(&asked.key).cloned() else {
         // Nothing there can have the uid that was named.
         if !asked.body["metadata"]["uid"].is_null() {
             return status(409, "Conflict", "Precondition failed: UID in precondition");
         }
         let mut object = Value::Null;
         merge(&mut object, &asked.body, false);
-        return match store.create(asked.place.clone(), object, by) {
+        return match store.create(asked.key.clone(), object, by) {
             Ok(made) => (201, made),
             Err((code, reason)) => status(code, reason, reason),
         };
     };
-    if let Err((code, reason)) = fits(&found, &asked.body["metadata"]) {
+    if let Err((code, reason)) = check_preconditions(&found, &asked.body["metadata"]) {
         return status(code, reason, reason);
     }
     let force = asked.query("force") == Some("true");
-    match store.apply(&asked.place, &asked.body, by, force) {
+    match store.apply(&asked.key, &asked.body, by, force) {
         Ok(stored) => (200, stored),
         Err(conflicts) => {
             let (code, mut answer) = status(409, "Conflict", "Apply failed");

@@ -8,46 +8,46 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::request::{Asked, visible};
+use super::request::{ApiRequest, visible_version};
 use super::store::{Change, Store};
 use super::{FakeApi, ResponseBody, Server};
 
-struct Watching {
+struct WatchStream {
     api: FakeApi,
     server: usize,
-    asked: Asked,
+    request: ApiRequest,
     /// Next index of the history.
     next: usize,
     since: u64,
-    told: u32,
-    ends: CancellationToken,
-    over: bool,
+    event_count: u32,
+    cancellation: CancellationToken,
+    finished: bool,
 }
 
 /// The next step of a watch stream.
-enum Next {
-    Tell(Bytes),
+enum WatchStep {
+    Emit(Bytes),
     Skip,
-    At(Instant),
-    Later,
+    WaitUntil(Instant),
+    WaitForChange,
 }
 
-pub(crate) fn begin(api: &FakeApi, server: usize, asked: &Asked) -> ResponseBody {
+pub(crate) fn start(api: &FakeApi, server: usize, asked: &ApiRequest) -> ResponseBody {
     let since = asked
         .query("resourceVersion")
         .and_then(|version| version.parse().ok());
-    let watching = Watching {
+    let watching = WatchStream {
         api: api.clone(),
         server,
-        asked: asked.clone(),
+        request: asked.clone(),
         next: 0,
         since: since.unwrap_or(0),
-        told: 0,
-        ends: api.0.servers.lock().unwrap()[server].watches.clone(),
-        over: false,
+        event_count: 0,
+        cancellation: api.0.servers.lock().unwrap()[server].watches.clone(),
+        finished: false,
     };
     let lines = stream::unfold(watching, |mut watching| async move {
-        let line = watching.line().await?;
+        let line = watching.next_line().await?;
         Some((Ok(Frame::data(line)), watching))
     });
     StreamBody::new(lines).boxed_unsync()
@@ -57,24 +57,24 @@ fn line(event: &Value) -> Bytes {
     Bytes::from(format!("{event}\n"))
 }
 
-impl Watching {
-    async fn line(&mut self) -> Option<Bytes> {
+impl WatchStream {
+    async fn next_line(&mut self) -> Option<Bytes> {
         loop {
-            if self.over {
+            if self.finished {
                 return None;
             }
             if self.is_too_old() {
-                return Some(self.gone());
+                return Some(self.expire());
             }
             let api = self.api.clone();
             let mut changed = std::pin::pin!(api.0.changed.notified());
             // What changes from here on is not missed.
             changed.as_mut().enable();
             let wait = match self.next() {
-                Next::Tell(line) => return Some(line),
-                Next::Skip => continue,
-                Next::At(at) => Some(at),
-                Next::Later => None,
+                WatchStep::Emit(line) => return Some(line),
+                WatchStep::Skip => continue,
+                WatchStep::WaitUntil(at) => Some(at),
+                WatchStep::WaitForChange => None,
             };
             let late = async {
                 match wait {
@@ -84,10 +84,10 @@ impl Watching {
             };
             tokio::select! {
                 biased;
-                () = self.ends.cancelled() => {
-                    self.over = true;
+                () = self.cancellation.cancelled() => {
+                    self.finished = true;
                     let gone = self.api.0.servers.lock().unwrap()[self.server].gone;
-                    return gone.then(|| self.gone());
+                    return gone.then(|| self.expire());
                 }
                 () = late => {}
                 () = changed, if wait.is_none() => {}
@@ -98,21 +98,22 @@ impl Watching {
     /// Whether the start version has been compacted. A lagging server still accepts the version
     /// that it just listed.
     fn is_too_old(&self) -> bool {
-        let behind = self.api.0.servers.lock().unwrap()[self.server].lag.behind;
-        let old = |store: &mut Store| self.since < store.compacted.min(visible(store, behind));
-        self.told == 0 && self.api.with(old)
+        let behind = self.api.0.servers.lock().unwrap()[self.server].lag.delay;
+        let old =
+            |store: &mut Store| self.since < store.compacted.min(visible_version(store, behind));
+        self.event_count == 0 && self.api.with_store(old)
     }
 
-    fn selected(&self, change: &Change) -> bool {
-        !change.former.is_null() && self.asked.selects(&change.former)
+    fn previously_matched(&self, change: &Change) -> bool {
+        !change.previous.is_null() && self.request.matches_selectors(&change.previous)
     }
 
     /// Builds the event for a watch with a selector. An object that stops matching is reported as
     /// deleted, with its previous state (apiserver, `cacher/cache_watcher.go`).
-    fn as_selected(&self, change: &Change) -> Value {
-        let is = self.asked.selects(&change.object);
-        let (kind, object) = match (self.selected(change), is) {
-            (true, false) => ("DELETED", &change.former),
+    fn watch_event(&self, change: &Change) -> Value {
+        let is = self.request.matches_selectors(&change.object);
+        let (kind, object) = match (self.previously_matched(change), is) {
+            (true, false) => ("DELETED", &change.previous),
             (false, true) if change.kind == "MODIFIED" => ("ADDED", &change.object),
             (true | false, true | false) => (change.kind, &change.object),
         };
@@ -121,40 +122,45 @@ impl Watching {
         json!({"type": kind, "object": object})
     }
 
-    fn gone(&mut self) -> Bytes {
-        self.over = true;
+    fn expire(&mut self) -> Bytes {
+        self.finished = true;
         line(&json!({"type": "ERROR", "object": {
             "kind": "Status", "apiVersion": "v1", "status": "Failure",
             "code": 410, "reason": "Expired", "message": "too old resource version",
         }}))
     }
 
-    fn next(&mut self) -> Next {
+    fn next(&mut self) -> WatchStep {
         let Server { lag, .. } = self.api.0.servers.lock().unwrap()[self.server].clone();
         let api = self.api.clone();
-        api.with(|store| {
+        api.with_store(|store| {
             let rest = store.history.iter().enumerate().skip(self.next);
             let mut ours = rest.filter(|(_, change)| {
                 change.version > self.since
-                    && self.asked.place.matches(&change.place)
-                    && (self.asked.selects(&change.object) || self.selected(change))
+                    && self.request.key.matches(&change.key)
+                    && (self.request.matches_selectors(&change.object)
+                        || self.previously_matched(change))
             });
             let Some((index, change)) = ours.next() else {
                 self.next = store.history.len();
-                return Next::Later;
+                return WatchStep::WaitForChange;
             };
-            if change.at + lag.behind > Instant::now() {
+            if change.at + lag.delay > Instant::now() {
                 self.next = index;
-                return Next::At(change.at + lag.behind);
+                return WatchStep::WaitUntil(change.at + lag.delay);
             }
             self.next = index + 1;
-            self.told += 1;
-            if lag.misses > 0 && self.told.is_multiple_of(lag.misses) {
-                return Next::Skip;
+            self.event_count += 1;
+            if lag.drop_every > 0 && self.event_count.is_multiple_of(lag.drop_every) {
+                return WatchStep::Skip;
             }
-            let event = line(&self.as_selected(change));
+            let event = line(&self.watch_event(change));
             let twice = [&event[..], &event[..]].concat();
-            Next::Tell(if lag.twice { twice.into() } else { event })
+            WatchStep::Emit(if lag.duplicate_events {
+                twice.into()
+            } else {
+                event
+            })
         })
     }
 }

@@ -4,20 +4,20 @@
 use std::collections::BTreeSet;
 
 use gtid::{GtidSet, Uuid};
-use katazuke_core::Directive;
-use katazuke_core::alone::Told;
+use katazuke_core::AgentCommand;
+use katazuke_core::autonomous::StoredTopology;
 use katazuke_core::observed::Mysqld as ObservedMysqld;
-use katazuke_core::record::{Acknowledge, Ordinal};
+use katazuke_core::record::{DurabilityLevel, Ordinal};
 
-use crate::disk::{Content, note_stop};
-use crate::event::{Event, Soon, Work};
-use crate::mysqld::{self, Freezing, Job, Mysqld, Process, Then};
-use crate::outside::Answer;
-use crate::world::{Place, World};
+use crate::disk::{VolumeContent, update_stop_flag};
+use crate::event::{DeferredStep, Event, JobState};
+use crate::external::CommandReply;
+use crate::mysqld::{self, AfterFreeze, Job, Mysqld, PendingFreeze, Process};
+use crate::world::{NetworkEndpoint, Simulation};
 
 /// Identifies the command and the operator that a reply is for.
 #[derive(Debug, Clone)]
-pub(crate) struct Asked {
+pub(crate) struct ReplyTarget {
     pub(crate) operator: usize,
     pub(crate) life: u64,
     pub(crate) ordinal: Ordinal,
@@ -27,18 +27,18 @@ pub(crate) struct Asked {
 
 /// A command in flight.
 #[derive(Debug, Clone)]
-pub(crate) struct Order {
-    pub(crate) asked: Asked,
+pub(crate) struct PendingCommand {
+    pub(crate) asked: ReplyTarget,
     pub(crate) process: usize,
     pub(crate) uuid: Option<Uuid>,
     pub(crate) epoch: u64,
     /// Whose replication accounts are open (section 14).
     pub(crate) peers: BTreeSet<Ordinal>,
     /// What the record says at that version.
-    pub(crate) told: Told,
+    pub(crate) told: StoredTopology,
     /// What the record of its version says that servers shall enforce.
-    pub(crate) acknowledge: Acknowledge,
-    pub(crate) directive: Directive,
+    pub(crate) acknowledge: DurabilityLevel,
+    pub(crate) directive: AgentCommand,
     /// Waited for its turn since.
     pub(crate) since: u64,
 }
@@ -53,57 +53,60 @@ pub(crate) enum Outcome {
     Later,
 }
 
-impl World {
-    pub(crate) fn take_order(&mut self, order: Order) {
+impl Simulation {
+    pub(crate) fn handle_command(&mut self, order: PendingCommand) {
         let id = order.process;
-        let operator = Place::Operator(order.asked.operator);
+        let operator = NetworkEndpoint::Operator(order.asked.operator);
         if self.process(id).is_none()
-            || !self.linked(operator, Place::Instance(order.asked.ordinal))
+            || !self.is_reachable(operator, NetworkEndpoint::Instance(order.asked.ordinal))
         {
             return;
         }
-        let jumps = matches!(order.directive, Directive::Fence | Directive::FenceSelf);
+        let jumps = matches!(
+            order.directive,
+            AgentCommand::Fence | AgentCommand::FenceSelf
+        );
         let busy = self
             .process(id)
             .and_then(Process::server)
             .is_some_and(|s| s.freezing.is_some() || s.fencing.is_some());
         if busy && !jumps {
             if self.now - order.since < 60_000 {
-                self.after(100, Event::Order(order));
+                self.schedule(100, Event::Command(order));
             }
             return;
         }
         let (words, version) = (order.directive.name(), order.asked.version);
-        if let Err(why) = self.admit(&order) {
-            self.say(|| {
+        if let Err(why) = self.validate_command(&order) {
+            self.trace(|| {
                 format!(
                     "shop-{} rejected {words} v={version}: {why}",
                     order.asked.ordinal
                 )
             });
-            self.refuse(&order.asked, why);
+            self.send_rejection(&order.asked, why);
             return;
         }
-        let outcome = self.obey(&order);
+        let outcome = self.execute_command(&order);
         match outcome {
             Outcome::Done => {
-                self.say(|| format!("shop-{} ran {words} v={version}", order.asked.ordinal));
-                self.obeyed(id, version);
-                self.answer(&order.asked, id);
+                self.trace(|| format!("shop-{} ran {words} v={version}", order.asked.ordinal));
+                self.mark_applied(id, version);
+                self.send_reply(&order.asked, id);
             }
             Outcome::Refused(why) => {
-                self.tally.count("commands rejected");
-                self.say(|| {
+                self.counters.increment("commands rejected");
+                self.trace(|| {
                     format!(
                         "shop-{} rejected {words} v={version}: {why}",
                         order.asked.ordinal
                     )
                 });
-                self.refuse(&order.asked, why);
+                self.send_rejection(&order.asked, why);
             }
             Outcome::Failed => {
-                if let Some(outside) = &mut self.outside {
-                    outside.answer(order.asked.life, Answer::Failed);
+                if let Some(outside) = &mut self.external {
+                    outside.store_reply(order.asked.life, CommandReply::Failed);
                 }
             }
             Outcome::Later => {}
@@ -111,7 +114,7 @@ impl World {
     }
 
     /// Rejects stale or misaddressed commands and persists the version (R2).
-    fn admit(&mut self, order: &Order) -> Result<(), String> {
+    fn validate_command(&mut self, order: &PendingCommand) -> Result<(), String> {
         let id = order.process;
         if !self.owns_volume(id) {
             return Err("the volume is locked by another process".to_owned());
@@ -119,10 +122,10 @@ impl World {
         let version = order.asked.version;
         let seen = self.volume_of(id).map_or(0, |volume| volume.noted.version);
         if version < seen {
-            self.tally.count("stale commands rejected");
+            self.counters.increment("stale commands rejected");
             return Err(format!("version {seen} was seen"));
         }
-        let ours = self.addressee(id);
+        let ours = self.expected_uuid(id);
         if ours != order.uuid {
             return Err("meant for another server".to_owned());
         }
@@ -135,28 +138,28 @@ impl World {
         }
         if let Some(volume) = self.volume_of_mut(id) {
             volume.noted.peers.clone_from(&order.peers);
-            note_stop(&mut volume.noted.stopped, &order.directive);
+            update_stop_flag(&mut volume.noted.stopped, &order.directive);
             volume.noted.acknowledge = order.acknowledge;
         }
         Ok(())
     }
 
-    pub(crate) fn refuse(&mut self, asked: &Asked, why: String) {
-        if !self.linked(
-            Place::Instance(asked.ordinal),
-            Place::Operator(asked.operator),
+    pub(crate) fn send_rejection(&mut self, asked: &ReplyTarget, why: String) {
+        if !self.is_reachable(
+            NetworkEndpoint::Instance(asked.ordinal),
+            NetworkEndpoint::Operator(asked.operator),
         ) {
             return;
         }
-        let delay = self.delay();
-        let Asked {
+        let delay = self.network_delay();
+        let ReplyTarget {
             operator,
             life,
             ordinal,
             act,
             version,
         } = *asked;
-        self.after(
+        self.schedule(
             delay,
             Event::Refused {
                 operator,
@@ -170,16 +173,16 @@ impl World {
     }
 
     /// Marks later state reports as taken after the command of this version.
-    pub(crate) fn obeyed(&mut self, id: usize, version: u64) {
+    pub(crate) fn mark_applied(&mut self, id: usize, version: u64) {
         if let Some(process) = self.process_mut(id) {
             process.obeyed = process.obeyed.max(version);
         }
-        self.look(id);
+        self.refresh_state(id);
     }
 
     /// Reads and publishes the server state atomically.
-    pub(crate) fn look(&mut self, id: usize) {
-        if self.frozen(id) {
+    pub(crate) fn refresh_state(&mut self, id: usize) {
+        if self.is_suspended(id) {
             return;
         }
         let now = self.now;
@@ -189,7 +192,7 @@ impl World {
         let Some((server, data)) = self.server_and_data(id) else {
             return;
         };
-        let told = mysqld::ask(server, data, obeyed);
+        let told = mysqld::query_state(server, data, obeyed);
         let Some(process) = self.process_mut(id) else {
             return;
         };
@@ -199,29 +202,29 @@ impl World {
         process.answered = now;
     }
 
-    pub(crate) fn answer(&mut self, asked: &Asked, id: usize) {
-        let Some(agent) = self.agent_says(id) else {
+    pub(crate) fn send_reply(&mut self, asked: &ReplyTarget, id: usize) {
+        let Some(agent) = self.agent_state(id) else {
             return;
         };
-        if !self.linked(
-            Place::Instance(asked.ordinal),
-            Place::Operator(asked.operator),
+        if !self.is_reachable(
+            NetworkEndpoint::Instance(asked.ordinal),
+            NetworkEndpoint::Operator(asked.operator),
         ) {
-            self.tally.count("responses lost");
+            self.counters.increment("responses lost");
             return;
         }
         let pod = self
             .process(id)
             .map(|process| process.pod.clone())
             .unwrap_or_default();
-        let delay = self.delay();
-        let Asked {
+        let delay = self.network_delay();
+        let ReplyTarget {
             operator,
             life,
             ordinal,
             ..
         } = *asked;
-        self.after(
+        self.schedule(
             delay,
             Event::Reply {
                 operator,
@@ -233,62 +236,64 @@ impl World {
         );
     }
 
-    fn obey(&mut self, order: &Order) -> Outcome {
+    fn execute_command(&mut self, order: &PendingCommand) -> Outcome {
         let id = order.process;
         match &order.directive {
-            Directive::Initialise => self.begin_job(id, "Initialise", Work::Initialise),
-            Directive::Clone { donor, donor_uuid } => self.begin_clone(id, *donor, *donor_uuid),
-            Directive::Boot => self.boot(id),
-            Directive::Resume => self.resume(order),
-            Directive::RenewUuid => self.renew_uuid(id),
-            Directive::FenceSelf => {
+            AgentCommand::Initialize => self.begin_job(id, "Initialise", JobState::Initialize),
+            AgentCommand::Clone { donor, donor_uuid } => self.begin_clone(id, *donor, *donor_uuid),
+            AgentCommand::Boot => self.boot(id),
+            AgentCommand::Resume => self.resume(order),
+            AgentCommand::RenewUuid => self.renew_uuid(id),
+            AgentCommand::FenceSelf => {
                 let version = Some(order.asked.version);
                 if let Some(volume) = self.volume_of_mut(id) {
                     volume.noted.self_fenced = volume.noted.self_fenced.max(version);
                 }
-                self.end_mysqld(id);
+                self.kill_mysqld(id);
                 Outcome::Done
             }
-            Directive::Stop => self.shut(id, Then::Shutdown(Some(order.asked.clone())), 5_000),
-            Directive::Trim { epoch, kept } => self.begin_trim(order, *epoch, kept),
-            Directive::Discard { epoch: _, kept } => self.discard(id, kept),
-            Directive::Fence => self.fence(order),
-            Directive::DropArchive { .. } => Outcome::Done,
-            Directive::Follow { .. }
-            | Directive::Admit { .. }
-            | Directive::CatchUp
-            | Directive::Promote { .. }
-            | Directive::SemiSync { .. }
-            | Directive::Open { .. }
-            | Directive::ServeReads
-            | Directive::OpenReads
-            | Directive::CloseReads
-            | Directive::Freeze { .. }
-            | Directive::DiscardRelayLogs { .. }
-            | Directive::EnsureApp
-            | Directive::PutBack { .. }
-            | Directive::Enforce => {
+            AgentCommand::Stop => {
+                self.begin_freeze(id, AfterFreeze::Shutdown(Some(order.asked.clone())), 5_000)
+            }
+            AgentCommand::Trim { epoch, kept } => self.begin_truncation(order, *epoch, kept),
+            AgentCommand::Discard { epoch: _, kept } => self.discard(id, kept),
+            AgentCommand::Fence => self.fence(order),
+            AgentCommand::DropArchive { .. } => Outcome::Done,
+            AgentCommand::Follow { .. }
+            | AgentCommand::Admit { .. }
+            | AgentCommand::CatchUp
+            | AgentCommand::Promote { .. }
+            | AgentCommand::SemiSync { .. }
+            | AgentCommand::Open { .. }
+            | AgentCommand::ServeReads
+            | AgentCommand::OpenReads
+            | AgentCommand::CloseReads
+            | AgentCommand::Freeze { .. }
+            | AgentCommand::DiscardRelayLogs { .. }
+            | AgentCommand::EnsureApp
+            | AgentCommand::PutBack { .. }
+            | AgentCommand::Enforce => {
                 if self.process(id).and_then(Process::server).is_none() {
                     return Outcome::Refused("mysqld is not running".to_owned());
                 }
                 if self.is_undone(id) {
                     return Outcome::Refused("mysqld is still starting".to_owned());
                 }
-                if self.frozen(id) {
+                if self.is_suspended(id) {
                     return Outcome::Failed;
                 }
-                if !matches!(order.directive, Directive::Freeze { .. })
+                if !matches!(order.directive, AgentCommand::Freeze { .. })
                     && let Some((server, data)) = self.server_and_data(id)
                 {
                     server.peers.clone_from(&order.peers);
-                    server.enforce(data, order.acknowledge);
+                    server.set_durability(data, order.acknowledge);
                 }
-                self.by_statements(order)
+                self.execute_sql_command(order)
             }
         }
     }
 
-    pub(crate) fn idle(&self, id: usize) -> Result<(), Outcome> {
+    pub(crate) fn require_idle(&self, id: usize) -> Result<(), Outcome> {
         let Some(process) = self.process(id) else {
             return Err(Outcome::Failed);
         };
@@ -303,8 +308,8 @@ impl World {
         }
     }
 
-    fn begin_job(&mut self, id: usize, name: &'static str, work: Work) -> Outcome {
-        if let Err(outcome) = self.idle(id) {
+    fn begin_job(&mut self, id: usize, name: &'static str, work: JobState) -> Outcome {
+        if let Err(outcome) = self.require_idle(id) {
             return outcome;
         }
         if self.has_data(id) {
@@ -314,14 +319,14 @@ impl World {
         Outcome::Done
     }
 
-    pub(crate) fn add_job(&mut self, id: usize, name: &'static str, work: Work) {
-        let number = self.number();
-        let time = self.between(400, 1500);
+    pub(crate) fn add_job(&mut self, id: usize, name: &'static str, work: JobState) {
+        let number = self.next_id();
+        let time = self.random_between(400, 1500);
         if let Some(process) = self.process_mut(id) {
             process.job = Some(Job { name, number });
             process.job_failure = None;
         }
-        self.after(
+        self.schedule(
             time,
             Event::Job {
                 process: id,
@@ -332,7 +337,7 @@ impl World {
     }
 
     fn begin_clone(&mut self, id: usize, donor: Ordinal, donor_uuid: Uuid) -> Outcome {
-        let Some(from) = self.named(donor) else {
+        let Some(from) = self.process_of(donor) else {
             return Outcome::Failed;
         };
         let is_donor = self
@@ -344,12 +349,12 @@ impl World {
             .map(|server| server.run);
         let open = self
             .process(id)
-            .is_some_and(|process| self.open_to(from, process.ordinal));
+            .is_some_and(|process| self.is_account_unlocked(from, process.ordinal));
         let Some(run) = run.filter(|_| is_donor && open) else {
             return Outcome::Failed;
         };
-        let steps = u8::try_from(self.between(2, 6)).unwrap_or(2);
-        let work = Work::Clone {
+        let steps = u8::try_from(self.random_between(2, 6)).unwrap_or(2);
+        let work = JobState::Clone {
             donor: from,
             run,
             base: None,
@@ -363,7 +368,7 @@ impl World {
         if matches!(starts, Some(Mysqld::Running(_) | Mysqld::Starting { .. })) {
             return Outcome::Done;
         }
-        if let Err(outcome) = self.idle(id) {
+        if let Err(outcome) = self.require_idle(id) {
             return outcome;
         }
         if self.process(id).is_some_and(|process| process.terminating) {
@@ -380,37 +385,37 @@ impl World {
     }
 
     pub(crate) fn start_mysqld(&mut self, id: usize) {
-        let (run, time) = (self.number(), self.between(600, 2500));
+        let (run, time) = (self.next_id(), self.random_between(600, 2500));
         if let Some(process) = self.process_mut(id) {
             process.mysqld = Mysqld::Starting { run };
         }
-        self.after(time, Event::Booted { process: id, run });
+        self.schedule(time, Event::Booted { process: id, run });
     }
 
-    pub(crate) fn fenced_itself(&self, id: usize, version: u64) -> bool {
+    pub(crate) fn is_self_fenced(&self, id: usize, version: u64) -> bool {
         let fence = self
             .volume_of(id)
             .and_then(|volume| volume.noted.self_fenced);
         fence.is_some_and(|fenced| fenced >= version)
     }
 
-    fn resume(&mut self, order: &Order) -> Outcome {
-        if self.fenced_itself(order.process, order.asked.version) {
+    fn resume(&mut self, order: &PendingCommand) -> Outcome {
+        if self.is_self_fenced(order.process, order.asked.version) {
             return Outcome::Refused("the instance is self-fenced".to_owned());
         }
         self.boot(order.process)
     }
 
-    fn fence(&mut self, order: &Order) -> Outcome {
+    fn fence(&mut self, order: &PendingCommand) -> Outcome {
         let id = order.process;
-        if self.frozen(id) {
+        if self.is_suspended(id) {
             // Its own bound: SIGKILL, a fresh boot acknowledges nothing.
-            self.end_mysqld(id);
+            self.kill_mysqld(id);
             return Outcome::Done;
         }
         let time = match self.rng.u32(0..20) {
-            0 => self.between(200, 3_000),
-            _ => self.between(1, 25),
+            0 => self.random_between(200, 3_000),
+            _ => self.random_between(1, 25),
         };
         let Some((server, _)) = self.server_and_data(id) else {
             return Outcome::Done;
@@ -418,43 +423,43 @@ impl World {
         let run = server.run;
         // STOP REPLICA takes its time; until then it receives and acknowledges.
         if server.fencing.replace(order.asked.clone()).is_none() {
-            self.after(time, Event::Soon(id, Soon::Fenced { run }));
+            self.schedule(time, Event::DeferredStep(id, DeferredStep::Fenced { run }));
         }
         Outcome::Later
     }
 
     /// Deletes all data, after renewing the incarnation.
     fn discard(&mut self, id: usize, kept: &GtidSet) -> Outcome {
-        if let Err(outcome) = self.idle(id) {
+        if let Err(outcome) = self.require_idle(id) {
             return outcome;
         }
         let Some(data) = self.data_of(id) else {
             return Outcome::Done;
         };
         let received = data.received();
-        self.destroyed(id, &received, kept);
+        self.check_discard(id, &received, kept);
         self.renew_incarnation(id);
         if let Some(volume) = self.volume_of_mut(id) {
-            volume.content = Content::Empty;
+            volume.content = VolumeContent::Empty;
             volume.undo = None;
         }
-        self.tally.count("rejoined by re-clone (Discard)");
-        self.end_mysqld(id);
+        self.counters.increment("rejoined by re-clone (Discard)");
+        self.kill_mysqld(id);
         Outcome::Done
     }
 
     /// Sets super_read_only with a timeout of `bound` ms, then continues with `then`.
-    pub(crate) fn shut(&mut self, id: usize, then: Then, bound: u64) -> Outcome {
+    pub(crate) fn begin_freeze(&mut self, id: usize, then: AfterFreeze, bound: u64) -> Outcome {
         let now = self.now;
-        let frozen = self.frozen(id);
+        let frozen = self.is_suspended(id);
         let Some((server, _)) = self.server_and_data(id) else {
-            self.end_mysqld(id);
+            self.kill_mysqld(id);
             return Outcome::Done;
         };
         let run = server.run;
         let until = if frozen { now } else { now + bound };
-        server.freezing = Some(Freezing { until, then });
-        self.after(1, Event::Freezing { process: id, run });
+        server.freezing = Some(PendingFreeze { until, then });
+        self.schedule(1, Event::Freezing { process: id, run });
         Outcome::Later
     }
 }

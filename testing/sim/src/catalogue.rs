@@ -1,18 +1,18 @@
 //! The drill catalogue as simulator scenarios. The seed varies timing, latencies and clients, but
 //! not the fault sequence.
 
-mod elsewhere;
-mod rows;
+mod sequences;
+mod unmodeled;
 
-use katazuke_core::record::Acknowledge;
+use katazuke_core::record::DurabilityLevel;
 
-use crate::faults::{Fault, Way};
+use crate::faults::{Direction, Fault};
 use crate::invariants::ERRANT_ELECTED;
-use crate::run::{Case, End, Outcome};
-use crate::world::World;
+use crate::run::{RunConfig, RunOutcome, RunVerdict};
+use crate::world::Simulation;
 
-pub use elsewhere::{ELSEWHERE, Elsewhere};
-use rows::{LONG, VERY_LONG};
+use sequences::{LONG_FAULT_MS, WHOLE_PHASE_MS};
+pub use unmodeled::{UNMODELED_FAULTS, UnmodeledFault};
 
 /// A fault sequence and its expected outcome.
 #[derive(Debug, Clone, Copy)]
@@ -22,70 +22,70 @@ pub struct Scenario {
     /// Its name there.
     pub name: &'static str,
     /// The level of the cluster of three that it is done to.
-    pub acknowledge: Acknowledge,
+    pub acknowledge: DurabilityLevel,
     /// One of these is counted in every world: that it bit, or what was done about it.
     pub each: &'static [&'static str],
     /// One of these is counted in some world: what only chance lets happen.
     pub some: &'static [&'static str],
     /// None of these in any run.
     pub never: &'static [&'static str],
-    row: fn(&mut World) -> Vec<(u64, Fault)>,
+    sequence: fn(&mut Simulation) -> Vec<(u64, Fault)>,
 }
 
 /// The result of running a scenario with several seeds.
 #[derive(Debug, Clone)]
-pub struct Played {
+pub struct ScenarioReport {
     /// How many.
     pub seeds: u64,
     /// What was wrong, each with its seed.
-    pub wrong: Vec<(u64, String)>,
+    pub failures: Vec<(u64, String)>,
 }
 
 impl Scenario {
     /// Runs the scenario with one seed.
-    pub fn run(&'static self, seed: u64, traced: bool) -> Outcome {
-        Case {
+    pub fn run(&'static self, seed: u64, traced: bool) -> RunOutcome {
+        RunConfig {
             scenario: Some(self),
             traced,
-            ..Case::of(seed)
+            ..RunConfig::from_seed(seed)
         }
         .run()
     }
 
     /// Runs the scenario with seeds `0..seeds` and collects the failures.
-    pub fn play(&'static self, seeds: u64) -> Played {
-        let mut wrong = Vec::new();
+    pub fn run_seeds(&'static self, seeds: u64) -> ScenarioReport {
+        let mut failures = Vec::new();
         let mut bit = self.some.is_empty();
         for seed in 0..seeds {
             let outcome = self.run(seed, false);
-            bit |= self.some.iter().any(|word| outcome.tally.of(word) > 0);
-            wrong.extend(self.wrong(&outcome).map(|why| (seed, why)));
+            bit |= self.some.iter().any(|word| outcome.tally.get(word) > 0);
+            failures.extend(self.check_outcome(&outcome).map(|why| (seed, why)));
         }
         if !bit {
-            wrong.push((0, format!("never occurred: {}", self.some.join(", "))));
+            failures.push((0, format!("never occurred: {}", self.some.join(", "))));
         }
-        Played { seeds, wrong }
+        ScenarioReport { seeds, failures }
     }
 
     /// Returns a message if the outcome differs from the expected one.
-    pub fn wrong(&self, outcome: &Outcome) -> Option<String> {
+    pub fn check_outcome(&self, outcome: &RunOutcome) -> Option<String> {
         match &outcome.end {
-            End::Violated(why) => return Some(why.clone()),
-            End::Held(why) => return Some(format!("did not recover: {why}")),
-            End::Healthy => {}
+            RunVerdict::Violated(why) => return Some(why.clone()),
+            RunVerdict::Unrecovered(why) => return Some(format!("did not recover: {why}")),
+            RunVerdict::Healthy => {}
         }
-        let counted = |word: &&&str| outcome.tally.of(word) > 0;
+        let counted = |word: &&&str| outcome.tally.get(word) > 0;
         if let Some(word) = self.never.iter().find(counted) {
-            return Some(format!("{word}: {}", outcome.tally.of(word)));
+            return Some(format!("{word}: {}", outcome.tally.get(word)));
         }
         let none = !self.each.is_empty() && !self.each.iter().any(|word| counted(&word));
         none.then(|| format!("expected one of: {}", self.each.join(", ")))
     }
 
     /// Schedules the fault sequence from a random start time.
-    pub(crate) fn faults(&self, world: &mut World) -> Vec<(u64, Fault)> {
-        let mut at = world.between(200, 4_000);
-        (self.row)(world)
+    pub(crate) fn faults(&self, world: &mut Simulation) -> Vec<(u64, Fault)> {
+        let mut at = world.random_between(200, 4_000);
+        (self.sequence)(world)
             .into_iter()
             .map(|(wait, fault)| {
                 at += wait;
@@ -98,311 +98,328 @@ impl Scenario {
 const fn scenario(
     number: u16,
     name: &'static str,
-    row: fn(&mut World) -> Vec<(u64, Fault)>,
+    sequence: fn(&mut Simulation) -> Vec<(u64, Fault)>,
     each: &'static [&'static str],
     never: &'static [&'static str],
 ) -> Scenario {
     Scenario {
         number,
         name,
-        acknowledge: Acknowledge::Received,
+        acknowledge: DurabilityLevel::Received,
         each,
         some: &[],
         never,
-        row,
+        sequence,
     }
 }
 
-const fn sometimes(some: &'static [&'static str], of: Scenario) -> Scenario {
+const fn expect_in_some_run(some: &'static [&'static str], of: Scenario) -> Scenario {
     Scenario { some, ..of }
 }
 
-const fn fsynced(of: Scenario) -> Scenario {
+const fn with_fsync(of: Scenario) -> Scenario {
     Scenario {
-        acknowledge: Acknowledge::Fsynced,
+        acknowledge: DurabilityLevel::Fsynced,
         ..of
     }
 }
 
 /// The primary resumes or is replaced, whichever is proven safe first.
-const GOES_ON: &[&str] = &["failovers", "switchovers", "resumed in place"];
-const CHANGES: &[&str] = &["failovers", "switchovers"];
-const UNCERTAIN: &[&str] = &["acknowledged data uncertain"];
-const NO_LOSS_NAMED: &[&str] = &[
+const RECOVERY_COUNTERS: &[&str] = &["failovers", "switchovers", "resumed in place"];
+const PRIMARY_CHANGE_COUNTERS: &[&str] = &["failovers", "switchovers"];
+const UNCERTAIN_DATA_COUNTERS: &[&str] = &["acknowledged data uncertain"];
+const DATA_LOSS_COUNTERS: &[&str] = &[
     "acknowledged data uncertain",
     "acknowledged data missing",
     "data loss approvals",
 ];
 
-const ALL: &[Scenario] = &[
+const SCENARIOS: &[Scenario] = &[
     scenario(
         1,
         "KillPrimaryMysqld",
         |_| vec![(0, Fault::KillMysqld(None))],
-        GOES_ON,
-        NO_LOSS_NAMED,
+        RECOVERY_COUNTERS,
+        DATA_LOSS_COUNTERS,
     ),
     scenario(
         3,
         "ForceDeletePrimaryPod",
         |_| vec![(0, Fault::ForceDelete(None))],
-        GOES_ON,
-        NO_LOSS_NAMED,
+        RECOVERY_COUNTERS,
+        DATA_LOSS_COUNTERS,
     ),
     scenario(
         4,
         "FreezePrimary",
-        |_| vec![(0, Fault::Freeze(None, VERY_LONG))],
+        |_| vec![(0, Fault::Freeze(None, WHOLE_PHASE_MS))],
         &["failovers"],
-        NO_LOSS_NAMED,
+        DATA_LOSS_COUNTERS,
     ),
     scenario(
         6,
         "IsolatePrimary",
-        rows::isolate,
+        sequences::isolate,
         &["failovers"],
-        NO_LOSS_NAMED,
+        DATA_LOSS_COUNTERS,
     ),
     scenario(
         7,
         "CutReplicationOnly",
-        rows::cut_replication,
+        sequences::cut_replication,
         &["failovers"],
-        NO_LOSS_NAMED,
+        DATA_LOSS_COUNTERS,
     ),
     scenario(
         8,
         "CutOperatorFromPrimary",
-        |_| vec![(0, Fault::CutFromOperators(None, Way::Both, LONG))],
+        |_| {
+            vec![(
+                0,
+                Fault::CutFromOperators(None, Direction::Both, LONG_FAULT_MS),
+            )]
+        },
         &["primary unclear"],
-        CHANGES,
+        PRIMARY_CHANGE_COUNTERS,
     ),
     scenario(
         10,
         "PrimaryNodePowerLoss",
-        |_| vec![(0, Fault::NodeDies(None, LONG))],
+        |_| vec![(0, Fault::NodeDies(None, LONG_FAULT_MS))],
         &["failovers"],
-        NO_LOSS_NAMED,
+        DATA_LOSS_COUNTERS,
     ),
     scenario(
         11,
         "PrimaryDiskLost",
         |_| vec![(0, Fault::LoseDisk(None, 8_000))],
         &["failovers"],
-        NO_LOSS_NAMED,
+        DATA_LOSS_COUNTERS,
     ),
     scenario(
         12,
         "PrimaryRestartWithUnacked",
-        rows::restart_with_waiters,
-        GOES_ON,
-        NO_LOSS_NAMED,
+        sequences::restart_with_waiters,
+        RECOVERY_COUNTERS,
+        DATA_LOSS_COUNTERS,
     ),
     scenario(
         14,
         "ShutdownWhileWaiting",
-        rows::shutdown_with_waiters,
+        sequences::shutdown_with_waiters,
         &["commits without acknowledgement"],
-        CHANGES,
+        PRIMARY_CHANGE_COUNTERS,
     ),
     scenario(
         15,
         "PrimaryDiskFull",
-        |_| vec![(0, Fault::FillDisk(None, VERY_LONG))],
-        CHANGES,
-        NO_LOSS_NAMED,
+        |_| vec![(0, Fault::FillDisk(None, WHOLE_PHASE_MS))],
+        PRIMARY_CHANGE_COUNTERS,
+        DATA_LOSS_COUNTERS,
     ),
     scenario(
         21,
         "BacklogThenPrimary",
-        rows::backlog_then_primary,
-        GOES_ON,
-        NO_LOSS_NAMED,
+        sequences::backlog_then_primary,
+        RECOVERY_COUNTERS,
+        DATA_LOSS_COUNTERS,
     ),
     scenario(
         23,
         "ReplicaPowerAndPrimaryDisk",
-        rows::replica_power_and_primary_disk,
-        UNCERTAIN,
+        sequences::replica_power_and_primary_disk,
+        UNCERTAIN_DATA_COUNTERS,
         &[],
     ),
     scenario(
         25,
         "OneReplicaDownThenPrimary",
-        rows::one_down_then_primary,
-        GOES_ON,
-        NO_LOSS_NAMED,
+        sequences::one_down_then_primary,
+        RECOVERY_COUNTERS,
+        DATA_LOSS_COUNTERS,
     ),
     scenario(
         26,
         "BothReplicasDown",
-        rows::both_down,
+        sequences::both_down,
         &["writes waiting"],
-        CHANGES,
+        PRIMARY_CHANGE_COUNTERS,
     ),
     scenario(
         27,
         "ReplicaDiskFull",
-        rows::replica_disk_full,
+        sequences::replica_disk_full,
         &["semi-sync replicas fenced at the source"],
-        CHANGES,
+        PRIMARY_CHANGE_COUNTERS,
     ),
     scenario(
         28,
         "ReplicaLag",
-        rows::lag_then_primary,
+        sequences::lag_then_primary,
         &["failovers"],
-        NO_LOSS_NAMED,
+        DATA_LOSS_COUNTERS,
     ),
-    sometimes(
+    expect_in_some_run(
         &["unsynced relay logs lost"],
-        scenario(30, "TornRelayLog", rows::torn_relay_log, &[], CHANGES),
+        scenario(
+            30,
+            "TornRelayLog",
+            sequences::torn_relay_log,
+            &[],
+            PRIMARY_CHANGE_COUNTERS,
+        ),
     ),
     scenario(
         31,
         "RelayLogDamaged",
-        rows::relay_log_damaged,
+        sequences::relay_log_damaged,
         &["relay logs truncated at startup"],
-        CHANGES,
+        PRIMARY_CHANGE_COUNTERS,
     ),
     scenario(
         32,
         "LongPartition",
-        rows::long_partition,
+        sequences::long_partition,
         &["semi-sync replicas fenced at the source"],
-        CHANGES,
+        PRIMARY_CHANGE_COUNTERS,
     ),
     scenario(
         33,
         "ReplicaErrantWrite",
-        rows::errant_write,
+        sequences::errant_write,
         &["failovers"],
         &[ERRANT_ELECTED, "diverged"],
     ),
-    sometimes(
+    expect_in_some_run(
         &["clones failed"],
-        scenario(34, "CloneDonorDies", rows::donor_dies, &[], &[]),
+        scenario(34, "CloneDonorDies", sequences::donor_dies, &[], &[]),
     ),
-    sometimes(
+    expect_in_some_run(
         &["clones interrupted"],
         scenario(
             35,
             "CloneRecipientKilled",
-            rows::recipient_dies,
+            sequences::recipient_dies,
             &[],
-            CHANGES,
+            PRIMARY_CHANGE_COUNTERS,
         ),
     ),
     scenario(
         37,
         "RestartEveryServerRolling",
-        rows::rolling,
+        sequences::rolling_restart,
         &["switchovers"],
         &["failovers"],
     ),
     scenario(
         38,
         "RestartEveryServerAtOnce",
-        rows::all_killed,
-        GOES_ON,
-        NO_LOSS_NAMED,
+        sequences::all_killed,
+        RECOVERY_COUNTERS,
+        DATA_LOSS_COUNTERS,
     ),
     scenario(
         39,
         "AllNodesPowerLoss",
         |_| vec![(0, Fault::AllNodesDie(5_000))],
         &["cold starts"],
-        NO_LOSS_NAMED,
+        DATA_LOSS_COUNTERS,
     ),
     scenario(
         40,
         "AllPowerAndPrimaryDisk",
-        rows::all_power_and_primary_disk,
-        UNCERTAIN,
+        sequences::all_power_and_primary_disk,
+        UNCERTAIN_DATA_COUNTERS,
         &[],
     ),
     scenario(
         41,
         "AllPowerAndAckerDisk",
-        rows::all_power_and_replica_disk,
+        sequences::all_power_and_replica_disk,
         &["disks lost"],
-        NO_LOSS_NAMED,
+        DATA_LOSS_COUNTERS,
     ),
     scenario(
         43,
         "FailoverTwice",
-        rows::failover_twice,
-        GOES_ON,
-        NO_LOSS_NAMED,
+        sequences::failover_twice,
+        RECOVERY_COUNTERS,
+        DATA_LOSS_COUNTERS,
     ),
     scenario(
         45,
         "LateAction",
-        rows::late_action,
+        sequences::delayed_action,
         &[
             "stale commands rejected",
             "actions delayed by operator pause",
         ],
-        NO_LOSS_NAMED,
+        DATA_LOSS_COUNTERS,
     ),
     scenario(
         46,
         "OperatorCrash",
-        rows::operator_dies,
-        GOES_ON,
-        NO_LOSS_NAMED,
+        sequences::operator_dies,
+        RECOVERY_COUNTERS,
+        DATA_LOSS_COUNTERS,
     ),
     scenario(
         47,
         "TwoOperators",
-        rows::two_operators,
+        sequences::two_operators,
         &["actions delayed by operator pause", "HA record conflicts"],
-        NO_LOSS_NAMED,
+        DATA_LOSS_COUNTERS,
     ),
-    scenario(48, "ApiServerDown", rows::api_down, GOES_ON, NO_LOSS_NAMED),
-    sometimes(
+    scenario(
+        48,
+        "ApiServerDown",
+        sequences::api_down,
+        RECOVERY_COUNTERS,
+        DATA_LOSS_COUNTERS,
+    ),
+    expect_in_some_run(
         &["commits without acknowledgement"],
         scenario(
             61,
             "SemiSyncTurnedOff",
             |_| vec![(0, Fault::SemiSyncOff(None))],
             &[],
-            CHANGES,
+            PRIMARY_CHANGE_COUNTERS,
         ),
     ),
-    fsynced(scenario(
+    with_fsync(scenario(
         123,
         "ReplicaPowerAndPrimaryDiskFsynced",
-        rows::replica_power_and_primary_disk,
+        sequences::replica_power_and_primary_disk,
         &["failovers"],
-        NO_LOSS_NAMED,
+        DATA_LOSS_COUNTERS,
     )),
     scenario(
         126,
         "BothReplicasStopped",
-        rows::both_frozen,
+        sequences::both_frozen,
         &["writes waiting"],
-        CHANGES,
+        PRIMARY_CHANGE_COUNTERS,
     ),
-    fsynced(scenario(
+    with_fsync(scenario(
         139,
         "AllNodesPowerLossFsynced",
         |_| vec![(0, Fault::AllNodesDie(5_000))],
         &["cold starts"],
-        NO_LOSS_NAMED,
+        DATA_LOSS_COUNTERS,
     )),
-    fsynced(scenario(
+    with_fsync(scenario(
         140,
         "AllPowerAndPrimaryDiskFsynced",
-        rows::all_power_and_primary_disk,
+        sequences::all_power_and_primary_disk,
         &["failovers"],
-        NO_LOSS_NAMED,
+        DATA_LOSS_COUNTERS,
     )),
 ];
 
 /// Every scenario, in order.
 pub fn scenarios() -> &'static [Scenario] {
-    ALL
+    SCENARIOS
 }
 
 #[cfg(test)]
@@ -410,26 +427,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_and_names_are_given_once_and_in_order() {
-        assert!(ALL.windows(2).all(|pair| pair[0].number < pair[1].number));
-        let names: std::collections::BTreeSet<_> = ALL.iter().map(|one| one.name).collect();
-        assert_eq!(names.len(), ALL.len());
+    fn scenarios_are_unique_and_sorted() {
+        assert!(
+            SCENARIOS
+                .windows(2)
+                .all(|pair| pair[0].number < pair[1].number)
+        );
+        let names: std::collections::BTreeSet<_> = SCENARIOS.iter().map(|one| one.name).collect();
+        assert_eq!(names.len(), SCENARIOS.len());
     }
 
     #[test]
-    fn a_fault_that_does_not_bite_or_comes_to_something_else_is_wrong() {
-        let kill = ALL.iter().find(|one| one.number == 1).unwrap();
+    fn detects_missing_and_forbidden_counters() {
+        let kill = SCENARIOS.iter().find(|one| one.number == 1).unwrap();
         let outcome = kill.run(0, false);
-        assert_eq!(kill.wrong(&outcome), None);
+        assert_eq!(kill.check_outcome(&outcome), None);
         let never = Scenario {
             never: kill.each,
             ..*kill
         };
-        assert!(never.wrong(&outcome).is_some());
+        assert!(never.check_outcome(&outcome).is_some());
         let other = Scenario {
-            each: UNCERTAIN,
+            each: UNCERTAIN_DATA_COUNTERS,
             ..*kill
         };
-        assert!(other.wrong(&outcome).is_some());
+        assert!(other.check_outcome(&outcome).is_some());
     }
 }

@@ -5,23 +5,23 @@ use katazuke_core::observed::Role;
 use katazuke_core::record::Ordinal;
 
 use crate::event::Event;
-use crate::mysqld::Writer;
-use crate::world::World;
+use crate::mysqld::CommitOrigin;
+use crate::world::Simulation;
 
-impl World {
+impl Simulation {
     /// Picks a server by its role label, or through an existing connection.
-    fn somebody_open(&mut self) -> Option<usize> {
+    fn pick_client_target(&mut self) -> Option<usize> {
         let by_label: Vec<usize> = self
             .api
             .pods
             .values()
-            .filter(|pod| pod.role.is_some_and(Role::takes_writes))
+            .filter(|pod| pod.role.is_some_and(Role::receives_writes))
             .filter_map(|pod| pod.process)
             .collect();
         let kept: Vec<usize> = (0..self.processes.len())
             .filter(|id| {
                 self.process(*id).is_some_and(|process| {
-                    self.node_up(process.ordinal)
+                    self.is_node_up(process.ordinal)
                         && process
                             .server()
                             .is_some_and(|server| !server.read_only && !server.offline)
@@ -40,19 +40,19 @@ impl World {
         from.get(index).copied()
     }
 
-    pub(crate) fn client_writes(&mut self, client: usize) {
-        let next = self.between(60, 400);
-        self.after(next, Event::Write(client));
+    pub(crate) fn run_client_write(&mut self, client: usize) {
+        let next = self.random_between(60, 400);
+        self.schedule(next, Event::Write(client));
         if !self.writing {
             return;
         }
-        let Some(id) = self.somebody_open() else {
+        let Some(id) = self.pick_client_target() else {
             return;
         };
-        if self.frozen(id) {
+        if self.is_suspended(id) {
             return;
         }
-        let full = self.full(id);
+        let full = self.is_disk_full(id);
         let Some((server, data)) = self.server_and_data(id) else {
             return;
         };
@@ -60,25 +60,25 @@ impl World {
             return;
         }
         if full {
-            self.tally.count("writes refused by a full volume");
+            self.counters.increment("writes refused by a full volume");
             return;
         }
         if server.waiting.len() >= 8 {
-            self.tally.count("writes blocked by waiting commits");
+            self.counters.increment("writes blocked by waiting commits");
             return;
         }
-        let tx = server.write(data, Writer::Client);
-        self.check_new(tx);
+        let tx = server.write(data, CommitOrigin::Client);
+        self.check_gtid_unique(tx);
         self.release(id);
     }
 
-    pub(crate) fn reader_reads(&mut self) {
-        let next = self.between(50, 300);
-        self.after(next, Event::Read);
-        let Some(id) = self.somebody_open() else {
+    pub(crate) fn run_client_read(&mut self) {
+        let next = self.random_between(50, 300);
+        self.schedule(next, Event::Read);
+        let Some(id) = self.pick_client_target() else {
             return;
         };
-        if self.frozen(id) {
+        if self.is_suspended(id) {
             return;
         }
         let Some((server, data)) = self.server_and_data(id) else {
@@ -92,6 +92,6 @@ impl World {
     }
 
     pub(crate) fn ordinals(&self) -> impl Iterator<Item = Ordinal> + use<> {
-        (0..self.setting.replicas).map(Ordinal)
+        (0..self.config.replicas).map(Ordinal)
     }
 }

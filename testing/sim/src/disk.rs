@@ -3,43 +3,46 @@
 use std::collections::BTreeSet;
 
 use gtid::{GtidSet, Interval, Uuid};
-use katazuke_core::Directive;
-use katazuke_core::alone::Told;
-use katazuke_core::observed::{Memory, OnDisk, Position, Tail, Undo, Volume as ObservedVolume};
-use katazuke_core::record::{Acknowledge, Ordinal};
+use katazuke_core::AgentCommand;
+use katazuke_core::autonomous::StoredTopology;
+use katazuke_core::observed::{
+    BinlogCoordinates, BinlogSummary, DataDirState, RollbackMarker, StoredRecord,
+    Volume as ObservedVolume,
+};
+use katazuke_core::record::{DurabilityLevel, Ordinal};
 
 /// A GTID: the originating server and the sequence number.
-pub(crate) type Tx = (Uuid, u64);
+pub(crate) type TransactionId = (Uuid, u64);
 
 /// Adds one transaction to a set.
-pub(crate) fn add(set: &mut GtidSet, tx: Tx) {
+pub(crate) fn insert_gtid(set: &mut GtidSet, tx: TransactionId) {
     if let Some(interval) = Interval::new(tx.1, tx.1) {
         set.insert_interval(tx.0, None, interval);
     }
 }
 
 /// Whether a set holds a transaction.
-pub(crate) fn has(set: &GtidSet, tx: Tx) -> bool {
+pub(crate) fn contains_gtid(set: &GtidSet, tx: TransactionId) -> bool {
     gtid::Gtid::new(tx.0, None, tx.1).is_some_and(|gtid| set.contains_gtid(&gtid))
 }
 
 /// A set of these transactions.
-pub(crate) fn set(all: impl IntoIterator<Item = Tx>) -> GtidSet {
+pub(crate) fn gtid_set(all: impl IntoIterator<Item = TransactionId>) -> GtidSet {
     let mut set = GtidSet::new();
     for tx in all {
-        add(&mut set, tx);
+        insert_gtid(&mut set, tx);
     }
     set
 }
 
 /// Groups consecutive transactions into intervals, in log order.
-fn intervals(all: impl Iterator<Item = Tx>) -> Vec<GtidSet> {
+fn intervals(all: impl Iterator<Item = TransactionId>) -> Vec<GtidSet> {
     let mut intervals: Vec<GtidSet> = Vec::new();
     let mut last = None;
     for tx in all {
         match intervals.last_mut() {
-            Some(interval) if last == Some((tx.0, tx.1 - 1)) => add(interval, tx),
-            Some(_) | None => intervals.push(set([tx])),
+            Some(interval) if last == Some((tx.0, tx.1 - 1)) => insert_gtid(interval, tx),
+            Some(_) | None => intervals.push(gtid_set([tx])),
         }
         last = Some(tx);
     }
@@ -48,7 +51,7 @@ fn intervals(all: impl Iterator<Item = Tx>) -> Vec<GtidSet> {
 
 /// One binlog file.
 #[derive(Debug, Clone)]
-pub(crate) struct File {
+pub(crate) struct BinlogFile {
     /// Index of its first transaction in the log.
     pub(crate) first: usize,
     /// A Stop event ends it.
@@ -59,26 +62,26 @@ pub(crate) struct File {
 
 /// A received transaction that is not applied yet.
 #[derive(Debug, Clone)]
-pub(crate) struct Relayed {
-    pub(crate) tx: Tx,
+pub(crate) struct RelayLogEntry {
+    pub(crate) tx: TransactionId,
     pub(crate) synced: bool,
 }
 
 /// A data directory.
 #[derive(Debug, Clone)]
-pub(crate) struct Data {
+pub(crate) struct DataDir {
     pub(crate) uuid: Uuid,
     /// Came by clone: executed, and in no binlog here (gtid_purged).
     pub(crate) base: GtidSet,
     /// The binlog, fsynced with every transaction.
-    pub(crate) log: Vec<Tx>,
-    pub(crate) files: Vec<File>,
+    pub(crate) log: Vec<TransactionId>,
+    pub(crate) files: Vec<BinlogFile>,
     /// base and log.
     pub(crate) logged: GtidSet,
     /// Relay logs: what is not applied yet.
-    pub(crate) relay: Vec<Relayed>,
+    pub(crate) relay: Vec<RelayLogEntry>,
     /// The configured source.
-    pub(crate) source: Option<Source>,
+    pub(crate) source: Option<SourceConfig>,
     /// auto.cnf is removed: the next boot gives it another uuid (fact 21).
     pub(crate) nameless: bool,
     /// While no mysqld runs: in the binlog and not committed in the engine. The
@@ -92,7 +95,7 @@ pub(crate) struct Data {
 
 /// Replication's configuration; survives a restart.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Source {
+pub(crate) struct SourceConfig {
     /// Its name: whoever runs there is attached to.
     pub(crate) ordinal: Ordinal,
     /// Who it was when last attached.
@@ -103,14 +106,14 @@ pub(crate) struct Source {
     pub(crate) ordered: u64,
 }
 
-impl Data {
-    pub(crate) fn new(uuid: Uuid, base: GtidSet) -> Data {
-        Data {
+impl DataDir {
+    pub(crate) fn new(uuid: Uuid, base: GtidSet) -> DataDir {
+        DataDir {
             uuid,
             logged: base.clone(),
             base,
             log: Vec::new(),
-            files: vec![File {
+            files: vec![BinlogFile {
                 first: 0,
                 stopped: false,
                 in_use: false,
@@ -125,9 +128,9 @@ impl Data {
     }
 
     /// Truncates the last binlog at the first transaction not in `kept`. Returns the removed GTIDs.
-    pub(crate) fn cut(&mut self, kept: &GtidSet) -> GtidSet {
+    pub(crate) fn truncate_binlog(&mut self, kept: &GtidSet) -> GtidSet {
         let first = self.files.last().map_or(0, |file| file.first);
-        let stays = |tx: &Tx| has(kept, *tx);
+        let stays = |tx: &TransactionId| contains_gtid(kept, *tx);
         let at = first
             + self
                 .log
@@ -135,10 +138,10 @@ impl Data {
                 .skip(first)
                 .take_while(|tx| stays(tx))
                 .count();
-        let gone = set(self.log.drain(at..));
+        let gone = gtid_set(self.log.drain(at..));
         self.engine_only = self.engine_only.union(&gone.subtract(&self.prepared));
         self.prepared = self.prepared.subtract(&gone);
-        self.logged = self.base.union(&set(self.log.iter().copied()));
+        self.logged = self.base.union(&gtid_set(self.log.iter().copied()));
         gone
     }
 
@@ -152,61 +155,62 @@ impl Data {
         if let Some(file) = self.files.last_mut() {
             file.in_use = false;
         }
-        self.files.push(File {
+        self.files.push(BinlogFile {
             first: self.log.len(),
             stopped: false,
             in_use: true,
         });
     }
 
-    pub(crate) fn append(&mut self, tx: Tx) {
+    pub(crate) fn append(&mut self, tx: TransactionId) {
         self.log.push(tx);
-        add(&mut self.logged, tx);
+        insert_gtid(&mut self.logged, tx);
     }
 
     /// What is left in the binlog without its last `count` transactions.
     pub(crate) fn without_last(&self, count: usize) -> GtidSet {
         let kept = self.log.len().saturating_sub(count);
-        self.base.union(&set(self.log.iter().take(kept).copied()))
+        self.base
+            .union(&gtid_set(self.log.iter().take(kept).copied()))
     }
 
     /// Drops the last `count` unapplied transactions.
-    pub(crate) fn lose_received(&mut self, count: usize) {
+    pub(crate) fn truncate_relay_log(&mut self, count: usize) {
         let kept = self.relay.len().saturating_sub(count);
         self.relay.truncate(kept);
     }
 
-    pub(crate) fn relayed(&self) -> GtidSet {
-        set(self.relay.iter().map(|relayed| relayed.tx))
+    pub(crate) fn relay_log_gtids(&self) -> GtidSet {
+        gtid_set(self.relay.iter().map(|relayed| relayed.tx))
     }
 
     /// Returns all GTIDs in the binlog and the relay log.
     pub(crate) fn received(&self) -> GtidSet {
-        self.logged.union(&self.relayed())
+        self.logged.union(&self.relay_log_gtids())
     }
 
     /// Returns the binlog position after the first `index` transactions.
-    pub(crate) fn place(&self, index: usize) -> Position {
+    pub(crate) fn position_after(&self, index: usize) -> BinlogCoordinates {
         let file = self.files.iter().rposition(|file| file.first <= index);
         let file = file.unwrap_or(0);
         let first = self.files.get(file).map_or(0, |file| file.first);
-        Position {
+        BinlogCoordinates {
             file: file as u64 + 1,
             offset: 200 + 100 * (index - first) as u64,
         }
     }
 
-    pub(crate) fn end(&self) -> Position {
-        self.place(self.log.len())
+    pub(crate) fn end_position(&self) -> BinlogCoordinates {
+        self.position_after(self.log.len())
     }
 
     /// GTIDs of the last file.
-    pub(crate) fn last_file(&self) -> GtidSet {
+    pub(crate) fn last_file_gtids(&self) -> GtidSet {
         let first = self.files.last().map_or(0, |file| file.first);
-        set(self.log.iter().skip(first).copied())
+        gtid_set(self.log.iter().skip(first).copied())
     }
 
-    fn tail(&self) -> Vec<Tail> {
+    fn recent_binlogs(&self) -> Vec<BinlogSummary> {
         let from = self.files.len().saturating_sub(2);
         let last_two = self.files.iter().enumerate().skip(from);
         last_two
@@ -216,8 +220,8 @@ impl Data {
                     .get(number + 1)
                     .map_or(self.log.len(), |f| f.first);
                 let of_file = self.log.iter().take(end).skip(file.first);
-                Tail {
-                    gtids: set(of_file.clone().copied()),
+                BinlogSummary {
+                    gtids: gtid_set(of_file.clone().copied()),
                     order: intervals(of_file.copied()),
                     in_use: file.in_use,
                     stopped: file.stopped,
@@ -226,49 +230,49 @@ impl Data {
             .collect()
     }
 
-    pub(crate) fn on_disk(&self) -> OnDisk {
-        OnDisk {
+    pub(crate) fn on_disk(&self) -> DataDirState {
+        DataDirState {
             uuid: (!self.nameless).then_some(self.uuid),
             binlog: self.logged.subtract(&self.untold),
-            relay: self.relayed(),
-            tail: self.tail(),
-            undo: None,
+            relay: self.relay_log_gtids(),
+            last_binlogs: self.recent_binlogs(),
+            rollback: None,
         }
     }
 }
 
 /// The content of a volume.
 #[derive(Debug, Clone)]
-pub(crate) enum Content {
+pub(crate) enum VolumeContent {
     Empty,
-    Data(Box<Data>),
+    Data(Box<DataDir>),
 }
 
 /// The agent's persistent state, fsynced before it replies.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Noted {
+pub(crate) struct AgentRecord {
     pub(crate) version: u64,
     pub(crate) epoch: u64,
     pub(crate) self_fenced: Option<u64>,
     pub(crate) not_strict: BTreeSet<u64>,
     pub(crate) peers: BTreeSet<Ordinal>,
     /// The record as the order of that version told of it.
-    pub(crate) told: Option<Told>,
+    pub(crate) told: Option<StoredTopology>,
     /// The last order was to stop.
     pub(crate) stopped: bool,
     /// What an acknowledgement has to prove.
-    pub(crate) acknowledge: Acknowledge,
+    pub(crate) acknowledge: DurabilityLevel,
     /// How often something received was lost, not counting what a loss of power takes.
     pub(crate) losses: u64,
 }
 
-impl Noted {
+impl AgentRecord {
     /// Returns the agent's copy of the HA record.
-    pub(crate) fn memory(&self) -> Memory {
+    pub(crate) fn stored_topology(&self) -> StoredRecord {
         self.told
             .clone()
-            .map_or(Memory::Nothing, |told| Memory::Record {
-                told: Box::new(told),
+            .map_or(StoredRecord::NotReported, |told| StoredRecord::Record {
+                topology: Box::new(told),
                 enforce: self.acknowledge,
             })
     }
@@ -279,42 +283,42 @@ impl Noted {
 pub(crate) struct Volume {
     /// The process that holds the lock.
     pub(crate) lock: Option<usize>,
-    pub(crate) content: Content,
-    pub(crate) noted: Noted,
+    pub(crate) content: VolumeContent,
+    pub(crate) noted: AgentRecord,
     /// The marker of an undo under way.
-    pub(crate) undo: Option<Undo>,
+    pub(crate) undo: Option<RollbackMarker>,
 }
 
 impl Volume {
     pub(crate) fn empty() -> Volume {
         Volume {
             lock: None,
-            content: Content::Empty,
-            noted: Noted::default(),
+            content: VolumeContent::Empty,
+            noted: AgentRecord::default(),
             undo: None,
         }
     }
 
-    pub(crate) fn data(&self) -> Option<&Data> {
+    pub(crate) fn data(&self) -> Option<&DataDir> {
         match &self.content {
-            Content::Data(data) => Some(data),
-            Content::Empty => None,
+            VolumeContent::Data(data) => Some(data),
+            VolumeContent::Empty => None,
         }
     }
 
-    pub(crate) fn data_mut(&mut self) -> Option<&mut Data> {
+    pub(crate) fn data_mut(&mut self) -> Option<&mut DataDir> {
         match &mut self.content {
-            Content::Data(data) => Some(data),
-            Content::Empty => None,
+            VolumeContent::Data(data) => Some(data),
+            VolumeContent::Empty => None,
         }
     }
 
     /// Returns the state that an agent reads before starting mysqld.
-    pub(crate) fn said(&self) -> ObservedVolume {
+    pub(crate) fn observed_state(&self) -> ObservedVolume {
         match &self.content {
-            Content::Empty => ObservedVolume::Empty,
-            Content::Data(data) => ObservedVolume::Data(OnDisk {
-                undo: self.undo.clone(),
+            VolumeContent::Empty => ObservedVolume::Empty,
+            VolumeContent::Data(data) => ObservedVolume::Data(DataDirState {
+                rollback: self.undo.clone(),
                 ..data.on_disk()
             }),
         }
@@ -338,34 +342,34 @@ impl Volume {
 }
 
 /// Tracks whether a command stopped mysqld, in which case only a command may start it.
-pub(crate) fn note_stop(stopped: &mut bool, directive: &Directive) {
+pub(crate) fn update_stop_flag(stopped: &mut bool, directive: &AgentCommand) {
     match directive {
-        Directive::Stop => *stopped = true,
-        Directive::Initialise
-        | Directive::Clone { .. }
-        | Directive::Boot
-        | Directive::Resume
-        | Directive::RenewUuid => {
+        AgentCommand::Stop => *stopped = true,
+        AgentCommand::Initialize
+        | AgentCommand::Clone { .. }
+        | AgentCommand::Boot
+        | AgentCommand::Resume
+        | AgentCommand::RenewUuid => {
             *stopped = false;
         }
-        Directive::Follow { .. }
-        | Directive::Admit { .. }
-        | Directive::Fence
-        | Directive::FenceSelf
-        | Directive::CatchUp
-        | Directive::Promote { .. }
-        | Directive::SemiSync { .. }
-        | Directive::Open { .. }
-        | Directive::ServeReads
-        | Directive::OpenReads
-        | Directive::CloseReads
-        | Directive::Freeze { .. }
-        | Directive::Discard { .. }
-        | Directive::Trim { .. }
-        | Directive::DiscardRelayLogs { .. }
-        | Directive::DropArchive { .. }
-        | Directive::EnsureApp
-        | Directive::PutBack { .. }
-        | Directive::Enforce => {}
+        AgentCommand::Follow { .. }
+        | AgentCommand::Admit { .. }
+        | AgentCommand::Fence
+        | AgentCommand::FenceSelf
+        | AgentCommand::CatchUp
+        | AgentCommand::Promote { .. }
+        | AgentCommand::SemiSync { .. }
+        | AgentCommand::Open { .. }
+        | AgentCommand::ServeReads
+        | AgentCommand::OpenReads
+        | AgentCommand::CloseReads
+        | AgentCommand::Freeze { .. }
+        | AgentCommand::Discard { .. }
+        | AgentCommand::Trim { .. }
+        | AgentCommand::DiscardRelayLogs { .. }
+        | AgentCommand::DropArchive { .. }
+        | AgentCommand::EnsureApp
+        | AgentCommand::PutBack { .. }
+        | AgentCommand::Enforce => {}
     }
 }

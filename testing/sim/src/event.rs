@@ -2,15 +2,15 @@
 
 use gtid::GtidSet;
 use katazuke_core::Action;
-use katazuke_core::observed::{Agent, Undo};
+use katazuke_core::observed::{Agent, RollbackMarker};
 use katazuke_core::record::Ordinal;
 
-use crate::agent::Order;
-use crate::alone::Asks;
+use crate::agent::PendingCommand;
+use crate::autonomous::PeerEvent;
+use crate::binlog_truncation::TruncationStep;
 use crate::faults::Fault;
-use crate::operator::Basis;
-use crate::trim::Step;
-use crate::world::World;
+use crate::operator::ActionContext;
+use crate::world::Simulation;
 
 /// An entry in the event queue.
 #[derive(Debug, Clone)]
@@ -23,14 +23,14 @@ pub(crate) enum Event {
         operator: usize,
         life: u64,
         action: Action,
-        basis: Basis,
+        basis: ActionContext,
     },
     Act {
         operator: usize,
         action: Action,
-        basis: Basis,
+        basis: ActionContext,
     },
-    Order(Order),
+    Command(PendingCommand),
     Reply {
         operator: usize,
         life: u64,
@@ -46,7 +46,7 @@ pub(crate) enum Event {
         version: u64,
         why: String,
     },
-    Frame(usize),
+    StateReport(usize),
     Poll {
         process: usize,
         run: u64,
@@ -71,11 +71,11 @@ pub(crate) enum Event {
         run: u64,
     },
     /// At an agent.
-    Soon(usize, Soon),
+    DeferredStep(usize, DeferredStep),
     Job {
         process: usize,
         number: u64,
-        work: Work,
+        work: JobState,
     },
     Terminating {
         process: usize,
@@ -95,22 +95,22 @@ pub(crate) enum Event {
     NodeReturns(Ordinal),
     KillProcess(usize),
     /// Section 12.
-    Alone(Asks),
+    Peer(PeerEvent),
 }
 
 /// An agent step that completes after a short delay.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Soon {
+pub(crate) enum DeferredStep {
     /// The receiver of this mysqld has stopped.
     Fenced { run: u64 },
     /// The agent sees that mysqld has ended, which served in this epoch.
-    NotesExit { epoch: u64 },
+    RecordExit { epoch: u64 },
 }
 
 /// The state of a long-running agent job.
 #[derive(Debug, Clone)]
-pub(crate) enum Work {
-    Initialise,
+pub(crate) enum JobState {
+    Initialize,
     /// From this process's mysqld.
     Clone {
         donor: usize,
@@ -120,17 +120,17 @@ pub(crate) enum Work {
     },
     /// The steps of undoing, each on disk before the next.
     Trim {
-        step: Step,
-        undo: Undo,
+        step: TruncationStep,
+        undo: RollbackMarker,
         version: u64,
     },
 }
 
-impl World {
-    pub(crate) fn happen(&mut self, event: Event) {
+impl Simulation {
+    pub(crate) fn dispatch(&mut self, event: Event) {
         match event {
-            Event::Pass(operator) => self.pass(operator),
-            Event::PassAtOnce(operator) => self.pass_once(operator),
+            Event::Pass(operator) => self.reconcile_and_requeue(operator),
+            Event::PassAtOnce(operator) => self.reconcile(operator),
             Event::Cache(operator) => self.refresh_cache(operator),
             Event::Send {
                 operator,
@@ -138,16 +138,16 @@ impl World {
                 action,
                 basis,
             } => {
-                self.send(operator, life, action, basis);
+                self.send_action(operator, life, action, basis);
             }
             Event::Act {
                 operator,
                 action,
                 basis,
             } => {
-                self.act(operator, action, basis);
+                self.apply_action(operator, action, basis);
             }
-            Event::Order(order) => self.take_order(order),
+            Event::Command(order) => self.handle_command(order),
             Event::Reply {
                 operator,
                 life,
@@ -155,7 +155,7 @@ impl World {
                 ordinal,
                 agent,
             } => {
-                self.hear(operator, life, &pod, ordinal, *agent);
+                self.receive_agent_state(operator, life, &pod, ordinal, *agent);
             }
             Event::Refused {
                 operator,
@@ -165,9 +165,9 @@ impl World {
                 version,
                 why,
             } => {
-                self.hear_refusal(operator, life, (ordinal, act, version), why);
+                self.receive_rejection(operator, life, (ordinal, act, version), why);
             }
-            Event::Frame(process) => self.frame(process),
+            Event::StateReport(process) => self.tick_state_stream(process),
             Event::Poll {
                 process,
                 run,
@@ -179,31 +179,31 @@ impl World {
                 run,
                 from,
                 upto,
-            } => self.take_ack(process, run, from, upto),
-            Event::Booted { process, run } => self.booted(process, run),
-            Event::Freezing { process, run } => self.freezing(process, run),
-            Event::Soon(process, what) => self.soon(process, what),
+            } => self.receive_ack(process, run, from, upto),
+            Event::Booted { process, run } => self.finish_startup(process, run),
+            Event::Freezing { process, run } => self.advance_freeze(process, run),
+            Event::DeferredStep(process, what) => self.run_deferred_step(process, what),
             Event::Job {
                 process,
                 number,
                 work,
-            } => self.work(process, number, work),
-            Event::Terminating { process, since } => self.terminating(process, since),
-            Event::PodStarts { ordinal, uid } => self.pod_starts(ordinal, &uid, true),
-            Event::ContainerStarts { ordinal, uid } => self.pod_starts(ordinal, &uid, false),
-            Event::Write(client) => self.client_writes(client),
-            Event::Read => self.reader_reads(),
-            Event::Fault(fault) => self.fault(fault),
-            Event::NodeReturns(ordinal) => self.node_returns(ordinal),
-            Event::KillProcess(process) => self.end_process(process),
-            Event::Alone(asks) => self.asks(asks),
+            } => self.advance_job(process, number, work),
+            Event::Terminating { process, since } => self.advance_termination(process, since),
+            Event::PodStarts { ordinal, uid } => self.start_container(ordinal, &uid, true),
+            Event::ContainerStarts { ordinal, uid } => self.start_container(ordinal, &uid, false),
+            Event::Write(client) => self.run_client_write(client),
+            Event::Read => self.run_client_read(),
+            Event::Fault(fault) => self.inject_fault(fault),
+            Event::NodeReturns(ordinal) => self.power_on_node(ordinal),
+            Event::KillProcess(process) => self.kill_process(process),
+            Event::Peer(asks) => self.handle_peer_event(asks),
         }
     }
 
-    fn soon(&mut self, process: usize, what: Soon) {
+    fn run_deferred_step(&mut self, process: usize, what: DeferredStep) {
         match what {
-            Soon::Fenced { run } => self.fenced(process, run),
-            Soon::NotesExit { epoch } => self.notes_exit(process, epoch),
+            DeferredStep::Fenced { run } => self.finish_fence(process, run),
+            DeferredStep::RecordExit { epoch } => self.record_clean_exit(process, epoch),
         }
     }
 }

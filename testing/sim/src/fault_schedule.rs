@@ -3,78 +3,80 @@
 use katazuke_core::record::Ordinal;
 
 use crate::event::Event;
-use crate::faults::{Fault, Way};
-use crate::run::Case;
-use crate::world::{REPLICAS_MAX, World};
+use crate::faults::{Direction, Fault};
+use crate::run::RunConfig;
+use crate::world::{REPLICAS_MAX, Simulation};
 
-impl World {
+impl Simulation {
     /// Generates the faults of a run and schedules those that the case selects.
-    pub(crate) fn plan_faults(&mut self, length: u64, case: &Case) {
+    pub(crate) fn plan_faults(&mut self, length: u64, case: &RunConfig) {
         self.faults_until = self.now + length;
         let kept = case.kept.as_ref();
         let drawn = match case.scenario {
             Some(scenario) => scenario.faults(self),
-            None => self.draw_world(length, case),
+            None => self.generate_faults(length, case),
         };
         self.planned = drawn.len();
         for (number, (at, fault)) in drawn.into_iter().enumerate() {
             if kept.is_none_or(|kept| kept.contains(&number)) {
-                self.after(at, Event::Fault(fault));
+                self.schedule(at, Event::Fault(fault));
             }
         }
     }
 
-    fn draw_world(&mut self, length: u64, case: &Case) -> Vec<(u64, Fault)> {
-        let drawn = self.draw_all(length, case.story);
-        self.ask_a_human(length, case.seed);
+    fn generate_faults(&mut self, length: u64, case: &RunConfig) -> Vec<(u64, Fault)> {
+        let drawn = self.random_faults(length, case.story);
+        self.schedule_approvals(length, case.seed);
         if case.story.is_none() && case.seed % 8 == 6 {
-            self.fence_by_hand(length, case.seed);
+            self.schedule_manual_fences(length, case.seed);
         }
         if case.story.is_none() && matches!(case.seed % 16, 7 | 8) {
-            self.fail_starts(length, case.seed);
+            self.schedule_startup_failures(length, case.seed);
         }
         drawn
     }
 
     /// Uses a separate RNG, so that approvals do not change the faults of a seed.
-    fn ask_a_human(&mut self, length: u64, seed: u64) {
+    fn schedule_approvals(&mut self, length: u64, seed: u64) {
         let mut dice = fastrand::Rng::with_seed(seed ^ 0x0c0_45e7);
         for _ in 0..dice.u32(0..4) {
-            self.after(dice.u64(0..length), Event::Fault(Fault::Consent));
+            self.schedule(dice.u64(0..length), Event::Fault(Fault::Approve));
         }
     }
 
     /// Runs for one seed in eight, none of them in seeds.txt, so those runs are unaffected.
-    fn fence_by_hand(&mut self, length: u64, seed: u64) {
+    fn schedule_manual_fences(&mut self, length: u64, seed: u64) {
         let mut dice = fastrand::Rng::with_seed(seed ^ 0xfe_0ce5);
         for _ in 0..dice.u32(1..5) {
-            let any = Ordinal(dice.u32(0..self.setting.replicas));
+            let any = Ordinal(dice.u32(0..self.config.replicas));
             let victim = dice.bool().then_some(any);
             let (at, time) = (dice.u64(0..length), dice.u64(500..30_000));
-            self.after(at, Event::Fault(Fault::Fence(victim)));
-            self.after(at + time, Event::Fault(Fault::Unfence));
+            self.schedule(at, Event::Fault(Fault::Fence(victim)));
+            self.schedule(at + time, Event::Fault(Fault::Unfence));
         }
     }
 
     /// Runs for another seed in eight, also with a separate RNG.
-    fn fail_starts(&mut self, length: u64, seed: u64) {
+    fn schedule_startup_failures(&mut self, length: u64, seed: u64) {
         let mut dice = fastrand::Rng::with_seed(seed ^ 0x5_7a27);
         for _ in 0..dice.u32(1..4) {
-            let any = Ordinal(dice.u32(0..self.setting.replicas));
+            let any = Ordinal(dice.u32(0..self.config.replicas));
             let victim = dice.bool().then_some(any);
             let (at, time) = (dice.u64(0..length), dice.u64(3_000..60_000));
-            self.after(at, Event::Fault(Fault::StartsFail(victim, time)));
+            self.schedule(at, Event::Fault(Fault::StartsFail(victim, time)));
         }
     }
 
-    fn draw_all(&mut self, length: u64, story: Option<u32>) -> Vec<(u64, Fault)> {
+    fn random_faults(&mut self, length: u64, story: Option<u32>) -> Vec<(u64, Fault)> {
         let mut drawn = Vec::new();
-        let count = self.between(1, 9);
-        let mut at = self.between(0, length / 2);
+        let count = self.random_between(1, 9);
+        let mut at = self.random_between(0, length / 2);
         if self.rng.u32(0..4) == 0 || story.is_some() {
-            let at = self.between(0, length / 2);
-            let drawn_story = self.rng.u32(0..crate::stories::DRAWN);
-            let row = self.story(story.unwrap_or(drawn_story), at);
+            let at = self.random_between(0, length / 2);
+            let drawn_story = self
+                .rng
+                .u32(0..crate::fault_sequences::RANDOM_SEQUENCE_COUNT);
+            let row = self.fault_sequence(story.unwrap_or(drawn_story), at);
             // Nothing goes wrong in the second phase.
             drawn.extend(
                 row.into_iter()
@@ -83,47 +85,51 @@ impl World {
         }
         if self.rng.u32(0..3) == 0 {
             for _ in 0..self.rng.u32(1..4) {
-                let at = self.between(0, length - 1);
+                let at = self.random_between(0, length - 1);
                 drawn.push((at, Fault::Scale(self.rng.u32(1..=REPLICAS_MAX))));
             }
         }
         for _ in 0..count {
-            let fault = self.draw();
+            let fault = self.random_fault();
             drawn.push((at, fault));
             at = match self.rng.u32(0..3) {
-                0 => at + self.between(0, 300),
-                1 => at + self.between(0, 4_000),
-                _ => self.between(0, length),
+                0 => at + self.random_between(0, 300),
+                1 => at + self.random_between(0, 4_000),
+                _ => self.random_between(0, length),
             }
             .min(length - 1);
         }
         drawn
     }
 
-    fn victim(&mut self) -> Option<Ordinal> {
-        let any = Ordinal(self.rng.u32(0..self.setting.replicas));
+    fn random_target(&mut self) -> Option<Ordinal> {
+        let any = Ordinal(self.rng.u32(0..self.config.replicas));
         (self.rng.u32(0..2) == 0).then_some(any)
     }
 
-    fn time(&mut self) -> u64 {
+    fn random_duration(&mut self) -> u64 {
         match self.rng.u32(0..3) {
-            0 => self.between(100, 3_000),
-            1 => self.between(3_000, 15_000),
-            _ => self.between(15_000, 40_000),
+            0 => self.random_between(100, 3_000),
+            1 => self.random_between(3_000, 15_000),
+            _ => self.random_between(15_000, 40_000),
         }
     }
 
-    fn way(&mut self) -> Way {
+    fn random_direction(&mut self) -> Direction {
         match self.rng.u32(0..4) {
-            0 => Way::From,
-            1 => Way::To,
-            _ => Way::Both,
+            0 => Direction::From,
+            1 => Direction::To,
+            _ => Direction::Both,
         }
     }
 
-    fn draw(&mut self) -> Fault {
-        let any = Ordinal(self.rng.u32(0..self.setting.replicas));
-        let (victim, time, way) = (self.victim(), self.time(), self.way());
+    fn random_fault(&mut self) -> Fault {
+        let any = Ordinal(self.rng.u32(0..self.config.replicas));
+        let (victim, time, way) = (
+            self.random_target(),
+            self.random_duration(),
+            self.random_direction(),
+        );
         let operator = self.rng.usize(0..2);
         match self.rng.u32(0..100) {
             0..14 => Fault::KillMysqld(victim),
@@ -133,8 +139,8 @@ impl World {
             31..41 => Fault::NodeDies(victim, time),
             41..44 => Fault::AllNodesDie(time),
             44..47 => Fault::LoseDisk(victim, time),
-            47..49 => Fault::Partition(self.rng.u32(1..1 << self.setting.replicas), time),
-            49..56 => Fault::Cut(victim, any, way, time),
+            47..49 => Fault::Partition(self.rng.u32(1..1 << self.config.replicas), time),
+            49..56 => Fault::CutLink(victim, any, way, time),
             56..64 => Fault::Isolate(victim, way, time),
             64..69 => Fault::CutFromOperators(victim, way, time),
             69..75 => Fault::Freeze(victim, time),
@@ -145,8 +151,8 @@ impl World {
             87..91 => Fault::OperatorPauses(operator, time),
             91 => Fault::ApiDown(time.min(12_000)),
             92 => Fault::FillDisk(victim, time),
-            93..95 => Fault::ChangeLevel,
-            _ if self.setting.replicas == 1 => Fault::KillMysqld(victim),
+            93..95 => Fault::ChangeDurability,
+            _ if self.config.replicas == 1 => Fault::KillMysqld(victim),
             _ => Fault::Switchover(victim.filter(|_| time % 2 == 0)),
         }
     }

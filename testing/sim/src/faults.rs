@@ -2,12 +2,12 @@
 
 use std::cmp::Ordering;
 
-use katazuke_core::observed::{ByHand, Request};
-use katazuke_core::record::{Acknowledge, Ordinal};
+use katazuke_core::observed::{ManualFences, SwitchoverRequest};
+use katazuke_core::record::{DurabilityLevel, Ordinal};
 
-use crate::disk::{Content, Noted};
+use crate::disk::{AgentRecord, VolumeContent};
 use crate::event::Event;
-use crate::world::{Place, REPLICAS_MAX, World};
+use crate::world::{NetworkEndpoint, REPLICAS_MAX, Simulation};
 
 /// A fault or user action. A `None` target means the primary at injection time.
 #[derive(Debug, Clone, Copy)]
@@ -19,9 +19,9 @@ pub(crate) enum Fault {
     NodeDies(Option<Ordinal>, u64),
     AllNodesDie(u64),
     LoseDisk(Option<Ordinal>, u64),
-    Cut(Option<Ordinal>, Ordinal, Way, u64),
-    Isolate(Option<Ordinal>, Way, u64),
-    CutFromOperators(Option<Ordinal>, Way, u64),
+    CutLink(Option<Ordinal>, Ordinal, Direction, u64),
+    Isolate(Option<Ordinal>, Direction, u64),
+    CutFromOperators(Option<Ordinal>, Direction, u64),
     /// These instances (bits) on one side, the others and the operators on the other.
     Partition(u32, u64),
     Freeze(Option<Ordinal>, u64),
@@ -42,11 +42,11 @@ pub(crate) enum Fault {
     /// By hand: a write on a replica.
     ErrantWrite(Ordinal),
     /// The user asks for the other level of acknowledgement.
-    ChangeLevel,
+    ChangeDurability,
     /// The user asks for another number of instances.
     Scale(u32),
     /// The user looks, and consents to what is offered.
-    Consent,
+    Approve,
     /// The user takes an instance out of service,
     Fence(Option<Ordinal>),
     /// and puts all back.
@@ -55,75 +55,80 @@ pub(crate) enum Fault {
 
 /// The affected directions of a network link.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Way {
+pub(crate) enum Direction {
     From,
     To,
     Both,
 }
 
-impl World {
-    fn whom(&mut self, victim: Option<Ordinal>) -> Ordinal {
+impl Simulation {
+    fn resolve_target(&mut self, victim: Option<Ordinal>) -> Ordinal {
         victim
             .or_else(|| self.api.record.primary_ordinal())
             .unwrap_or(Ordinal(0))
     }
 
-    pub(crate) fn fault(&mut self, fault: Fault) {
-        self.say(|| format!("FAULT {fault:?}"));
+    pub(crate) fn inject_fault(&mut self, fault: Fault) {
+        self.trace(|| format!("FAULT {fault:?}"));
         match fault {
             Fault::KillMysqld(victim) => {
-                let victim = self.whom(victim);
-                if let Some(id) = self.named(victim) {
-                    self.tally.count("mysqld killed");
-                    self.end_mysqld(id);
+                let victim = self.resolve_target(victim);
+                if let Some(id) = self.process_of(victim) {
+                    self.counters.increment("mysqld killed");
+                    self.kill_mysqld(id);
                 }
             }
             Fault::KillAgent(victim) => self.kill_agent(victim),
             Fault::ForceDelete(victim) => {
-                let victim = self.whom(victim);
+                let victim = self.resolve_target(victim);
                 self.force_delete(victim);
             }
             Fault::Delete(victim) => {
-                let victim = self.whom(victim);
+                let victim = self.resolve_target(victim);
                 self.delete_pod(victim);
             }
             Fault::NodeDies(victim, time) => {
-                let victim = self.whom(victim);
-                self.node_dies(victim, time);
+                let victim = self.resolve_target(victim);
+                self.power_off_node(victim, time);
             }
-            Fault::AllNodesDie(time) => self.all_nodes_die(time),
+            Fault::AllNodesDie(time) => self.power_off_all_nodes(time),
             Fault::LoseDisk(victim, time) => self.lose_disk(victim, time),
-            Fault::Cut(from, to, way, time) => {
-                let from = self.whom(from);
-                self.cut(Place::Instance(from), Place::Instance(to), way, time);
+            Fault::CutLink(from, to, way, time) => {
+                let from = self.resolve_target(from);
+                self.cut_link(
+                    NetworkEndpoint::Instance(from),
+                    NetworkEndpoint::Instance(to),
+                    way,
+                    time,
+                );
             }
             Fault::Isolate(victim, way, time) => self.isolate(victim, way, time),
             Fault::CutFromOperators(victim, way, time) => {
                 self.cut_from_operators(victim, way, time);
             }
             Fault::Partition(side, time) => self.partition(side, time),
-            Fault::Freeze(victim, time) => self.freeze(victim, time),
+            Fault::Freeze(victim, time) => self.suspend_mysqld(victim, time),
             Fault::StartsFail(victim, time) => {
-                let victim = self.whom(victim);
-                self.keep_from_starting(victim, time);
+                let victim = self.resolve_target(victim);
+                self.inject_startup_failure(victim, time);
             }
             Fault::StallApplier(victim, time) => self.stall_applier(victim, time),
             Fault::DamageRelayLogs(victim) => self.damage_relay_logs(victim),
-            Fault::ErrantWrite(victim) => self.write_by_hand(victim),
+            Fault::ErrantWrite(victim) => self.write_errant_transaction(victim),
             Fault::FillDisk(victim, time) => {
-                let victim = self.whom(victim);
+                let victim = self.resolve_target(victim);
                 self.fill_disk(victim, time);
             }
             Fault::Sigterm(victim) => {
-                let victim = self.whom(victim);
-                if let Some(id) = self.named(victim).filter(|id| !self.frozen(*id)) {
+                let victim = self.resolve_target(victim);
+                if let Some(id) = self.process_of(victim).filter(|id| !self.is_suspended(*id)) {
                     self.shut_down(id);
                 }
             }
             Fault::SemiSyncOff(victim) => {
-                let victim = self.whom(victim);
-                if let Some(id) = self.named(victim).filter(|id| !self.frozen(*id)) {
-                    self.semi_sync_off(id);
+                let victim = self.resolve_target(victim);
+                if let Some(id) = self.process_of(victim).filter(|id| !self.is_suspended(*id)) {
+                    self.disable_semi_sync_manually(id);
                 }
             }
             Fault::OperatorDies(..)
@@ -131,31 +136,34 @@ impl World {
             | Fault::OperatorsDie(_)
             | Fault::ApiDown(_)
             | Fault::Switchover(_)
-            | Fault::ChangeLevel
-            | Fault::Consent
+            | Fault::ChangeDurability
+            | Fault::Approve
             | Fault::Fence(_)
             | Fault::Unfence
-            | Fault::Scale(_) => self.fault_above(fault),
+            | Fault::Scale(_) => self.inject_control_plane_fault(fault),
         }
     }
 
     fn stall_applier(&mut self, victim: Ordinal, time: u64) {
         let until = self.now + time;
-        if let Some((server, _)) = self.named(victim).and_then(|id| self.server_and_data(id)) {
+        if let Some((server, _)) = self
+            .process_of(victim)
+            .and_then(|id| self.server_and_data(id))
+        {
             server.stalled_until = until;
         }
     }
 
     /// Handles faults and user actions that affect the operators or the API server.
-    fn fault_above(&mut self, fault: Fault) {
+    fn inject_control_plane_fault(&mut self, fault: Fault) {
         let now = self.now;
         match fault {
             Fault::OperatorDies(operator, time) => {
-                self.tally.count("operators killed");
+                self.counters.increment("operators killed");
                 self.operators[operator].crash(now + time);
             }
             Fault::OperatorsDie(time) => {
-                self.tally.count("all operators killed");
+                self.counters.increment("all operators killed");
                 for operator in &mut self.operators {
                     operator.crash(now + time);
                 }
@@ -165,31 +173,31 @@ impl World {
             }
             Fault::ApiDown(time) => self.api.down_until = now + time,
             // A single instance has nobody to hand over to, and says so for ever.
-            Fault::Switchover(_) if self.setting.replicas == 1 => {}
+            Fault::Switchover(_) if self.config.replicas == 1 => {}
             Fault::Switchover(to) => {
-                let id = format!("r{}", self.number());
-                self.api.request = Some(Request { id, to });
+                let id = format!("r{}", self.next_id());
+                self.api.request = Some(SwitchoverRequest { id, to });
             }
             Fault::Scale(replicas) => {
-                self.tally
-                    .count(match replicas.cmp(&self.setting.replicas) {
+                self.counters
+                    .increment(match replicas.cmp(&self.config.replicas) {
                         Ordering::Less => "scale downs",
                         Ordering::Equal => "no-op scale requests",
                         Ordering::Greater => "scale ups",
                     });
-                self.setting.replicas = replicas;
+                self.config.replicas = replicas;
             }
-            Fault::Consent => self.human_looks(),
+            Fault::Approve => self.review_offers(),
             Fault::Fence(victim) => {
-                let victim = self.whom(victim);
-                self.tally.count("manual fences");
-                self.api.by_hand.fenced.insert(victim);
+                let victim = self.resolve_target(victim);
+                self.counters.increment("manual fences");
+                self.api.by_hand.requested.insert(victim);
             }
-            Fault::Unfence => self.api.by_hand = ByHand::default(),
-            Fault::ChangeLevel => {
-                self.setting.acknowledge = match self.setting.acknowledge {
-                    Acknowledge::Received => Acknowledge::Fsynced,
-                    Acknowledge::Fsynced => Acknowledge::Received,
+            Fault::Unfence => self.api.by_hand = ManualFences::default(),
+            Fault::ChangeDurability => {
+                self.config.acknowledge = match self.config.acknowledge {
+                    DurabilityLevel::Received => DurabilityLevel::Fsynced,
+                    DurabilityLevel::Fsynced => DurabilityLevel::Received,
                 };
             }
             Fault::KillMysqld(_)
@@ -199,7 +207,7 @@ impl World {
             | Fault::NodeDies(..)
             | Fault::AllNodesDie(_)
             | Fault::LoseDisk(..)
-            | Fault::Cut(..)
+            | Fault::CutLink(..)
             | Fault::Isolate(..)
             | Fault::CutFromOperators(..)
             | Fault::Partition(..)
@@ -219,68 +227,81 @@ impl World {
             .ordinals()
             .partition(|ordinal| side >> ordinal.0 & 1 == 1);
         for one in here {
-            self.cut_from_operators(Some(one), Way::Both, time);
+            self.cut_from_operators(Some(one), Direction::Both, time);
             for other in &there {
-                let (one, other) = (Place::Instance(one), Place::Instance(*other));
-                self.cut(one, other, Way::Both, time);
+                let (one, other) = (
+                    NetworkEndpoint::Instance(one),
+                    NetworkEndpoint::Instance(*other),
+                );
+                self.cut_link(one, other, Direction::Both, time);
             }
         }
     }
 
-    fn isolate(&mut self, victim: Option<Ordinal>, way: Way, time: u64) {
-        let victim = self.whom(victim);
+    fn isolate(&mut self, victim: Option<Ordinal>, way: Direction, time: u64) {
+        let victim = self.resolve_target(victim);
         for other in self.ordinals().filter(|other| *other != victim) {
-            self.cut(Place::Instance(victim), Place::Instance(other), way, time);
+            self.cut_link(
+                NetworkEndpoint::Instance(victim),
+                NetworkEndpoint::Instance(other),
+                way,
+                time,
+            );
         }
         if self.rng.bool() {
             self.cut_from_operators(Some(victim), way, time);
         }
     }
 
-    fn cut_from_operators(&mut self, victim: Option<Ordinal>, way: Way, time: u64) {
-        let victim = Place::Instance(self.whom(victim));
+    fn cut_from_operators(&mut self, victim: Option<Ordinal>, way: Direction, time: u64) {
+        let victim = NetworkEndpoint::Instance(self.resolve_target(victim));
         for operator in 0..2 {
-            self.cut(victim, Place::Operator(operator), way, time);
+            self.cut_link(victim, NetworkEndpoint::Operator(operator), way, time);
         }
     }
 
-    fn cut(&mut self, a: Place, b: Place, way: Way, time: u64) {
+    fn cut_link(&mut self, a: NetworkEndpoint, b: NetworkEndpoint, way: Direction, time: u64) {
         let until = (self.now + time).min(self.faults_until);
-        if matches!(way, Way::From | Way::Both) {
+        if matches!(way, Direction::From | Direction::Both) {
             self.cuts.insert((a, b), until);
         }
-        if matches!(way, Way::To | Way::Both) {
+        if matches!(way, Direction::To | Direction::Both) {
             self.cuts.insert((b, a), until);
         }
     }
 
-    fn freeze(&mut self, victim: Option<Ordinal>, time: u64) {
-        let victim = self.whom(victim);
+    fn suspend_mysqld(&mut self, victim: Option<Ordinal>, time: u64) {
+        let victim = self.resolve_target(victim);
         let until = (self.now + time).min(self.faults_until);
-        if let Some((server, _)) = self.named(victim).and_then(|id| self.server_and_data(id)) {
+        if let Some((server, _)) = self
+            .process_of(victim)
+            .and_then(|id| self.server_and_data(id))
+        {
             server.frozen_until = until;
-            self.tally.count("mysqld stopped (SIGSTOP)");
+            self.counters.increment("mysqld stopped (SIGSTOP)");
         }
     }
 
     /// Kills PID 1 and thus the container. The Pod's memory-backed volume survives.
     fn kill_agent(&mut self, victim: Option<Ordinal>) {
-        let victim = self.whom(victim);
-        let Some(id) = self.named(victim) else { return };
-        self.tally.count("agents killed");
+        let victim = self.resolve_target(victim);
+        let Some(id) = self.process_of(victim) else {
+            return;
+        };
+        self.counters.increment("agents killed");
         let works = self
             .process(id)
             .is_some_and(|process| process.job.is_some());
         if works && !self.has_data(id) {
-            self.tally.count("clones interrupted");
+            self.counters.increment("clones interrupted");
         }
-        self.end_process(id);
+        self.kill_process(id);
         let Some(pod) = self.api.pods.get(&victim) else {
             return;
         };
         let uid = pod.uid.clone();
-        let time = self.between(300, 3_000);
-        self.after(
+        let time = self.random_between(300, 3_000);
+        self.schedule(
             time,
             Event::ContainerStarts {
                 ordinal: victim,
@@ -289,46 +310,46 @@ impl World {
         );
     }
 
-    fn all_nodes_die(&mut self, time: u64) {
-        self.tally.count("cold starts");
+    fn power_off_all_nodes(&mut self, time: u64) {
+        self.counters.increment("cold starts");
         for ordinal in self.ordinals() {
-            let time = self.between(200, time.max(300));
-            self.node_dies(ordinal, time);
+            let time = self.random_between(200, time.max(300));
+            self.power_off_node(ordinal, time);
         }
     }
 
     fn lose_disk(&mut self, victim: Option<Ordinal>, time: u64) {
-        let victim = self.whom(victim);
-        if self.disks_lost > 0 || !self.node_up(victim) {
+        let victim = self.resolve_target(victim);
+        if self.disks_lost > 0 || !self.is_node_up(victim) {
             return;
         }
-        self.node_dies(victim, time);
+        self.power_off_node(victim, time);
         self.disks_lost += 1;
-        self.tally.count("disks lost");
+        self.counters.increment("disks lost");
         for (key, volume) in &mut self.volumes {
             if key.0 == victim {
-                volume.content = Content::Empty;
-                volume.noted = Noted::default();
+                volume.content = VolumeContent::Empty;
+                volume.noted = AgentRecord::default();
                 volume.undo = None;
             }
         }
     }
 
     /// Ends all remaining faults at the start of the recovery phase.
-    pub(crate) fn heal(&mut self) {
-        self.say(|| "FAULTS CLEARED".to_owned());
+    pub(crate) fn clear_faults(&mut self) {
+        self.trace(|| "FAULTS CLEARED".to_owned());
         self.cuts.clear();
         self.api.down_until = 0;
-        self.api.by_hand = ByHand::default();
+        self.api.by_hand = ManualFences::default();
         for operator in &mut self.operators {
             operator.pauses_next = None;
             operator.paused_until = operator.paused_until.min(self.now);
             operator.down_until = operator.down_until.min(self.now);
         }
         for ordinal in (0..REPLICAS_MAX).map(Ordinal) {
-            if !self.node_up(ordinal) {
-                let time = self.between(0, 2_000);
-                self.after(time, Event::NodeReturns(ordinal));
+            if !self.is_node_up(ordinal) {
+                let time = self.random_between(0, 2_000);
+                self.schedule(time, Event::NodeReturns(ordinal));
             }
         }
         for process in &mut self.processes {

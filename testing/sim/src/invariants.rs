@@ -21,49 +21,49 @@
 use std::collections::BTreeMap;
 
 use gtid::{GtidSet, Uuid};
-use katazuke_core::record::{Acknowledge, Member, Ordinal, Record};
+use katazuke_core::record::{DurabilityLevel, Member, Ordinal, Record};
 
-use crate::disk::{Tx, has};
+use crate::disk::{TransactionId, contains_gtid};
 use crate::mysqld::{Process, Server};
-use crate::world::World;
+use crate::world::Simulation;
 
 /// Counts promotions of a replica that has errant transactions.
 pub(crate) const ERRANT_ELECTED: &str = "errant replicas promoted";
 
-impl World {
+impl Simulation {
     /// Called when a commit returns success to a client or the agent.
-    pub(crate) fn answered_ok(&mut self, _id: usize, uuid: Uuid, tx: Tx, proved: bool) {
+    pub(crate) fn check_commit(&mut self, _id: usize, uuid: Uuid, tx: TransactionId, proved: bool) {
         let primary = self.api.record.primary.as_ref().map(|primary| primary.uuid);
         // Acknowledged before the fences and told late: it was counted and is kept (fo-3).
-        let kept = has(&self.api.record.watermark, tx);
+        let kept = contains_gtid(&self.api.record.watermark, tx);
         if proved && primary != Some(uuid) && !kept {
             let why = format!(
                 "{uuid} acknowledged transaction {} but is not the recorded primary",
                 tx.1
             );
-            self.violate("I2 SinglePrimary", why);
+            self.report_violation("I2 SinglePrimary", why);
         }
-        self.note_ok(tx, proved);
+        self.record_commit(tx, proved);
         if proved {
             let record = self.api.record.clone();
-            let open = crate::disk::set([tx]).subtract(&record.watermark);
-            self.check_held(&record, &open, record.k as usize);
+            let open = crate::disk::gtid_set([tx]).subtract(&record.watermark);
+            self.check_replicated(&record, &open, record.k as usize);
         }
     }
 
     /// Called when a server assigns a GTID.
-    pub(crate) fn check_new(&mut self, tx: Tx) {
-        if has(&self.written, tx) {
-            self.violate(
+    pub(crate) fn check_gtid_unique(&mut self, tx: TransactionId) {
+        if contains_gtid(&self.written, tx) {
+            self.report_violation(
                 "I13 GtidUsedOnce",
                 format!("GTID {}:{} was reused", tx.0, tx.1),
             );
         }
-        crate::disk::add(&mut self.written, tx);
+        crate::disk::insert_gtid(&mut self.written, tx);
     }
 
     /// Called when mysqld starts.
-    pub(crate) fn check_alone(&mut self, id: usize) {
+    pub(crate) fn check_exclusive_volume(&mut self, id: usize) {
         let place = |id: usize| self.processes.get(id).map(|p| (p.ordinal, p.generation));
         let runs = |other: &usize| {
             *other != id
@@ -72,36 +72,41 @@ impl World {
         };
         if let Some(other) = (0..self.processes.len()).find(runs) {
             let why = format!("containers {other} and {id} run mysqld on the same volume");
-            self.violate("I11 OneServerPerVolume", why);
+            self.report_violation("I11 OneServerPerVolume", why);
         }
     }
 
     /// Called when a server becomes writable.
-    pub(crate) fn check_open(&mut self, id: usize, version: u64) {
+    pub(crate) fn check_writes_enabled(&mut self, id: usize, version: u64) {
         let Some((server, data)) = self.server_and_data(id) else {
             return;
         };
         let (executed, uuid) = (server.executed(data), data.uuid);
         let lost = self.acknowledged.subtract(&executed);
         let vanished = self.read.subtract(&executed);
-        self.say(|| format!("{uuid} enabled writes at {}", World::set_words(&executed)));
+        self.trace(|| {
+            format!(
+                "{uuid} enabled writes at {}",
+                Simulation::format_gtids(&executed)
+            )
+        });
         self.opened.insert(uuid, version);
-        self.check_held_at_opening(&executed);
+        self.check_replicated_before_writes(&executed);
         if !lost.is_empty() {
-            self.violate(
+            self.report_violation(
                 "I1 NoLostWrites",
                 format!(
                     "writes enabled at {} without acknowledged {lost}",
-                    World::set_words(&executed)
+                    Simulation::format_gtids(&executed)
                 ),
             );
         }
         if !vanished.is_empty() {
-            self.violate(
+            self.report_violation(
                 "I3 NoRowVanishes",
                 format!(
                     "writes enabled at {} without previously read {vanished}",
-                    World::set_words(&executed)
+                    Simulation::format_gtids(&executed)
                 ),
             );
         }
@@ -109,7 +114,7 @@ impl World {
 
     /// Called before an acknowledgement is counted. It matters only if a commit waits for it: a
     /// newly recorded primary has no such commits, and promotion disconnects its earlier replicas.
-    pub(crate) fn check_member(&mut self, at: usize, from: Ordinal, upto: usize) {
+    pub(crate) fn check_ack_sender(&mut self, at: usize, from: Ordinal, upto: usize) {
         let waits = |server: &Server| server.waiting.iter().any(|commit| commit.index <= upto);
         if !self
             .process(at)
@@ -125,13 +130,13 @@ impl World {
             return;
         }
         let why = format!("shop-{from} acknowledges but is not in the HA record");
-        self.violate("I10 OnlyRecordedReplicasAck", why);
+        self.report_violation("I10 OnlyRecordedReplicasAck", why);
     }
 
-    fn check_held_at_opening(&mut self, executed: &GtidSet) {
+    fn check_replicated_before_writes(&mut self, executed: &GtidSet) {
         let record = self.api.record.clone();
         let holds = |member: &&Member| {
-            let data = self.named(member.ordinal).and_then(|id| {
+            let data = self.process_of(member.ordinal).and_then(|id| {
                 let data = self.data_of(id)?;
                 let same = self.incarnation(id) == member.incarnation && data.uuid == member.uuid;
                 same.then_some(data)
@@ -143,16 +148,16 @@ impl World {
         if holders < record.k as usize {
             let why = format!(
                 "writes enabled while {holders} semi-sync replicas have {} ({} required)",
-                World::set_words(executed),
+                Simulation::format_gtids(executed),
                 record.k
             );
-            self.violate("I8 ReplicatedBeforeWritable", why);
+            self.report_violation("I8 ReplicatedBeforeWritable", why);
         }
     }
 
     /// Called when a command discards the transactions outside `kept`.
-    pub(crate) fn destroyed(&mut self, id: usize, received: &GtidSet, kept: &GtidSet) {
-        let told = self.acknowledged.union(&self.weakly);
+    pub(crate) fn check_discard(&mut self, id: usize, received: &GtidSet, kept: &GtidSet) {
+        let told = self.acknowledged.union(&self.unacknowledged_commits);
         let mut elsewhere = GtidSet::new();
         for (number, process) in self.processes.iter().enumerate() {
             if number != id
@@ -174,9 +179,9 @@ impl World {
         let lost = received
             .intersect(&told)
             .subtract(&elsewhere)
-            .subtract(&self.let_go);
+            .subtract(&self.approved_discards);
         if !lost.is_empty() {
-            self.violate(
+            self.report_violation(
                 "I4 NoCommitDiscarded",
                 format!("discarded {lost}, whose commits returned success (kept {kept})"),
             );
@@ -184,26 +189,27 @@ impl World {
     }
 
     /// Returns the GTIDs in `of` that a semi-sync replica lacks at the recorded durability level.
-    fn lacks(&self, member: &Member, record: &Record, of: &GtidSet) -> GtidSet {
-        let id = self.named(member.ordinal);
+    fn missing_on_replica(&self, member: &Member, record: &Record, of: &GtidSet) -> GtidSet {
+        let id = self.process_of(member.ordinal);
         let Some((id, data)) = id.and_then(|id| Some((id, self.data_of(id)?))) else {
             return GtidSet::new();
         };
         // Hurt by a fault since: it proves nothing any more, and core must know that.
-        let proves = member.is_as_good_in(&self.incarnation(id), record.acknowledge);
+        let proves = member.retains_acked_data(&self.incarnation(id), record.acknowledge);
         if !proves || data.uuid != member.uuid {
             return GtidSet::new();
         }
-        let fsynced = record.acknowledge == Acknowledge::Fsynced;
+        let fsynced = record.acknowledge == DurabilityLevel::Fsynced;
         let kept = data.relay.iter().filter(|one| one.synced || !fsynced);
-        let relayed = crate::disk::set(kept.map(|one| one.tx));
+        let relayed = crate::disk::gtid_set(kept.map(|one| one.tx));
         of.subtract(&data.logged.union(&relayed))
     }
 
-    fn check_held(&mut self, record: &Record, of: &GtidSet, wanted: usize) {
-        let mut lacked: BTreeMap<Tx, usize> = transactions(of).map(|tx| (tx, 0)).collect();
+    fn check_replicated(&mut self, record: &Record, of: &GtidSet, wanted: usize) {
+        let mut lacked: BTreeMap<TransactionId, usize> =
+            transactions(of).map(|tx| (tx, 0)).collect();
         for member in &record.ackers {
-            for tx in transactions(&self.lacks(member, record, of)) {
+            for tx in transactions(&self.missing_on_replica(member, record, of)) {
                 *lacked.entry(tx).or_default() += 1;
             }
         }
@@ -214,7 +220,7 @@ impl World {
         if let Some((holders, (uuid, number))) = worst {
             let why =
                 format!("{holders} semi-sync replicas have {uuid}:{number} ({wanted} required)");
-            self.violate("I5 ReplicatedToQuorum", why);
+            self.report_violation("I5 ReplicatedToQuorum", why);
         }
     }
 
@@ -228,7 +234,7 @@ impl World {
             false => next.version == now.version + 1,
         };
         if !follows || next.epoch < now.epoch {
-            self.violate(
+            self.report_violation(
                 "I6 MonotonicRecord",
                 format!(
                     "invalid update to version {}, epoch {}",
@@ -236,9 +242,9 @@ impl World {
                 ),
             );
         }
-        let gone = self.consented(&now, next);
+        let gone = self.approved_loss(&now, next);
         if !next.watermark.contains(&now.watermark) && gone.is_none() {
-            self.violate(
+            self.report_violation(
                 "I6 MonotonicRecord",
                 format!(
                     "watermark shrank to {} from {}",
@@ -246,24 +252,26 @@ impl World {
                 ),
             );
         }
-        self.count_change(&now, next);
-        let words = katazuke_core::notation::plan(
+        self.count_record_change(&now, next);
+        let words = katazuke_core::notation::format_plan(
             "shop",
-            &katazuke_core::Plan::Do(vec![katazuke_core::Action::Record(Box::new(next.clone()))]),
+            &katazuke_core::Plan::Do(vec![katazuke_core::Action::WriteRecord(Box::new(
+                next.clone(),
+            ))]),
         );
-        self.say(|| format!("HA RECORD {}", words.trim_end()));
+        self.trace(|| format!("HA RECORD {}", words.trim_end()));
         let by_consent = next.handled_consents.iter().any(|handled| {
-            !now.handled_consents.contains(handled) && World::names_a_primary(handled)
+            !now.handled_consents.contains(handled) && Simulation::is_promotion_approval(handled)
         });
         if by_consent && gone.is_none() {
             let why = format!(
                 "no annotation matches the handled approvals {:?}",
                 next.handled_consents
             );
-            self.violate("I14 ApprovalMatches", why);
+            self.report_violation("I14 ApprovalMatches", why);
         }
         if let Some(gone) = gone {
-            self.exempt(&gone);
+            self.exempt_from_invariants(&gone);
         }
         let moved = now.primary != next.primary
             || now.ackers != next.ackers
@@ -276,20 +284,22 @@ impl World {
         match now.primary == next.primary {
             true => {
                 let open = acknowledged.subtract(&next.watermark);
-                self.check_held(next, &open, next.k as usize);
+                self.check_replicated(next, &open, next.k as usize);
             }
-            false => self.check_held(next, &acknowledged, next.ackers.len()),
+            false => self.check_replicated(next, &acknowledged, next.ackers.len()),
         }
-        self.check_raised(&now, next);
+        self.check_ack_count_increase(&now, next);
     }
 
     /// A higher k must be enforced before it is recorded (R3).
-    fn check_raised(&mut self, now: &Record, next: &Record) {
+    fn check_ack_count_increase(&mut self, now: &Record, next: &Record) {
         let same = now.primary == next.primary && now.k < next.k;
         let Some(primary) = next.primary.as_ref().filter(|_| same) else {
             return;
         };
-        let server = self.named(primary.ordinal).and_then(|id| self.process(id));
+        let server = self
+            .process_of(primary.ordinal)
+            .and_then(|id| self.process(id));
         let enforced = server.and_then(Process::server).map(|server| server.k);
         if let Some(enforced) = enforced
             && enforced.unwrap_or(0) < next.k
@@ -299,30 +309,31 @@ impl World {
                 next.k,
                 enforced.unwrap_or(0)
             );
-            self.violate("I7 DurabilityEnforced", why);
+            self.report_violation("I7 DurabilityEnforced", why);
         }
     }
 
-    fn count_change(&mut self, now: &Record, next: &Record) {
-        use katazuke_core::record::{Kind, Step};
+    fn count_record_change(&mut self, now: &Record, next: &Record) {
+        use katazuke_core::record::{TransitionPhase, TransitionType};
         let what = match (&now.transition, &next.transition) {
-            (Some(before), after) if before.step == Step::Fencing => match after {
+            (Some(before), after) if before.step == TransitionPhase::Fencing => match after {
                 None => "failovers aborted",
-                Some(after) if after.step == Step::Promoting => "failovers",
+                Some(after) if after.step == TransitionPhase::Promoting => "failovers",
                 Some(_) => "other HA record changes",
             },
-            (Some(before), after) if before.step == Step::Demoting => match after {
+            (Some(before), after) if before.step == TransitionPhase::Demoting => match after {
                 None => "switchovers aborted",
-                Some(after) if after.step == Step::Promoting => "switchovers",
+                Some(after) if after.step == TransitionPhase::Promoting => "switchovers",
                 Some(_) => "switchovers that became failovers",
             },
             (Some(before), None)
-                if before.kind == Kind::Reconfigure && now.ackers.len() > next.ackers.len() =>
+                if before.kind == TransitionType::Reconfigure
+                    && now.ackers.len() > next.ackers.len() =>
             {
                 "semi-sync replicas fenced at the source"
             }
             (Some(before), None)
-                if before.kind == Kind::Reconfigure && now.ackers != next.ackers =>
+                if before.kind == TransitionType::Reconfigure && now.ackers != next.ackers =>
             {
                 "semi-sync replicas replaced"
             }
@@ -334,20 +345,20 @@ impl World {
             (_, _) if next.ackers.len() > now.ackers.len() => "semi-sync replicas added",
             (_, _) => "other HA record changes",
         };
-        self.tally.count(what);
+        self.counters.increment(what);
         if let (Some(from), Some(to)) = (&now.primary, &next.primary)
             && from.uuid != to.uuid
         {
             // What it wrote as a primary is below the watermark of now.
             let more = next.watermark.subtract(&now.watermark);
             if !more.only(to.uuid).is_empty() {
-                self.tally.count(ERRANT_ELECTED);
+                self.counters.increment(ERRANT_ELECTED);
             }
         }
     }
 
     /// Checks that the writable primary enforces the HA record (R3).
-    pub(crate) fn always(&mut self) {
+    pub(crate) fn check_after_event(&mut self) {
         let (Some(primary), k) = (&self.api.record.primary, self.api.record.k) else {
             return;
         };
@@ -369,16 +380,16 @@ impl World {
                 "the primary is writable with k={}, but the HA record has k={k}",
                 enforced.unwrap_or(0)
             );
-            self.violate("I7 DurabilityEnforced", why);
+            self.report_violation("I7 DurabilityEnforced", why);
         }
-        if let Some(who) = self.stranger(open) {
+        if let Some(who) = self.unrecorded_acker(open) {
             let why = format!("shop-{who} acknowledges but is not in the HA record");
-            self.violate("I7 DurabilityEnforced", why);
+            self.report_violation("I7 DurabilityEnforced", why);
         }
     }
 
     /// Finds a replica that acknowledges to this server but is not in the HA record.
-    fn stranger(&self, open: usize) -> Option<Ordinal> {
+    fn unrecorded_acker(&self, open: usize) -> Option<Ordinal> {
         let run = self.process(open)?.server()?.run;
         let counts = |process: &&Process| {
             let connection = process
@@ -393,16 +404,16 @@ impl World {
                 .get(&(process.ordinal, process.generation))
                 .and_then(crate::disk::Volume::data);
             let member = self.api.record.acker(process.ordinal);
-            self.open_to(open, process.ordinal)
+            self.is_account_unlocked(open, process.ordinal)
                 && member.map(|member| member.uuid) != data.map(|data| data.uuid)
         });
         stranger.map(|process| process.ordinal)
     }
 
     /// Whether all instances hold the same; one that does not run holds nothing.
-    pub(crate) fn is_same_everywhere(&mut self) -> bool {
+    pub(crate) fn has_converged(&mut self) -> bool {
         let mut sets = self.ordinals().map(|ordinal| {
-            let id = self.named(ordinal)?;
+            let id = self.process_of(ordinal)?;
             let (_, data) = self.server_and_data(id)?;
             Some(data.logged.clone())
         });
@@ -411,13 +422,15 @@ impl World {
     }
 
     /// Checks that all instances have all writes, once the cluster is Healthy and idle.
-    pub(crate) fn check_end(&mut self) {
+    pub(crate) fn check_final_state(&mut self) {
         let wanted = self.acknowledged.union(&self.read);
         let mut first = None;
         for ordinal in self.ordinals() {
-            let Some((server, data)) = self.named(ordinal).and_then(|id| self.server_and_data(id))
+            let Some((server, data)) = self
+                .process_of(ordinal)
+                .and_then(|id| self.server_and_data(id))
             else {
-                self.violate(
+                self.report_violation(
                     "I1 NoLostWrites",
                     format!("shop-{ordinal} is not running at the end"),
                 );
@@ -428,14 +441,14 @@ impl World {
             let logged = data.logged.clone();
             let differs = first.get_or_insert_with(|| logged.clone()) != &logged;
             if differs {
-                let set = World::set_words(&logged);
-                self.violate(
+                let set = Simulation::format_gtids(&logged);
+                self.report_violation(
                     "I12 ReplicasConverge",
                     format!("shop-{ordinal} differs from shop-0: it has {set}"),
                 );
             }
             if !lacks.is_empty() {
-                self.violate(
+                self.report_violation(
                     "I1 NoLostWrites",
                     format!("shop-{ordinal} lacks {lacks} at the end"),
                 );
@@ -444,8 +457,8 @@ impl World {
     }
 }
 
-fn transactions(set: &GtidSet) -> impl Iterator<Item = Tx> {
-    let all: Vec<Tx> = set
+fn transactions(set: &GtidSet) -> impl Iterator<Item = TransactionId> {
+    let all: Vec<TransactionId> = set
         .intervals()
         .flat_map(|(uuid, _, interval)| {
             (interval.first()..=interval.last()).map(move |number| (uuid, number))

@@ -1,59 +1,62 @@
 //! Models long-running agent jobs and Pod termination, both of which a fault can interrupt.
 
-use katazuke_core::observed::{Access, Mysqld as ObservedMysqld};
+use katazuke_core::observed::{ClientAccess, Mysqld as ObservedMysqld};
 
-use crate::disk::{Content, Data};
-use crate::event::{Event, Work};
-use crate::mysqld::{Mysqld, Then};
-use crate::world::{Place, World};
+use crate::disk::{DataDir, VolumeContent};
+use crate::event::{Event, JobState};
+use crate::mysqld::{AfterFreeze, Mysqld};
+use crate::world::{NetworkEndpoint, Simulation};
 
-impl World {
+impl Simulation {
     pub(crate) fn has_data(&self, id: usize) -> bool {
         self.volume_of(id)
-            .is_some_and(|volume| matches!(volume.content, Content::Data(_)))
+            .is_some_and(|volume| matches!(volume.content, VolumeContent::Data(_)))
     }
 
-    pub(crate) fn work(&mut self, id: usize, number: u64, work: Work) {
+    pub(crate) fn advance_job(&mut self, id: usize, number: u64, work: JobState) {
         let Some(process) = self.process(id) else {
             return;
         };
         if process.job.as_ref().is_none_or(|job| job.number != number) {
             return;
         }
-        let (ordinal, again) = (process.ordinal, self.between(300, 1200));
+        let (ordinal, again) = (process.ordinal, self.random_between(300, 1200));
         match work {
-            Work::Initialise => {
+            JobState::Initialize => {
                 let fresh = self.fresh_uuid();
-                self.fill(id, Data::new(fresh, gtid::GtidSet::new()));
+                self.install_data_dir(id, DataDir::new(fresh, gtid::GtidSet::new()));
             }
-            Work::Clone {
+            JobState::Clone {
                 donor,
                 run,
                 base,
                 steps,
             } => {
                 let broken = match self.processes.get(donor).map(|process| process.ordinal) {
-                    Some(at) => !self.linked(Place::Instance(ordinal), Place::Instance(at)),
+                    Some(at) => !self.is_reachable(
+                        NetworkEndpoint::Instance(ordinal),
+                        NetworkEndpoint::Instance(at),
+                    ),
                     None => true,
                 };
-                if self.running(donor, run).is_none() || broken {
-                    self.tally.count("clones failed");
+                if self.running_server(donor, run).is_none() || broken {
+                    self.counters.increment("clones failed");
                     self.end_job(id, Some("lost connection to the donor".to_owned()));
                     return;
                 }
-                let waits = self.frozen(donor)
+                let waits = self.is_suspended(donor)
                     || self
-                        .running(donor, run)
+                        .running_server(donor, run)
                         .is_some_and(|server| !server.waiting.is_empty());
                 if steps > 0 || waits {
                     let steps = steps.saturating_sub(1);
-                    let work = Work::Clone {
+                    let work = JobState::Clone {
                         donor,
                         run,
                         base,
                         steps,
                     };
-                    self.after(
+                    self.schedule(
                         again,
                         Event::Job {
                             process: id,
@@ -63,34 +66,34 @@ impl World {
                     );
                     return;
                 }
-                self.cloned(id, donor);
+                self.finish_clone(id, donor);
             }
-            Work::Trim {
+            JobState::Trim {
                 step,
                 undo,
                 version,
-            } => self.trim_step(id, step, undo, version),
+            } => self.run_truncation_step(id, step, undo, version),
         }
     }
 
-    fn cloned(&mut self, id: usize, donor: usize) {
+    fn finish_clone(&mut self, id: usize, donor: usize) {
         let base = self
             .server_and_data(donor)
             .map(|(server, data)| server.executed(data));
         let Some(base) = base else { return };
         self.renew_incarnation(id);
         let fresh = self.fresh_uuid();
-        self.tally.count("clones completed");
-        self.fill(id, Data::new(fresh, base));
+        self.counters.increment("clones completed");
+        self.install_data_dir(id, DataDir::new(fresh, base));
     }
 
-    fn fill(&mut self, id: usize, data: Data) {
+    fn install_data_dir(&mut self, id: usize, data: DataDir) {
         if let Some(volume) = self.volume_of_mut(id) {
-            volume.content = Content::Data(Box::new(data));
+            volume.content = VolumeContent::Data(Box::new(data));
             volume.undo = None;
         }
         self.end_job(id, None);
-        self.end_mysqld(id);
+        self.kill_mysqld(id);
     }
 
     pub(crate) fn end_job(&mut self, id: usize, failure: Option<String>) {
@@ -102,7 +105,7 @@ impl World {
 
     /// Allows time for a switchover, then stops mysqld without confirming unacknowledged commits
     /// (section 13).
-    pub(crate) fn terminating(&mut self, id: usize, since: u64) {
+    pub(crate) fn advance_termination(&mut self, id: usize, since: u64) {
         let now = self.now;
         let Some(process) = self.process_mut(id) else {
             return;
@@ -111,15 +114,15 @@ impl World {
         let needed = match &process.said {
             ObservedMysqld::Running(server) => {
                 server.replication.is_none()
-                    && !matches!(server.access, Access::Closed | Access::Opening)
+                    && !matches!(server.access, ClientAccess::Closed | ClientAccess::Opening)
             }
-            ObservedMysqld::Gated { .. } | ObservedMysqld::Starting => false,
+            ObservedMysqld::Stopped { .. } | ObservedMysqld::Starting => false,
         };
         if now - since > 40_000 || matches!(process.mysqld, Mysqld::Gated) {
-            self.pod_ends(id);
+            self.finish_pod_deletion(id);
             return;
         }
-        self.after(100, Event::Terminating { process: id, since });
+        self.schedule(100, Event::Terminating { process: id, since });
         let waits = needed && now - since < 10_000;
         let Some(process) = self.process(id) else {
             return;
@@ -129,9 +132,9 @@ impl World {
             .is_some_and(|server| server.freezing.is_some());
         if !waits && !stopping {
             if matches!(process.mysqld, Mysqld::Starting { .. }) {
-                self.end_mysqld(id);
+                self.kill_mysqld(id);
             } else {
-                self.shut(id, Then::Shutdown(None), 5_000);
+                self.begin_freeze(id, AfterFreeze::Shutdown(None), 5_000);
             }
         }
     }

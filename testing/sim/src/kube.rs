@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use katazuke_core::consent::Consent;
-use katazuke_core::observed::{ByHand, Request, Role};
+use katazuke_core::observed::{ManualFences, Role, SwitchoverRequest};
 use katazuke_core::record::{Ordinal, Record};
+use katazuke_core::requests::approval::Approval;
 
 use crate::event::Event;
-use crate::world::World;
+use crate::world::Simulation;
 
 /// A Pod object.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,54 +22,54 @@ pub(crate) struct Pod {
 
 /// The objects stored in the API server.
 #[derive(Debug, Clone)]
-pub(crate) struct Api {
+pub(crate) struct ApiServer {
     pub(crate) record: Record,
     pub(crate) pods: BTreeMap<Ordinal, Pod>,
     pub(crate) claims: BTreeSet<(Ordinal, u32)>,
-    pub(crate) request: Option<Request>,
+    pub(crate) request: Option<SwitchoverRequest>,
     /// Annotations by which a human consents.
-    pub(crate) consents: Vec<Consent>,
+    pub(crate) consents: Vec<Approval>,
     /// The annotation that keeps instances out of service.
-    pub(crate) by_hand: ByHand,
+    pub(crate) by_hand: ManualFences,
     /// Who leads, renewed when.
     pub(crate) lease: (usize, u64),
     /// Unreachable until.
     pub(crate) down_until: u64,
 }
 
-impl Api {
-    pub(crate) fn new() -> Api {
-        Api {
+impl ApiServer {
+    pub(crate) fn new() -> ApiServer {
+        ApiServer {
             record: Record::default(),
             pods: BTreeMap::new(),
             claims: BTreeSet::new(),
             request: None,
             consents: Vec::new(),
-            by_hand: ByHand::default(),
+            by_hand: ManualFences::default(),
             lease: (0, 0),
             down_until: 0,
         }
     }
 }
 
-impl World {
+impl Simulation {
     /// Updates the HA record with compare-and-swap (R1).
     pub(crate) fn write_record(&mut self, operator: usize, over: u64, record: Record) {
-        if !self.api_answers() {
+        if !self.is_api_available() {
             return;
         }
         if self.api.record.version != over {
-            self.tally.count("HA record conflicts");
+            self.counters.increment("HA record conflicts");
             return;
         }
         self.check_record(&record);
         self.api.record = record;
         if self.rng.u32(0..20) == 0 {
-            self.tally.count("responses lost");
+            self.counters.increment("responses lost");
             return;
         }
-        let delay = self.between(2, 30);
+        let delay = self.random_between(2, 30);
         self.operators[operator].record = self.api.record.clone();
-        self.after(delay, Event::PassAtOnce(operator));
+        self.schedule(delay, Event::PassAtOnce(operator));
     }
 }

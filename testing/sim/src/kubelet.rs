@@ -4,18 +4,18 @@ use katazuke_core::record::Ordinal;
 
 use crate::event::Event;
 use crate::kube::Pod;
-use crate::world::World;
+use crate::world::Simulation;
 
-impl World {
+impl Simulation {
     /// The API server accepts a Pod; its kubelet starts it in a while.
     pub(crate) fn create_pod(&mut self, ordinal: Ordinal, generation: u32) {
         if self.api.pods.contains_key(&ordinal) {
             return;
         }
         if self.api.claims.insert((ordinal, generation)) && generation > 0 {
-            self.tally.count("new volume generations");
+            self.counters.increment("new volume generations");
         }
-        let uid = format!("p{}", self.number());
+        let uid = format!("p{}", self.next_id());
         let pod = Pod {
             uid: uid.clone(),
             generation,
@@ -24,16 +24,16 @@ impl World {
             process: None,
         };
         self.api.pods.insert(ordinal, pod);
-        let time = self.between(500, 2500);
-        self.after(time, Event::PodStarts { ordinal, uid });
+        let time = self.random_between(500, 2500);
+        self.schedule(time, Event::PodStarts { ordinal, uid });
     }
 
     /// `new` is false for a container restart, which keeps the memory-backed volume.
-    pub(crate) fn pod_starts(&mut self, ordinal: Ordinal, uid: &str, new: bool) {
+    pub(crate) fn start_container(&mut self, ordinal: Ordinal, uid: &str, new: bool) {
         let Some(pod) = self.api.pods.get(&ordinal).filter(|pod| pod.uid == uid) else {
             return;
         };
-        if pod.deleting && self.node_up(ordinal) {
+        if pod.deleting && self.is_node_up(ordinal) {
             self.api.pods.remove(&ordinal);
             return;
         }
@@ -48,20 +48,20 @@ impl World {
         let token = former
             .map(|process| process.incarnation.clone())
             .filter(|_| !new);
-        if !self.node_up(ordinal) {
+        if !self.is_node_up(ordinal) {
             let (uid, time) = (uid.to_owned(), 500);
-            self.after(time, Event::PodStarts { ordinal, uid });
+            self.schedule(time, Event::PodStarts { ordinal, uid });
             return;
         }
         let incarnation = match token {
             Some(token) => token,
-            None => format!("i{}", self.number()),
+            None => format!("i{}", self.next_id()),
         };
         let process = self.start_process(ordinal, uid, generation, incarnation);
         if let Some(pod) = self.api.pods.get_mut(&ordinal) {
             pod.process = Some(process);
         }
-        self.say(|| format!("container of shop-{ordinal} started (Pod {uid})"));
+        self.trace(|| format!("container of shop-{ordinal} started (Pod {uid})"));
     }
 
     /// A graceful deletion: SIGTERM to the container.
@@ -72,16 +72,16 @@ impl World {
         };
         pod.deleting = true;
         let process = pod.process;
-        self.say(|| format!("Pod of shop-{ordinal} is being deleted"));
+        self.trace(|| format!("Pod of shop-{ordinal} is being deleted"));
         match process.filter(|process| self.process(*process).is_some()) {
-            Some(process) => self.after(
+            Some(process) => self.schedule(
                 50,
                 Event::Terminating {
                     process,
                     since: now,
                 },
             ),
-            None if self.node_up(ordinal) => {
+            None if self.is_node_up(ordinal) => {
                 self.api.pods.remove(&ordinal);
             }
             None => {}
@@ -89,12 +89,12 @@ impl World {
     }
 
     /// Removes the Pod object after the agent exits.
-    pub(crate) fn pod_ends(&mut self, id: usize) {
+    pub(crate) fn finish_pod_deletion(&mut self, id: usize) {
         let Some(process) = self.process(id) else {
             return;
         };
         let (ordinal, uid) = (process.ordinal, process.pod.clone());
-        self.end_process(id);
+        self.kill_process(id);
         if self
             .api
             .pods
@@ -103,7 +103,7 @@ impl World {
         {
             self.api.pods.remove(&ordinal);
         }
-        self.say(|| format!("Pod {uid} of shop-{ordinal} was deleted"));
+        self.trace(|| format!("Pod {uid} of shop-{ordinal} was deleted"));
     }
 
     /// Removes the Pod object immediately, while its process keeps running.
@@ -111,13 +111,13 @@ impl World {
         let Some(pod) = self.api.pods.remove(&ordinal) else {
             return;
         };
-        self.tally.count("Pods force-deleted");
-        self.say(|| format!("Pod of shop-{ordinal} is force-deleted"));
+        self.counters.increment("Pods force-deleted");
+        self.trace(|| format!("Pod of shop-{ordinal} is force-deleted"));
         if let Some(process) = pod.process {
-            let time = self.between(0, 6_000);
+            let time = self.random_between(0, 6_000);
             match self.rng.bool() {
-                true => self.after(time, Event::KillProcess(process)),
-                false => self.after(
+                true => self.schedule(time, Event::KillProcess(process)),
+                false => self.schedule(
                     50,
                     Event::Terminating {
                         process,
@@ -129,18 +129,18 @@ impl World {
     }
 
     /// Loses all memory and unsynced data on the node.
-    pub(crate) fn node_dies(&mut self, ordinal: Ordinal, for_milliseconds: u64) {
-        if !self.node_up(ordinal) {
+    pub(crate) fn power_off_node(&mut self, ordinal: Ordinal, for_milliseconds: u64) {
+        if !self.is_node_up(ordinal) {
             return;
         }
-        self.say(|| format!("the node of shop-{ordinal} loses power"));
-        self.tally.count("power lost");
+        self.trace(|| format!("the node of shop-{ordinal} loses power"));
+        self.counters.increment("power lost");
         for id in 0..self.processes.len() {
             if self
                 .process(id)
                 .is_some_and(|process| process.ordinal == ordinal)
             {
-                self.end_process(id);
+                self.kill_process(id);
             }
         }
         let keys: Vec<_> = self
@@ -153,26 +153,26 @@ impl World {
             if let Some(volume) = self.volumes.get_mut(&key)
                 && volume.lose_power(&mut self.rng)
             {
-                self.tally.count("unsynced relay logs lost");
+                self.counters.increment("unsynced relay logs lost");
             }
         }
         if let Some(node) = self.nodes.get_mut(ordinal.0 as usize) {
             node.up = false;
             node.boots += 1;
         }
-        self.after(for_milliseconds, Event::NodeReturns(ordinal));
+        self.schedule(for_milliseconds, Event::NodeReturns(ordinal));
     }
 
-    pub(crate) fn node_returns(&mut self, ordinal: Ordinal) {
+    pub(crate) fn power_on_node(&mut self, ordinal: Ordinal) {
         if let Some(node) = self.nodes.get_mut(ordinal.0 as usize) {
             node.up = true;
         }
-        self.say(|| format!("the node of shop-{ordinal} restarted"));
+        self.trace(|| format!("the node of shop-{ordinal} restarted"));
         let Some(pod) = self.api.pods.get(&ordinal) else {
             return;
         };
         let uid = pod.uid.clone();
-        let time = self.between(300, 2000);
-        self.after(time, Event::PodStarts { ordinal, uid });
+        let time = self.random_between(300, 2000);
+        self.schedule(time, Event::PodStarts { ordinal, uid });
     }
 }

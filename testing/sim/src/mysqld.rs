@@ -5,16 +5,16 @@ use std::collections::BTreeSet;
 
 use gtid::{GtidSet, Uuid};
 use katazuke_core::observed::{
-    Access, Mysqld as ObservedMysqld, Position, Receiver, RelayLog, Replication,
-    Server as ObservedServer, Volume as ObservedVolume,
+    BinlogCoordinates, ClientAccess, Mysqld as ObservedMysqld, ReceiverState, RelayLogDurability,
+    Replication, Server as ObservedServer, Volume as ObservedVolume,
 };
-use katazuke_core::record::{Acknowledge, Ordinal};
+use katazuke_core::record::{DurabilityLevel, Ordinal};
 
-use crate::disk::{Data, Tx, add};
+use crate::disk::{DataDir, TransactionId, insert_gtid};
 
 /// The session that waits for a commit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Writer {
+pub(crate) enum CommitOrigin {
     Client,
     /// The agent's own EnsureApp.
     Account,
@@ -26,17 +26,17 @@ pub(crate) enum Writer {
 
 /// A commit that waits for acknowledgements: in the binlog, not in the engine.
 #[derive(Debug, Clone)]
-pub(crate) struct Waiting {
-    pub(crate) tx: Tx,
+pub(crate) struct WaitingCommit {
+    pub(crate) tx: TransactionId,
     /// Its index in the log.
     pub(crate) index: usize,
     pub(crate) acks: BTreeSet<Ordinal>,
-    pub(crate) writer: Writer,
+    pub(crate) writer: CommitOrigin,
 }
 
 /// A receiver thread's connection to its source.
 #[derive(Debug, Clone)]
-pub(crate) struct Connection {
+pub(crate) struct SourceConnection {
     /// The source's process and which of its mysqlds.
     pub(crate) process: usize,
     pub(crate) run: u64,
@@ -49,18 +49,18 @@ pub(crate) struct Connection {
 
 /// A `SET GLOBAL super_read_only=ON` that has not returned.
 #[derive(Debug, Clone)]
-pub(crate) struct Freezing {
+pub(crate) struct PendingFreeze {
     pub(crate) until: u64,
-    pub(crate) then: Then,
+    pub(crate) then: AfterFreeze,
 }
 
 /// The step that follows a freeze.
 #[derive(Debug, Clone)]
-pub(crate) enum Then {
+pub(crate) enum AfterFreeze {
     /// so-3: the order is answered.
-    Answer(crate::agent::Asked),
+    Answer(crate::agent::ReplyTarget),
     /// A clean shutdown; at the bound SIGKILL.
-    Shutdown(Option<crate::agent::Asked>),
+    Shutdown(Option<crate::agent::ReplyTarget>),
     /// Nobody asked for more.
     Nothing,
 }
@@ -77,20 +77,20 @@ pub(crate) struct Server {
     pub(crate) offline: bool,
     /// Source side.
     pub(crate) k: Option<u32>,
-    pub(crate) waiting: Vec<Waiting>,
+    pub(crate) waiting: Vec<WaitingCommit>,
     /// Replica side.
-    pub(crate) receiver: Receiver,
+    pub(crate) receiver: ReceiverState,
     pub(crate) receiver_error: Option<String>,
     pub(crate) applier: bool,
     /// What its agent is about to do by itself.
-    pub(crate) doings: crate::doings::Doings,
+    pub(crate) monitor: crate::semisync_monitor::SemiSyncMonitor,
     pub(crate) acks_on: bool,
     /// Rpl_semi_sync_replica_status: as the receiver attached last. It stays ON
     /// while a lost source is sought, until the receiver is stopped.
     pub(crate) acks_active: bool,
-    pub(crate) connection: Option<Connection>,
+    pub(crate) connection: Option<SourceConnection>,
     pub(crate) retrieved: GtidSet,
-    pub(crate) position: Position,
+    pub(crate) position: BinlogCoordinates,
     /// When the receiver last heard something.
     pub(crate) heard: u64,
     /// SIGSTOP until.
@@ -101,9 +101,9 @@ pub(crate) struct Server {
     pub(crate) serving: Option<u64>,
     /// Somebody switched its semi-sync off: no rule of the cluster is broken by that.
     pub(crate) by_hand: bool,
-    pub(crate) freezing: Option<Freezing>,
+    pub(crate) freezing: Option<PendingFreeze>,
     /// The receiver is being stopped, on this order.
-    pub(crate) fencing: Option<crate::agent::Asked>,
+    pub(crate) fencing: Option<crate::agent::ReplyTarget>,
     pub(crate) app_ready: bool,
     /// Replication accounts that are not locked.
     pub(crate) peers: BTreeSet<Ordinal>,
@@ -115,7 +115,7 @@ pub(crate) struct Server {
 
 impl Server {
     /// A boot: recovery has committed what is in the binlog; read-only, offline, receivers stopped.
-    pub(crate) fn boot(run: u64, data: &mut Data, now: u64, level: Acknowledge) -> Server {
+    pub(crate) fn boot(run: u64, data: &mut DataDir, now: u64, level: DurabilityLevel) -> Server {
         data.recover();
         Server {
             run,
@@ -123,15 +123,15 @@ impl Server {
             offline: true,
             k: None,
             waiting: Vec::new(),
-            receiver: Receiver::No,
+            receiver: ReceiverState::No,
             receiver_error: None,
             applier: false,
-            doings: crate::doings::Doings::default(),
+            monitor: crate::semisync_monitor::SemiSyncMonitor::default(),
             acks_on: false,
             acks_active: false,
             connection: None,
-            retrieved: data.relayed(),
-            position: Position::default(),
+            retrieved: data.relay_log_gtids(),
+            position: BinlogCoordinates::default(),
             heard: now,
             frozen_until: 0,
             stalled_until: 0,
@@ -141,53 +141,53 @@ impl Server {
             fencing: None,
             app_ready: false,
             peers: BTreeSet::new(),
-            fsyncs: level == Acknowledge::Fsynced,
+            fsyncs: level == DurabilityLevel::Fsynced,
             received_before: data.received(),
         }
     }
 
     /// SET GLOBAL sync_relay_log, from the next write on.
-    pub(crate) fn enforce(&mut self, data: &Data, level: Acknowledge) {
-        let fsyncs = level == Acknowledge::Fsynced;
+    pub(crate) fn set_durability(&mut self, data: &DataDir, level: DurabilityLevel) {
+        let fsyncs = level == DurabilityLevel::Fsynced;
         if fsyncs && !self.fsyncs {
             self.received_before = self.received(data);
         }
         self.fsyncs = fsyncs;
     }
 
-    fn relay_log(&self, data: &Data) -> RelayLog {
+    fn relay_log(&self, data: &DataDir) -> RelayLogDurability {
         match (self.fsyncs, data.logged.contains(&self.received_before)) {
-            (false, _) => RelayLog::Written,
-            (true, false) => RelayLog::Settling,
-            (true, true) => RelayLog::Fsynced,
+            (false, _) => RelayLogDurability::Written,
+            (true, false) => RelayLogDurability::Settling,
+            (true, true) => RelayLogDurability::Fsynced,
         }
     }
 
     /// gtid_executed: not the waiters.
-    pub(crate) fn executed(&self, data: &Data) -> GtidSet {
+    pub(crate) fn executed(&self, data: &DataDir) -> GtidSet {
         if self.waiting.is_empty() {
             return data.logged.clone();
         }
-        data.logged.subtract(&crate::disk::set(
+        data.logged.subtract(&crate::disk::gtid_set(
             self.waiting.iter().map(|waiting| waiting.tx),
         ))
     }
 
-    pub(crate) fn received(&self, data: &Data) -> GtidSet {
+    pub(crate) fn received(&self, data: &DataDir) -> GtidSet {
         self.executed(data).union(&self.retrieved)
     }
 
-    pub(crate) fn access(&self) -> Access {
+    pub(crate) fn access(&self) -> ClientAccess {
         match (self.read_only, self.offline) {
-            (true, true) => Access::Closed,
-            (true, false) => Access::Reads,
-            (false, false) => Access::Writes,
-            (false, true) => Access::Opening,
+            (true, true) => ClientAccess::Closed,
+            (true, false) => ClientAccess::Reads,
+            (false, false) => ClientAccess::Writes,
+            (false, true) => ClientAccess::Opening,
         }
     }
 
     /// Removes and returns the commits that have enough acknowledgements, in order.
-    pub(crate) fn release(&mut self) -> Vec<Waiting> {
+    pub(crate) fn release(&mut self) -> Vec<WaitingCommit> {
         let needed = self.k.unwrap_or(0) as usize;
         let ready = self
             .waiting
@@ -198,21 +198,21 @@ impl Server {
     }
 
     /// The next transaction that this server writes.
-    pub(crate) fn next_tx(data: &Data) -> Tx {
+    pub(crate) fn next_tx(data: &DataDir) -> TransactionId {
         let own = data.logged.only(data.uuid).count();
         (data.uuid, u64::try_from(own).unwrap_or(u64::MAX) + 1)
     }
 
     /// A statement reaches the binlog and waits; with k = 0 it is released at once.
-    pub(crate) fn write(&mut self, data: &mut Data, writer: Writer) -> Tx {
+    pub(crate) fn write(&mut self, data: &mut DataDir, writer: CommitOrigin) -> TransactionId {
         let tx = Server::next_tx(data);
-        self.wait(data, tx, writer);
+        self.append_and_wait(data, tx, writer);
         tx
     }
 
-    fn wait(&mut self, data: &mut Data, tx: Tx, writer: Writer) {
+    fn append_and_wait(&mut self, data: &mut DataDir, tx: TransactionId, writer: CommitOrigin) {
         data.append(tx);
-        self.waiting.push(Waiting {
+        self.waiting.push(WaitingCommit {
             tx,
             index: data.log.len(),
             acks: BTreeSet::new(),
@@ -222,30 +222,30 @@ impl Server {
 
     /// Applies up to `count` transactions, in order. Where the source side is on
     /// they wait like anybody's, and the next ones behind them.
-    pub(crate) fn apply(&mut self, data: &mut Data, count: usize) {
+    pub(crate) fn apply(&mut self, data: &mut DataDir, count: usize) {
         let count = match self.k {
             Some(_) if !self.waiting.is_empty() => 0,
             Some(_) => data.relay.len().min(1),
             None => data.relay.len().min(count),
         };
-        let applied: Vec<Tx> = data
+        let applied: Vec<TransactionId> = data
             .relay
             .drain(..count)
             .map(|relayed| relayed.tx)
             .collect();
         for tx in applied {
             match self.k {
-                _ if crate::disk::has(&data.logged, tx) => {}
-                Some(_) => self.wait(data, tx, Writer::Applier),
+                _ if crate::disk::contains_gtid(&data.logged, tx) => {}
+                Some(_) => self.append_and_wait(data, tx, CommitOrigin::Applier),
                 None => data.append(tx),
             }
         }
     }
 
     /// Writes one received transaction into the relay log.
-    pub(crate) fn receive(&mut self, data: &mut Data, tx: Tx, synced: bool) {
-        data.relay.push(crate::disk::Relayed { tx, synced });
-        add(&mut self.retrieved, tx);
+    pub(crate) fn receive(&mut self, data: &mut DataDir, tx: TransactionId, synced: bool) {
+        data.relay.push(crate::disk::RelayLogEntry { tx, synced });
+        insert_gtid(&mut self.retrieved, tx);
     }
 }
 
@@ -294,7 +294,7 @@ pub(crate) struct Process {
     /// When whoever leads last followed its stream.
     pub(crate) followed: u64,
     /// It asks the others (section 12).
-    pub(crate) questions: Option<crate::alone::Asking>,
+    pub(crate) questions: Option<crate::autonomous::PeerPoll>,
 }
 
 impl Process {
@@ -312,8 +312,8 @@ impl Process {
         }
     }
 
-    pub(crate) fn gated() -> ObservedMysqld {
-        ObservedMysqld::Gated {
+    pub(crate) fn gated_state() -> ObservedMysqld {
+        ObservedMysqld::Stopped {
             failed_starts: 0,
             message: None,
         }
@@ -321,30 +321,30 @@ impl Process {
 }
 
 /// First stage of a poll: global variables.
-pub(crate) fn ask_variables(server: &Server, data: &Data, as_of: u64) -> ObservedServer {
+pub(crate) fn query_variables(server: &Server, data: &DataDir, as_of: u64) -> ObservedServer {
     ObservedServer {
         as_of_version: as_of,
         uuid: data.uuid,
         version: (9, 7, 4),
         executed: server.executed(data),
         last_binlog: GtidSet::new(),
-        binlog_end: Position::default(),
+        binlog_end: BinlogCoordinates::default(),
         access: server.access(),
         semi_sync: server.k,
         relay_log: server.relay_log(data),
-        waiters: !server.waiting.is_empty(),
-        stalled: server.doings.stalled,
+        has_waiting_commits: !server.waiting.is_empty(),
+        stalled: server.monitor.stalled,
         replication: None,
         drift: Vec::new(),
         filtered: None,
-        outsiders: Vec::new(),
+        external_replica_accounts: Vec::new(),
         app_ready: server.app_ready,
-        open_to: Some(server.peers.clone()),
+        unlocked_accounts: Some(server.peers.clone()),
     }
 }
 
 /// Second stage: SHOW REPLICA STATUS.
-pub(crate) fn ask_replica(told: &mut ObservedServer, server: &Server, data: &Data) {
+pub(crate) fn query_replica_status(told: &mut ObservedServer, server: &Server, data: &DataDir) {
     told.replication = data.source.map(|source| Replication {
         source: source.uuid,
         receiver: server.receiver,
@@ -354,7 +354,7 @@ pub(crate) fn ask_replica(told: &mut ObservedServer, server: &Server, data: &Dat
         semi_sync_enabled: server.acks_on,
         semi_sync_active: server.acks_active,
         lag_seconds: Some(0),
-        applier_waits: None,
+        applier_lock_wait: None,
         receiver_error: server.receiver_error.clone(),
         applier_error: None,
     });
@@ -362,19 +362,19 @@ pub(crate) fn ask_replica(told: &mut ObservedServer, server: &Server, data: &Dat
 
 /// Third stage: the binlog, read last so that no waiting commit is missed. Accounts that changed
 /// during the poll are reported as unknown.
-pub(crate) fn ask_binlog(told: &mut ObservedServer, server: &Server, data: &Data) {
-    if told.open_to.as_ref() != Some(&server.peers) {
-        told.open_to = None;
+pub(crate) fn query_binlog(told: &mut ObservedServer, server: &Server, data: &DataDir) {
+    if told.unlocked_accounts.as_ref() != Some(&server.peers) {
+        told.unlocked_accounts = None;
     }
-    told.binlog_end = data.end();
-    told.last_binlog = data.last_file();
+    told.binlog_end = data.end_position();
+    told.last_binlog = data.last_file_gtids();
 }
 
 /// Runs all three stages atomically.
-pub(crate) fn ask(server: &Server, data: &Data, as_of: u64) -> ObservedServer {
-    let mut told = ask_variables(server, data, as_of);
-    ask_replica(&mut told, server, data);
-    ask_binlog(&mut told, server, data);
+pub(crate) fn query_state(server: &Server, data: &DataDir, as_of: u64) -> ObservedServer {
+    let mut told = query_variables(server, data, as_of);
+    query_replica_status(&mut told, server, data);
+    query_binlog(&mut told, server, data);
     told
 }
 

@@ -3,37 +3,37 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use katazuke_core::alone::Told;
-use katazuke_core::observed::{Agent, Refusal, Role};
-use katazuke_core::record::{Acknowledge, Ordinal, Record};
-use katazuke_core::semisync::may_replicate;
-use katazuke_core::waits::Since;
+use katazuke_core::autonomous::StoredTopology;
+use katazuke_core::observed::{Agent, RejectedCommand, Role};
+use katazuke_core::record::{DurabilityLevel, Ordinal, Record};
+use katazuke_core::replication::semisync::allowed_replicas;
+use katazuke_core::waits::WaitTimers;
 use katazuke_core::{Action, Plan, Situation, judge, notation, plan};
 
-use crate::agent::{Asked, Order};
+use crate::agent::{PendingCommand, ReplyTarget};
 use crate::event::Event;
 use crate::kube::Pod;
-use crate::seen::same;
-use crate::world::World;
+use crate::observe::is_state_unchanged;
+use crate::world::Simulation;
 
-const LEASE: u64 = 6_000;
+const LEASE_DURATION_MS: u64 = 6_000;
 
 /// The HA record values from which an action was planned.
 #[derive(Debug, Clone)]
-pub(crate) struct Basis {
+pub(crate) struct ActionContext {
     pub(crate) version: u64,
     pub(crate) epoch: u64,
     /// Whose accounts an order leaves open.
     pub(crate) peers: BTreeSet<Ordinal>,
     /// What an order tells of it.
-    pub(crate) told: Told,
+    pub(crate) told: StoredTopology,
     /// What servers shall enforce.
-    pub(crate) acknowledge: Acknowledge,
+    pub(crate) acknowledge: DurabilityLevel,
 }
 
 /// The latest state received from an agent.
 #[derive(Debug, Clone)]
-pub(crate) struct Heard {
+pub(crate) struct CachedAgentState {
     pub(crate) pod: String,
     pub(crate) agent: Agent,
     pub(crate) last: u64,
@@ -49,21 +49,21 @@ pub(crate) struct Operator {
     pub(crate) down_until: u64,
     /// Paused for this long as soon as it has decided something.
     pub(crate) pauses_next: Option<u64>,
-    pub(crate) heard: BTreeMap<Ordinal, Heard>,
+    pub(crate) heard: BTreeMap<Ordinal, CachedAgentState>,
     pub(crate) began: BTreeMap<Ordinal, (String, u64)>,
-    pub(crate) refusals: BTreeMap<Ordinal, Refusal>,
+    pub(crate) refusals: BTreeMap<Ordinal, RejectedCommand>,
     pub(crate) pods: BTreeMap<Ordinal, Pod>,
     /// Its watches are synced.
     pub(crate) synced: bool,
     pub(crate) record: Record,
     /// Since when what core names holds.
-    pub(crate) waits: Since,
+    pub(crate) waits: WaitTimers,
     pub(crate) words: String,
 }
 
 /// The result of the leader's latest reconciliation.
 #[derive(Debug, Clone)]
-pub(crate) struct Last {
+pub(crate) struct LastPass {
     pub(crate) situation: Situation,
     pub(crate) why: String,
     /// Settled without a break since.
@@ -83,7 +83,7 @@ impl Operator {
             pods: BTreeMap::new(),
             synced: false,
             record: Record::default(),
-            waits: Since::default(),
+            waits: WaitTimers::default(),
             words: String::new(),
         }
     }
@@ -98,21 +98,21 @@ impl Operator {
     }
 }
 
-impl World {
-    pub(crate) fn runs(&self, operator: usize) -> bool {
+impl Simulation {
+    pub(crate) fn is_operator_running(&self, operator: usize) -> bool {
         let operator = &self.operators[operator];
         operator.paused_until <= self.now && operator.down_until <= self.now
     }
 
-    pub(crate) fn api_answers(&self) -> bool {
+    pub(crate) fn is_api_available(&self) -> bool {
         self.api.down_until <= self.now
     }
 
     /// The watch of the API server, which lags.
     pub(crate) fn refresh_cache(&mut self, operator: usize) {
-        let next = self.between(20, 300);
-        self.after(next, Event::Cache(operator));
-        if !self.runs(operator) || !self.api_answers() {
+        let next = self.random_between(20, 300);
+        self.schedule(next, Event::Cache(operator));
+        if !self.is_operator_running(operator) || !self.is_api_available() {
             return;
         }
         let now = self.now;
@@ -134,7 +134,7 @@ impl World {
         operator.record = record;
     }
 
-    pub(crate) fn hear(
+    pub(crate) fn receive_agent_state(
         &mut self,
         operator: usize,
         life: u64,
@@ -143,8 +143,8 @@ impl World {
         agent: Agent,
     ) {
         let now = self.now;
-        if self.outside_hears(life, &agent)
-            || !self.runs(operator)
+        if self.forward_reply(life, &agent)
+            || !self.is_operator_running(operator)
             || self.operators[operator].life != life
         {
             return;
@@ -158,10 +158,12 @@ impl World {
             return;
         }
         let changed = match operator.heard.get(&ordinal) {
-            Some(former) if former.pod == pod && same(&former.agent, &agent) => former.changed,
+            Some(former) if former.pod == pod && is_state_unchanged(&former.agent, &agent) => {
+                former.changed
+            }
             Some(_) | None => now,
         };
-        let heard = Heard {
+        let heard = CachedAgentState {
             pod: pod.to_owned(),
             agent,
             last: now,
@@ -170,7 +172,7 @@ impl World {
         operator.heard.insert(ordinal, heard);
     }
 
-    pub(crate) fn hear_refusal(
+    pub(crate) fn receive_rejection(
         &mut self,
         operator: usize,
         life: u64,
@@ -178,12 +180,12 @@ impl World {
         why: String,
     ) {
         let (ordinal, act, version) = order;
-        if self.outside_refused(life, &why) {
+        if self.forward_rejection(life, &why) {
             return;
         }
-        if self.runs(operator) && self.operators[operator].life == life {
-            let refusal = Refusal {
-                act: act.to_owned(),
+        if self.is_operator_running(operator) && self.operators[operator].life == life {
+            let refusal = RejectedCommand {
+                command: act.to_owned(),
                 version,
                 message: why,
             };
@@ -191,9 +193,9 @@ impl World {
         }
     }
 
-    fn leads(&mut self, operator: usize) -> bool {
+    fn acquire_lease(&mut self, operator: usize) -> bool {
         let (holder, renewed) = self.api.lease;
-        let expired = self.now.saturating_sub(renewed) > LEASE || renewed == 0;
+        let expired = self.now.saturating_sub(renewed) > LEASE_DURATION_MS || renewed == 0;
         if holder == operator || expired {
             self.api.lease = (operator, self.now);
             return true;
@@ -201,19 +203,22 @@ impl World {
         false
     }
 
-    pub(crate) fn pass(&mut self, operator: usize) {
-        let next = self.between(150, 300);
-        self.after(next, Event::Pass(operator));
-        self.pass_once(operator);
+    pub(crate) fn reconcile_and_requeue(&mut self, operator: usize) {
+        let next = self.random_between(150, 300);
+        self.schedule(next, Event::Pass(operator));
+        self.reconcile(operator);
     }
 
-    pub(crate) fn pass_once(&mut self, operator: usize) {
-        if !self.runs(operator) || !self.api_answers() || !self.leads(operator) {
+    pub(crate) fn reconcile(&mut self, operator: usize) {
+        if !self.is_operator_running(operator)
+            || !self.is_api_available()
+            || !self.acquire_lease(operator)
+        {
             return;
         }
         let cached = self.operators[operator].record.clone();
         let observed = self.observe(operator, cached);
-        self.operators[operator].waits.count(&observed, self.now);
+        self.operators[operator].waits.update(&observed, self.now);
         let judgement = judge(&observed);
         let first = plan(&observed, &judgement);
         let (observed, judgement, planned) = match first {
@@ -226,33 +231,35 @@ impl World {
             Plan::Settled | Plan::Wait(_) | Plan::NeedsHuman(_) => (observed, judgement, first),
         };
         self.count_state(&observed, &judgement);
-        self.note(operator, &observed, &judgement, &planned);
-        self.stir(observed.record.version);
+        self.record_pass(operator, &observed, &judgement, &planned);
+        self.update_hash(observed.record.version);
         let Plan::Do(actions) = planned else { return };
         if let Some(time) = self.operators[operator].pauses_next.take() {
             self.operators[operator].paused_until = self.now + time;
         }
         let life = self.operators[operator].life;
         for action in actions {
-            let delay = self.between(0, 8);
-            let basis = Basis {
+            let delay = self.random_between(0, 8);
+            let basis = ActionContext {
                 version: observed.record.version,
                 epoch: observed.record.epoch,
-                told: Told::of(&observed.record, observed.spec.replicas),
+                told: StoredTopology::from_record(&observed.record, observed.spec.replicas),
                 acknowledge: observed.record.enforce,
                 peers: match &action {
-                    Action::Order { to, .. } => may_replicate(&observed, *to).into_iter().collect(),
-                    Action::Record(_)
-                    | Action::Role { .. }
-                    | Action::LeadWriters { .. }
+                    Action::SendCommand { to, .. } => {
+                        allowed_replicas(&observed, *to).into_iter().collect()
+                    }
+                    Action::WriteRecord(_)
+                    | Action::SetRoleLabel { .. }
+                    | Action::SetFallbackEndpoint { .. }
                     | Action::CreateInstance { .. }
                     | Action::DeletePod { .. }
-                    | Action::KeepVolume { .. }
-                    | Action::UseVolume { .. }
-                    | Action::DeleteVolume(_) => BTreeSet::new(),
+                    | Action::RetainPvc { .. }
+                    | Action::ReusePvc { .. }
+                    | Action::DeletePvc(_) => BTreeSet::new(),
                 },
             };
-            self.after(
+            self.schedule(
                 delay,
                 Event::Send {
                     operator,
@@ -277,13 +284,13 @@ impl World {
             version: 0,
             ..observed.record.clone()
         };
-        let lines = katazuke_core::conditions::instances(observed);
+        let lines = katazuke_core::conditions::instance_reports(observed);
         let mut hasher = std::hash::DefaultHasher::new();
         format!("{record:?} {:?} {lines:?}", judgement.situation).hash(&mut hasher);
         states.insert(hasher.finish());
     }
 
-    fn note(
+    fn record_pass(
         &mut self,
         operator: usize,
         observed: &katazuke_core::Observed,
@@ -297,26 +304,27 @@ impl World {
             .as_ref()
             .is_none_or(|last| last.situation != judgement.situation);
         if changed {
-            self.tally.count(crate::tally::word(judgement.situation));
+            self.counters
+                .increment(crate::coverage::situation_counter(judgement.situation));
         }
         if judgement.why.contains("no switchover completed within") && changed {
-            self.tally.count("failovers due to a full disk");
+            self.counters.increment("failovers due to a full disk");
         }
         if judgement.why.contains("may have been confirmed to clients") && changed {
-            self.tally
-                .count("errant transactions possibly acknowledged");
+            self.counters
+                .increment("errant transactions possibly acknowledged");
         }
-        self.api.by_hand.out = katazuke_core::by_hand::out(observed);
-        if !self.api.by_hand.out.is_empty() {
-            self.tally.count("passes with a fenced instance");
+        self.api.by_hand.active = katazuke_core::requests::manual_fence::fenced_instances(observed);
+        if !self.api.by_hand.active.is_empty() {
+            self.counters.increment("passes with a fenced instance");
         }
-        self.last = Some(Last {
+        self.last = Some(LastPass {
             situation: judgement.situation,
             why: judgement.why.clone(),
             settled_since: settled.then(|| since.unwrap_or(self.now)),
         });
         if self.trace.is_some() {
-            let instances: Vec<String> = katazuke_core::conditions::instances(observed)
+            let instances: Vec<String> = katazuke_core::conditions::instance_reports(observed)
                 .into_iter()
                 .map(|line| {
                     format!(
@@ -330,26 +338,32 @@ impl World {
                 judgement.situation,
                 judgement.why,
                 instances.concat(),
-                notation::plan("shop", planned)
+                notation::format_plan("shop", planned)
             );
             if self.operators[operator].words != words {
                 let lines = words.trim_end().replace('\n', "\n            ");
-                self.say(|| format!("operator {operator} {lines}"));
+                self.trace(|| format!("operator {operator} {lines}"));
                 self.operators[operator].words = words;
             }
         }
     }
 
     /// Sends a planned action, possibly delayed or duplicated.
-    pub(crate) fn send(&mut self, operator: usize, life: u64, action: Action, basis: Basis) {
+    pub(crate) fn send_action(
+        &mut self,
+        operator: usize,
+        life: u64,
+        action: Action,
+        basis: ActionContext,
+    ) {
         let (now, mind) = (self.now, &self.operators[operator]);
         if mind.life != life {
             return;
         }
         if mind.paused_until > now {
-            self.tally.count("actions delayed by operator pause");
-            let wait = self.operators[operator].paused_until - now + self.between(0, 40);
-            self.after(
+            self.counters.increment("actions delayed by operator pause");
+            let wait = self.operators[operator].paused_until - now + self.random_between(0, 40);
+            self.schedule(
                 wait,
                 Event::Send {
                     operator,
@@ -361,13 +375,13 @@ impl World {
             return;
         }
         let delay = match self.rng.u32(0..100) {
-            0 => self.between(1_000, 15_000),
-            _ => self.delay(),
+            0 => self.random_between(1_000, 15_000),
+            _ => self.network_delay(),
         };
         if self.rng.u32(0..50) == 0 {
-            let again = delay + self.between(1, 4_000);
+            let again = delay + self.random_between(1, 4_000);
             let action = action.clone();
-            self.after(
+            self.schedule(
                 again,
                 Event::Act {
                     operator,
@@ -376,7 +390,7 @@ impl World {
                 },
             );
         }
-        self.after(
+        self.schedule(
             delay,
             Event::Act {
                 operator,
@@ -386,8 +400,8 @@ impl World {
         );
     }
 
-    pub(crate) fn act(&mut self, operator: usize, action: Action, basis: Basis) {
-        let Basis {
+    pub(crate) fn apply_action(&mut self, operator: usize, action: Action, basis: ActionContext) {
+        let ActionContext {
             version,
             epoch,
             peers,
@@ -395,25 +409,21 @@ impl World {
             acknowledge,
         } = basis;
         match action {
-            Action::Record(record) => self.write_record(operator, version, *record),
-            Action::Order {
-                to,
-                uuid,
-                directive,
-            } => {
+            Action::WriteRecord(record) => self.write_record(operator, version, *record),
+            Action::SendCommand { to, uuid, command } => {
                 let pod = self.operators[operator].pods.get(&to);
                 let Some(process) = pod.and_then(|pod| pod.process) else {
                     return;
                 };
-                let asked = Asked {
+                let asked = ReplyTarget {
                     operator,
                     life: self.operators[operator].life,
                     ordinal: to,
-                    act: directive.name(),
+                    act: command.name(),
                     version,
                 };
                 let since = self.now;
-                self.take_order(Order {
+                self.handle_command(PendingCommand {
                     asked,
                     process,
                     uuid,
@@ -421,31 +431,31 @@ impl World {
                     peers,
                     told,
                     acknowledge,
-                    directive,
+                    directive: command,
                     since,
                 });
             }
-            Action::Role { of, role } => self.label(operator, of, role),
+            Action::SetRoleLabel { ordinal: of, role } => self.set_role_label(operator, of, role),
             Action::CreateInstance {
                 ordinal,
                 generation,
             } => {
-                if self.api_answers() {
+                if self.is_api_available() {
                     self.create_pod(ordinal, generation);
                 }
             }
             // Clients of the model go by the label.
-            Action::LeadWriters { .. }
-            | Action::KeepVolume { .. }
-            | Action::UseVolume { .. }
-            | Action::DeleteVolume(_) => {}
+            Action::SetFallbackEndpoint { .. }
+            | Action::RetainPvc { .. }
+            | Action::ReusePvc { .. }
+            | Action::DeletePvc(_) => {}
             Action::DeletePod { ordinal, uid, .. } => {
                 let same = self
                     .api
                     .pods
                     .get(&ordinal)
                     .is_some_and(|pod| pod.uid == uid);
-                if same && self.api_answers() {
+                if same && self.is_api_available() {
                     self.delete_pod(ordinal);
                 }
             }
@@ -453,10 +463,10 @@ impl World {
     }
 
     /// Updates the Pod only if its UID matches this operator's cache.
-    fn label(&mut self, operator: usize, of: Ordinal, role: Option<Role>) {
+    fn set_role_label(&mut self, operator: usize, of: Ordinal, role: Option<Role>) {
         let known = self.operators[operator].pods.get(&of);
         let known = known.map(|pod| pod.uid.clone());
-        if self.api_answers()
+        if self.is_api_available()
             && let Some(pod) = self.api.pods.get_mut(&of)
             && Some(&pod.uid) == known.as_ref()
         {

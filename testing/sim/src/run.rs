@@ -3,53 +3,53 @@
 use std::collections::BTreeSet;
 
 use katazuke_core::Situation;
-use katazuke_core::observed::{Reads, WhenShort};
-use katazuke_core::record::Acknowledge;
+use katazuke_core::observed::{ReadPolicy, ReplicaShortagePolicy};
+use katazuke_core::record::DurabilityLevel;
 
 use crate::catalogue::Scenario;
-use crate::tally::Tally;
-use crate::world::{Setting, World};
+use crate::coverage::EventCounters;
+use crate::world::{ClusterConfig, Simulation};
 
-const BEGIN: u64 = 60_000;
-const FAULTS: u64 = 60_000;
-const RECOVER: u64 = 300_000;
-const CONSENTS: u32 = 6;
+const BOOTSTRAP_TIMEOUT_MS: u64 = 60_000;
+const FAULT_PHASE_MS: u64 = 60_000;
+const RECOVERY_TIMEOUT_MS: u64 = 300_000;
+const MAX_APPROVALS: u32 = 6;
 /// The interval between convergence checks after the last write.
-const APPLY_ROUND: u64 = 5_000;
+const APPLY_ROUND_MS: u64 = 5_000;
 const APPLY_ROUNDS_MAX: u32 = 60;
 /// How long the operator must be idle for the cluster to count as recovered.
-const QUIET: u64 = 12_000;
+const STABLE_PERIOD_MS: u64 = 12_000;
 
 /// How a run ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum End {
+pub enum RunVerdict {
     /// Healthy and quiet.
     Healthy,
     /// Held by a named situation that the faults of this seed explain.
-    Held(String),
+    Unrecovered(String),
     /// An invariant broke, or nothing explains why it is not Healthy.
     Violated(String),
 }
 
-impl End {
+impl RunVerdict {
     /// Returns the number and name of the violated invariant.
-    pub fn broken(&self) -> Option<&str> {
+    pub fn violated_invariant(&self) -> Option<&str> {
         match self {
-            End::Violated(why) => why.split(':').next(),
-            End::Healthy | End::Held(_) => None,
+            RunVerdict::Violated(why) => why.split(':').next(),
+            RunVerdict::Healthy | RunVerdict::Unrecovered(_) => None,
         }
     }
 }
 
 /// A seed and optional overrides of what it generates.
 #[derive(Debug, Clone, Default)]
-pub struct Case {
+pub struct RunConfig {
     /// The seed.
     pub seed: u64,
     /// So many instances, whatever the seed says.
     pub replicas: Option<u32>,
     /// This level, whatever the seed says.
-    pub acknowledge: Option<Acknowledge>,
+    pub acknowledge: Option<DurabilityLevel>,
     /// This story among the faults, whatever the seed says.
     pub story: Option<u32>,
     /// This fault of the catalogue alone, done to a cluster of three.
@@ -60,34 +60,34 @@ pub struct Case {
     pub traced: bool,
 }
 
-impl Case {
+impl RunConfig {
     /// Creates a configuration without overrides.
-    pub fn of(seed: u64) -> Case {
-        Case {
+    pub fn from_seed(seed: u64) -> RunConfig {
+        RunConfig {
             seed,
-            ..Case::default()
+            ..RunConfig::default()
         }
     }
 
     /// Runs the simulation.
-    pub fn run(&self) -> Outcome {
-        play(self)
+    pub fn run(&self) -> RunOutcome {
+        simulate(self)
     }
 }
 
 /// The result of one run.
 #[derive(Debug, Clone)]
-pub struct Outcome {
+pub struct RunOutcome {
     /// The seed.
     pub seed: u64,
     /// Its end.
-    pub end: End,
+    pub end: RunVerdict,
     /// How many faults the seed draws.
     pub faults: usize,
     /// Events from the first fault to the end.
     pub events: u64,
     /// What happened on the way.
-    pub tally: Tally,
+    pub tally: EventCounters,
     /// Of everything that happened, in order.
     pub hash: u64,
     /// Lines, if asked for.
@@ -95,37 +95,37 @@ pub struct Outcome {
 }
 
 /// Runs a seed.
-pub fn run(seed: u64) -> Outcome {
-    Case::of(seed).run()
+pub fn run(seed: u64) -> RunOutcome {
+    RunConfig::from_seed(seed).run()
 }
 
 /// Runs a seed and records a trace, with plans in core's notation.
-pub fn run_traced(seed: u64) -> Outcome {
-    Case {
+pub fn run_traced(seed: u64) -> RunOutcome {
+    RunConfig {
         traced: true,
-        ..Case::of(seed)
+        ..RunConfig::from_seed(seed)
     }
     .run()
 }
 
-fn setting(case: &Case) -> Setting {
-    let drawn = drawn_setting(case.seed);
+fn cluster_config(case: &RunConfig) -> ClusterConfig {
+    let drawn = random_cluster_config(case.seed);
     if let Some(scenario) = case.scenario {
-        return Setting {
+        return ClusterConfig {
             replicas: 3,
             acknowledge: scenario.acknowledge,
-            when_short: WhenShort::Block,
+            when_short: ReplicaShortagePolicy::Block,
             ..drawn
         };
     }
-    Setting {
+    ClusterConfig {
         replicas: case.replicas.unwrap_or(drawn.replicas),
         acknowledge: case.acknowledge.unwrap_or(drawn.acknowledge),
         ..drawn
     }
 }
 
-fn drawn_setting(seed: u64) -> Setting {
+fn random_cluster_config(seed: u64) -> ClusterConfig {
     let mut rng = fastrand::Rng::with_seed(seed ^ 0x5eed);
     let replicas = match rng.u32(0..100) {
         0..6 => 1,
@@ -135,18 +135,18 @@ fn drawn_setting(seed: u64) -> Setting {
         _ => 5,
     };
     let acknowledge = match rng.u32(0..4) {
-        0 => Acknowledge::Fsynced,
-        _ => Acknowledge::Received,
+        0 => DurabilityLevel::Fsynced,
+        _ => DurabilityLevel::Received,
     };
     let when_short = match rng.u32(0..5) {
-        0 => WhenShort::Continue,
-        _ => WhenShort::Block,
+        0 => ReplicaShortagePolicy::Continue,
+        _ => ReplicaShortagePolicy::Block,
     };
     let reads = match rng.u32(0..4) {
-        0 => Reads::Strict,
-        _ => Reads::Available,
+        0 => ReadPolicy::Strict,
+        _ => ReadPolicy::Available,
     };
-    Setting {
+    ClusterConfig {
         replicas,
         acknowledge,
         when_short,
@@ -154,91 +154,98 @@ fn drawn_setting(seed: u64) -> Setting {
     }
 }
 
-fn play(case: &Case) -> Outcome {
+fn simulate(case: &RunConfig) -> RunOutcome {
     let seed = case.seed;
-    let mut world = World::new(seed, setting(case), case.traced);
+    let mut world = Simulation::new(seed, cluster_config(case), case.traced);
     let early = world.rng.u32(0..8) == 0 && case.scenario.is_none();
     if early {
-        let until = world.between(500, 12_000);
-        settle(&mut world, until, 1_000);
-    } else if !begin(&mut world) {
-        let end = not_begun(&world);
-        return outcome(&mut world, seed, end);
+        let until = world.random_between(500, 12_000);
+        run_until_stable(&mut world, until, 1_000);
+    } else if !bootstrap(&mut world) {
+        let end = bootstrap_failure(&world);
+        return take_outcome(&mut world, seed, end);
     }
     if case.scenario.is_some() {
         // What is counted is what comes of the fault.
-        world.tally = Tally::default();
+        world.counters = EventCounters::default();
     }
-    world.plan_faults(FAULTS, case);
-    finish(&mut world, seed, FAULTS)
+    world.plan_faults(FAULT_PHASE_MS, case);
+    run_faults_and_recovery(&mut world, seed, FAULT_PHASE_MS)
 }
 
 /// Runs until the cluster first becomes Healthy.
-pub(crate) fn begin(world: &mut World) -> bool {
-    settle(world, BEGIN, 1_000)
+pub(crate) fn bootstrap(world: &mut Simulation) -> bool {
+    run_until_stable(world, BOOTSTRAP_TIMEOUT_MS, 1_000)
 }
 
 /// Runs the fault phase for `faults` ms, then the recovery phase and final checks.
-pub(crate) fn finish(world: &mut World, seed: u64, faults: u64) -> Outcome {
-    settle(world, world.now + faults, u64::MAX);
-    world.heal();
-    let mut settled = settle(world, world.now + RECOVER, QUIET);
-    for _ in 0..CONSENTS {
-        if settled || world.violation.is_some() || matches!(held(world), End::Violated(_)) {
+pub(crate) fn run_faults_and_recovery(
+    world: &mut Simulation,
+    seed: u64,
+    faults: u64,
+) -> RunOutcome {
+    run_until_stable(world, world.now + faults, u64::MAX);
+    world.clear_faults();
+    let mut settled = run_until_stable(world, world.now + RECOVERY_TIMEOUT_MS, STABLE_PERIOD_MS);
+    for _ in 0..MAX_APPROVALS {
+        if settled
+            || world.violation.is_some()
+            || matches!(unrecovered_verdict(world), RunVerdict::Violated(_))
+        {
             break;
         }
-        world.human_errs();
-        settle(world, world.now + QUIET, u64::MAX);
-        if !world.human_consents() {
+        world.submit_stale_approvals();
+        run_until_stable(world, world.now + STABLE_PERIOD_MS, u64::MAX);
+        if !world.approve_first_offer() {
             break;
         }
-        settled = settle(world, world.now + RECOVER, QUIET);
+        settled = run_until_stable(world, world.now + RECOVERY_TIMEOUT_MS, STABLE_PERIOD_MS);
     }
     if !settled {
-        let end = held(world);
-        return outcome(world, seed, end);
+        let end = unrecovered_verdict(world);
+        return take_outcome(world, seed, end);
     }
     world.writing = false;
     // One that was let in late, as after a consent, has thousands to apply.
     for _ in 0..APPLY_ROUNDS_MAX {
-        settle(world, world.now + APPLY_ROUND, u64::MAX);
-        if world.is_same_everywhere() {
+        run_until_stable(world, world.now + APPLY_ROUND_MS, u64::MAX);
+        if world.has_converged() {
             break;
         }
     }
-    world.check_end();
-    outcome(world, seed, End::Healthy)
+    world.check_final_state();
+    take_outcome(world, seed, RunVerdict::Healthy)
 }
 
-fn outcome(world: &mut World, seed: u64, end: End) -> Outcome {
+fn take_outcome(world: &mut Simulation, seed: u64, end: RunVerdict) -> RunOutcome {
     let end = match world.violation.take() {
-        Some(why) => End::Violated(why),
+        Some(why) => RunVerdict::Violated(why),
         None => end,
     };
-    Outcome {
+    RunOutcome {
         seed,
         end,
         faults: world.planned,
         events: world.events,
-        tally: std::mem::take(&mut world.tally),
+        tally: std::mem::take(&mut world.counters),
         hash: world.hash,
         trace: world.trace.take().unwrap_or_default(),
     }
 }
 
-fn not_begun(world: &World) -> End {
+fn bootstrap_failure(world: &Simulation) -> RunVerdict {
     let why = world
         .last
         .as_ref()
         .map(|last| last.why.clone())
         .unwrap_or_default();
-    End::Violated(format!(
+    RunVerdict::Violated(format!(
         "L0 Bootstraps: the cluster did not become Healthy: {why}"
     ))
 }
 
 /// Runs until it is settled for `quiet`, or `until`.
-fn settle(world: &mut World, until: u64, quiet: u64) -> bool {
+fn run_until_stable(world: &mut Simulation, until: u64, quiet: u64) -> bool {
     let began = world.now;
     while world.violation.is_none() && world.step(until) {
         let since = world.last.as_ref().and_then(|last| last.settled_since);
@@ -256,21 +263,21 @@ fn settle(world: &mut World, until: u64, quiet: u64) -> bool {
 }
 
 /// Classifies a run that did not become Healthy in time.
-fn held(world: &World) -> End {
+fn unrecovered_verdict(world: &Simulation) -> RunVerdict {
     let Some(last) = &world.last else {
-        return End::Violated("L1 Recovers: the operator never reconciled".to_owned());
+        return RunVerdict::Violated("L1 Recovers: the operator never reconciled".to_owned());
     };
     let words = format!("{:?}: {}", last.situation, last.why);
-    match explained(world, last.situation) {
-        true => End::Held(words),
-        false => End::Violated(format!("L1 Recovers: {words}")),
+    match is_explained_by_faults(world, last.situation) {
+        true => RunVerdict::Unrecovered(words),
+        false => RunVerdict::Violated(format!("L1 Recovers: {words}")),
     }
 }
 
 /// Whether the situation results from faults beyond the automatic recovery guarantees.
-fn explained(world: &World, situation: Situation) -> bool {
+fn is_explained_by_faults(world: &Simulation, situation: Situation) -> bool {
     let disk_lost = world.disks_lost > 0;
-    let weak = !world.weakly.is_empty();
+    let weak = !world.unacknowledged_commits.is_empty();
     match situation {
         // A disk is gone, and with it what a proof would need (sections 3 and 6).
         Situation::Blocked
@@ -283,7 +290,7 @@ fn explained(world: &World, situation: Situation) -> bool {
         | Situation::Opening
         | Situation::WritesWaiting
         | Situation::Unprotected => world
-            .errant_unproven()
+            .errant_unproven_message()
             .is_some_and(|why| weak || disk_lost || why.contains("reported possible commits")),
         Situation::Deleting
         | Situation::StatusBehind

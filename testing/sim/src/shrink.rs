@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use crate::run::{Case, Outcome};
+use crate::run::{RunConfig, RunOutcome};
 
 /// A minimized failing run.
 #[derive(Debug, Clone)]
-pub struct Shrunk {
+pub struct Counterexample {
     /// The run with the faults that are left.
-    pub case: Case,
+    pub case: RunConfig,
     /// Its outcome, with its trace.
-    pub outcome: Outcome,
+    pub outcome: RunOutcome,
     /// How many faults are left.
     pub faults: usize,
     /// Lines of the trace from the first fault on.
@@ -20,18 +20,18 @@ pub struct Shrunk {
 }
 
 /// Minimizes a run. Returns `None` if it violates no invariant.
-pub fn shrink(case: &Case) -> Option<Shrunk> {
+pub fn shrink(case: &RunConfig) -> Option<Counterexample> {
     let whole = case.run();
-    let broken = whole.end.broken()?.to_owned();
+    let broken = whole.end.violated_invariant()?.to_owned();
     let mut runs = 1;
     let mut kept: BTreeSet<usize> = match &case.kept {
         Some(kept) => kept.clone(),
         None => (0..whole.faults).collect(),
     };
-    while let Some(fewer) = one_less(case, &kept, &broken, &mut runs) {
+    while let Some(fewer) = remove_one_fault(case, &kept, &broken, &mut runs) {
         kept = fewer;
     }
-    let case = Case {
+    let case = RunConfig {
         kept: Some(kept.clone()),
         traced: true,
         ..case.clone()
@@ -39,7 +39,7 @@ pub fn shrink(case: &Case) -> Option<Shrunk> {
     let outcome = case.run();
     let is_fault = |line: &String| line.contains("  FAULT ");
     let first = outcome.trace.iter().position(is_fault);
-    Some(Shrunk {
+    Some(Counterexample {
         faults: kept.len(),
         lines: outcome.trace.len() - first.unwrap_or(0),
         runs: runs + 1,
@@ -49,8 +49,8 @@ pub fn shrink(case: &Case) -> Option<Shrunk> {
 }
 
 /// The first fault, from the last on, without which the same invariant breaks.
-fn one_less(
-    case: &Case,
+fn remove_one_fault(
+    case: &RunConfig,
     kept: &BTreeSet<usize>,
     broken: &str,
     runs: &mut u64,
@@ -58,12 +58,12 @@ fn one_less(
     kept.iter().rev().find_map(|left_out| {
         let fewer: BTreeSet<usize> = kept.iter().copied().filter(|n| n != left_out).collect();
         *runs += 1;
-        let outcome = Case {
+        let outcome = RunConfig {
             kept: Some(fewer.clone()),
             traced: false,
             ..case.clone()
         }
         .run();
-        (outcome.end.broken() == Some(broken)).then_some(fewer)
+        (outcome.end.violated_invariant() == Some(broken)).then_some(fewer)
     })
 }

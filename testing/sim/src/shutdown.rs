@@ -1,27 +1,27 @@
 //! Models making a server read-only and shutting it down cleanly.
 
-use crate::agent::Asked;
-use crate::event::{Event, Soon};
-use crate::mysqld::{Freezing, Then, Writer};
-use crate::world::World;
+use crate::agent::ReplyTarget;
+use crate::event::{DeferredStep, Event};
+use crate::mysqld::{AfterFreeze, CommitOrigin, PendingFreeze};
+use crate::world::Simulation;
 
-impl World {
+impl Simulation {
     /// Setting super_read_only waits for earlier commits until its timeout (fact 23).
-    pub(crate) fn freezing(&mut self, id: usize, run: u64) {
-        let held = self.frozen(id) || self.commits_wait_for_space(id);
+    pub(crate) fn advance_freeze(&mut self, id: usize, run: u64) {
+        let held = self.is_suspended(id) || self.commits_wait_for_space(id);
         let now = self.now;
-        if self.running(id, run).is_none() {
+        if self.running_server(id, run).is_none() {
             return;
         }
         let Some((server, _)) = self.server_and_data(id) else {
             return;
         };
-        let Some(Freezing { until, then }) = server.freezing.clone() else {
+        let Some(PendingFreeze { until, then }) = server.freezing.clone() else {
             return;
         };
         let may = !held && server.waiting.is_empty();
         if !may && now < until {
-            self.after(20, Event::Freezing { process: id, run });
+            self.schedule(20, Event::Freezing { process: id, run });
             return;
         }
         server.freezing = None;
@@ -29,39 +29,39 @@ impl World {
             server.read_only = true;
         }
         match then {
-            Then::Nothing => {}
-            Then::Answer(asked) => self.frozen_answer(id, &asked, may),
-            Then::Shutdown(asked) => {
+            AfterFreeze::Nothing => {}
+            AfterFreeze::Answer(asked) => self.reply_to_freeze(id, &asked, may),
+            AfterFreeze::Shutdown(asked) => {
                 match may {
                     true => self.shut_down(id),
-                    false => self.end_mysqld(id),
+                    false => self.kill_mysqld(id),
                 }
                 if let Some(asked) = asked {
-                    self.obeyed(id, asked.version);
-                    self.answer(&asked, id);
+                    self.mark_applied(id, asked.version);
+                    self.send_reply(&asked, id);
                 }
             }
         }
     }
 
-    fn frozen_answer(&mut self, id: usize, asked: &Asked, may: bool) {
+    fn reply_to_freeze(&mut self, id: usize, asked: &ReplyTarget, may: bool) {
         if !may {
-            self.tally.count("commands rejected");
-            self.say(|| {
+            self.counters.increment("commands rejected");
+            self.trace(|| {
                 format!(
                     "shop-{} cannot become read-only: commits are waiting",
                     asked.ordinal
                 )
             });
-            self.refuse(asked, "commits are waiting".to_owned());
+            self.send_rejection(asked, "commits are waiting".to_owned());
             return;
         }
         if let Some((server, _)) = self.server_and_data(id) {
             server.serving = None;
         }
-        self.say(|| format!("shop-{} is read-only", asked.ordinal));
-        self.obeyed(id, asked.version);
-        self.answer(asked, id);
+        self.trace(|| format!("shop-{} is read-only", asked.ordinal));
+        self.mark_applied(id, asked.version);
+        self.send_reply(asked, id);
     }
 
     /// Models SIGTERM: waiting commits return success (fact 5) and a Stop event is written.
@@ -77,16 +77,19 @@ impl World {
         }
         for waiting in waiting {
             match waiting.writer {
-                Writer::Client | Writer::Account | Writer::Nudge => {
-                    self.answered_ok(id, uuid, waiting.tx, false);
+                CommitOrigin::Client | CommitOrigin::Account | CommitOrigin::Nudge => {
+                    self.check_commit(id, uuid, waiting.tx, false);
                 }
-                Writer::Applier => {}
+                CommitOrigin::Applier => {}
             }
         }
-        self.end_mysqld(id);
+        self.kill_mysqld(id);
         if let Some(epoch) = serving {
-            let time = self.between(0, 4);
-            self.after(time, Event::Soon(id, Soon::NotesExit { epoch }));
+            let time = self.random_between(0, 4);
+            self.schedule(
+                time,
+                Event::DeferredStep(id, DeferredStep::RecordExit { epoch }),
+            );
         }
     }
 }

@@ -2,21 +2,21 @@
 
 use katazuke_core::observed::{Agent, Mysqld as ObservedMysqld};
 
-use crate::disk::Noted;
+use crate::disk::AgentRecord;
 use crate::event::Event;
 use crate::mysqld::Mysqld;
-use crate::world::{Place, World};
+use crate::world::{NetworkEndpoint, Simulation};
 
-impl World {
+impl Simulation {
     /// Returns the state that an agent currently reports.
-    pub(crate) fn agent_says(&self, id: usize) -> Option<Agent> {
+    pub(crate) fn agent_state(&self, id: usize) -> Option<Agent> {
         let process = self.process(id)?;
         let noted = match self.owns_volume(id) {
             true => self
                 .volume_of(id)
                 .map(|volume| volume.noted.clone())
                 .unwrap_or_default(),
-            false => Noted::default(),
+            false => AgentRecord::default(),
         };
         let server = process.server();
         let follows = self.data_of(id).is_some_and(|data| data.source.is_some());
@@ -28,12 +28,12 @@ impl World {
             incarnation: self.incarnation(id),
             seen_version: noted.version,
             self_fenced: noted.self_fenced,
-            memory: noted.memory(),
+            stored_record: noted.stored_topology(),
             not_strict: noted.not_strict,
             volume: process.volume.clone(),
             mysqld: match (&process.mysqld, &process.said) {
                 (Mysqld::Starting { .. }, _)
-                | (Mysqld::Running(_), ObservedMysqld::Gated { .. }) => ObservedMysqld::Starting,
+                | (Mysqld::Running(_), ObservedMysqld::Stopped { .. }) => ObservedMysqld::Starting,
                 (Mysqld::Gated | Mysqld::Running(_), said) => said.clone(),
             },
             terminating: process.terminating,
@@ -43,33 +43,33 @@ impl World {
                 .map(|job| job.name.to_owned()),
             job_failure: process.job_failure.clone(),
             archives: Vec::new(), // how long one is kept is not modelled
-            settled_milliseconds: 0,
-            unanswered_milliseconds: unanswered,
+            unchanged_milliseconds: 0,
+            unresponsive_milliseconds: unanswered,
             source_silent_milliseconds: server
                 .filter(|_| follows)
                 .map(|server| self.now.saturating_sub(server.heard)),
-            room: self.room(id),
-            flush: None, // how long a write takes is not modelled
-            resumed_alone: None,
+            disk_space: self.disk_space(id),
+            fsync_latency: None, // how long a write takes is not modelled
+            resumed_autonomously: None,
         })
     }
 
     /// Publishes the agent's state periodically while it is alive.
-    pub(crate) fn frame(&mut self, id: usize) {
+    pub(crate) fn tick_state_stream(&mut self, id: usize) {
         if self.process(id).is_none() {
             return;
         }
         if !self.owns_volume(id) {
             self.try_lock(id);
         }
-        self.tell(id);
-        let next = self.between(120, 250);
-        self.after(next, Event::Frame(id));
+        self.publish_state(id);
+        let next = self.random_between(120, 250);
+        self.schedule(next, Event::StateReport(id));
     }
 
     /// Sends the agent's state to each reachable operator.
-    pub(crate) fn tell(&mut self, id: usize) {
-        let Some(agent) = self.agent_says(id) else {
+    pub(crate) fn publish_state(&mut self, id: usize) {
+        let Some(agent) = self.agent_state(id) else {
             return;
         };
         let Some(process) = self.process(id) else {
@@ -77,13 +77,16 @@ impl World {
         };
         let (ordinal, pod) = (process.ordinal, process.pod.clone());
         for operator in 0..2 {
-            if !self.linked(Place::Instance(ordinal), Place::Operator(operator)) {
+            if !self.is_reachable(
+                NetworkEndpoint::Instance(ordinal),
+                NetworkEndpoint::Operator(operator),
+            ) {
                 continue;
             }
             let life = self.operators[operator].life;
             let delay = match self.rng.u32(0..12) {
-                0 => self.between(50, 700),
-                _ => self.between(1, 8),
+                0 => self.random_between(50, 700),
+                _ => self.random_between(1, 8),
             };
             let now = self.now;
             let Some(process) = self.process_mut(id) else {
@@ -92,7 +95,7 @@ impl World {
             process.arrives[operator] = process.arrives[operator].max(now + delay);
             let delay = process.arrives[operator] - now;
             let agent = Box::new(agent.clone());
-            self.after(
+            self.schedule(
                 delay,
                 Event::Reply {
                     operator,

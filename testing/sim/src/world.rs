@@ -4,21 +4,21 @@ use std::collections::BTreeMap;
 
 use gtid::GtidSet;
 use katazuke_core::notation;
-use katazuke_core::observed::{Reads, Volume as ObservedVolume, WhenShort};
-use katazuke_core::record::{Acknowledge, Ordinal};
+use katazuke_core::observed::{ReadPolicy, ReplicaShortagePolicy, Volume as ObservedVolume};
+use katazuke_core::record::{DurabilityLevel, Ordinal};
 
-use crate::alone::Asks;
-use crate::disk::{Data, Volume};
+use crate::autonomous::PeerEvent;
+use crate::coverage::EventCounters;
+use crate::disk::{DataDir, Volume};
 use crate::event::Event;
-use crate::kube::Api;
+use crate::kube::ApiServer;
 use crate::mysqld::{Mysqld, Process, Server};
+use crate::node::Node;
 use crate::operator::Operator;
-use crate::starts::Node;
-use crate::tally::Tally;
 
 /// One end of a network link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Place {
+pub(crate) enum NetworkEndpoint {
     Instance(Ordinal),
     Operator(usize),
 }
@@ -28,38 +28,38 @@ pub(crate) const REPLICAS_MAX: u32 = 5;
 
 /// The cluster spec of a run.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Setting {
+pub(crate) struct ClusterConfig {
     pub(crate) replicas: u32,
-    pub(crate) acknowledge: Acknowledge,
-    pub(crate) when_short: WhenShort,
-    pub(crate) reads: Reads,
+    pub(crate) acknowledge: DurabilityLevel,
+    pub(crate) when_short: ReplicaShortagePolicy,
+    pub(crate) reads: ReadPolicy,
 }
 
 /// The complete state of a simulation run.
 #[derive(Clone)]
-pub(crate) struct World {
+pub(crate) struct Simulation {
     pub(crate) now: u64,
     pub(crate) rng: fastrand::Rng,
     pub(crate) queue: BTreeMap<(u64, u64), Event>,
     numbers: u64,
     uuids: u64,
-    pub(crate) setting: Setting,
+    pub(crate) config: ClusterConfig,
     pub(crate) volumes: BTreeMap<(Ordinal, u32), Volume>,
     pub(crate) processes: Vec<Process>,
     pub(crate) nodes: Vec<Node>,
-    pub(crate) cuts: BTreeMap<(Place, Place), u64>,
-    pub(crate) api: Api,
+    pub(crate) cuts: BTreeMap<(NetworkEndpoint, NetworkEndpoint), u64>,
+    pub(crate) api: ApiServer,
     pub(crate) operators: [Operator; 2],
     /// Every GTID that was ever given to a transaction.
     pub(crate) written: GtidSet,
     /// Acknowledged by k members.
     pub(crate) acknowledged: GtidSet,
     /// Answered OK without (facts 5 and 6).
-    pub(crate) weakly: GtidSet,
+    pub(crate) unacknowledged_commits: GtidSet,
     /// Rows that somebody read on an open primary.
     pub(crate) read: GtidSet,
     /// What a human let go on one server.
-    pub(crate) let_go: GtidSet,
+    pub(crate) approved_discards: GtidSet,
     pub(crate) faults_until: u64,
     pub(crate) full_until: BTreeMap<Ordinal, u64>,
     /// How many faults were drawn.
@@ -67,7 +67,7 @@ pub(crate) struct World {
     /// Events since the first fault.
     pub(crate) events: u64,
     pub(crate) writing: bool,
-    pub(crate) tally: Tally,
+    pub(crate) counters: EventCounters,
     pub(crate) trace: Option<Vec<String>>,
     pub(crate) hash: u64,
     pub(crate) violation: Option<String>,
@@ -77,37 +77,37 @@ pub(crate) struct World {
     /// Hashes of the pictures that were judged, if they are counted.
     pub(crate) states: Option<std::collections::BTreeSet<u64>>,
     /// The last pass of whoever leads.
-    pub(crate) last: Option<crate::operator::Last>,
-    pub(crate) outside: Option<crate::outside::Outside>,
+    pub(crate) last: Option<crate::operator::LastPass>,
+    pub(crate) external: Option<crate::external::ExternalOperator>,
 }
 
-impl World {
-    pub(crate) fn new(seed: u64, setting: Setting, traced: bool) -> World {
+impl Simulation {
+    pub(crate) fn new(seed: u64, config: ClusterConfig, traced: bool) -> Simulation {
         let nodes = vec![Node::UP; REPLICAS_MAX as usize];
-        let mut world = World {
+        let mut world = Simulation {
             now: 0,
             rng: fastrand::Rng::with_seed(seed),
             queue: BTreeMap::new(),
             numbers: 0,
             uuids: 0,
-            setting,
+            config,
             volumes: BTreeMap::new(),
             processes: Vec::new(),
             nodes,
             cuts: BTreeMap::new(),
-            api: Api::new(),
+            api: ApiServer::new(),
             operators: [Operator::new(), Operator::new()],
             written: GtidSet::new(),
             acknowledged: GtidSet::new(),
-            weakly: GtidSet::new(),
+            unacknowledged_commits: GtidSet::new(),
             read: GtidSet::new(),
-            let_go: GtidSet::new(),
+            approved_discards: GtidSet::new(),
             faults_until: 0,
             full_until: BTreeMap::new(),
             planned: 0,
             events: 0,
             writing: true,
-            tally: Tally::default(),
+            counters: EventCounters::default(),
             trace: traced.then(Vec::new),
             hash: 0xcbf2_9ce4_8422_2325,
             violation: None,
@@ -115,22 +115,22 @@ impl World {
             disks_lost: 0,
             states: None,
             last: None,
-            outside: None,
+            external: None,
         };
         for operator in 0..2 {
-            world.after(1, Event::Cache(operator));
-            world.after(5, Event::Pass(operator));
+            world.schedule(1, Event::Cache(operator));
+            world.schedule(5, Event::Pass(operator));
         }
         for client in 0..3 {
-            world.after(100, Event::Write(client));
+            world.schedule(100, Event::Write(client));
         }
-        world.after(100, Event::Read);
+        world.schedule(100, Event::Read);
         world
     }
 
     // Time.
 
-    pub(crate) fn number(&mut self) -> u64 {
+    pub(crate) fn next_id(&mut self) -> u64 {
         self.numbers += 1;
         self.numbers
     }
@@ -140,12 +140,12 @@ impl World {
         crate::mysqld::uuid(self.uuids - 1)
     }
 
-    pub(crate) fn after(&mut self, milliseconds: u64, event: Event) {
-        let number = self.number();
+    pub(crate) fn schedule(&mut self, milliseconds: u64, event: Event) {
+        let number = self.next_id();
         self.queue.insert((self.now + milliseconds, number), event);
     }
 
-    pub(crate) fn between(&mut self, from: u64, to: u64) -> u64 {
+    pub(crate) fn random_between(&mut self, from: u64, to: u64) -> u64 {
         self.rng.u64(from..=to)
     }
 
@@ -160,22 +160,22 @@ impl World {
         }
         let ((at, number), event) = entry.remove_entry();
         self.now = at;
-        self.stir(at ^ (number << 20));
+        self.update_hash(at ^ (number << 20));
         if self.events > 0 || matches!(event, Event::Fault(_)) {
             self.events += 1;
         }
-        self.happen(event);
-        self.always();
+        self.dispatch(event);
+        self.check_after_event();
         true
     }
 
-    pub(crate) fn stir(&mut self, value: u64) {
+    pub(crate) fn update_hash(&mut self, value: u64) {
         self.hash = (self.hash ^ value).wrapping_mul(0x0000_0100_0000_01b3);
     }
 
     // Words.
 
-    pub(crate) fn say(&mut self, line: impl FnOnce() -> String) {
+    pub(crate) fn trace(&mut self, line: impl FnOnce() -> String) {
         let now = self.now;
         if let Some(trace) = &mut self.trace {
             let line = line();
@@ -183,43 +183,43 @@ impl World {
         }
     }
 
-    pub(crate) fn violate(&mut self, invariant: &str, why: String) {
+    pub(crate) fn report_violation(&mut self, invariant: &str, why: String) {
         if self.violation.is_none() {
             self.violation = Some(format!("{invariant}: {why}"));
-            self.say(move || format!("VIOLATED {invariant}: {why}"));
+            self.trace(move || format!("VIOLATED {invariant}: {why}"));
         }
     }
 
-    pub(crate) fn set_words(set: &GtidSet) -> String {
-        notation::set(set)
+    pub(crate) fn format_gtids(set: &GtidSet) -> String {
+        notation::format_gtids(set)
     }
 
     // The network.
 
-    pub(crate) fn linked(&self, from: Place, to: Place) -> bool {
+    pub(crate) fn is_reachable(&self, from: NetworkEndpoint, to: NetworkEndpoint) -> bool {
         let cut = self
             .cuts
             .get(&(from, to))
             .is_some_and(|until| *until > self.now);
         let up = [from, to].into_iter().all(|place| match place {
-            Place::Instance(ordinal) => self.node_up(ordinal),
-            Place::Operator(_) => true,
+            NetworkEndpoint::Instance(ordinal) => self.is_node_up(ordinal),
+            NetworkEndpoint::Operator(_) => true,
         });
         !cut && up
     }
 
-    pub(crate) fn node_up(&self, ordinal: Ordinal) -> bool {
+    pub(crate) fn is_node_up(&self, ordinal: Ordinal) -> bool {
         self.nodes
             .get(ordinal.0 as usize)
             .is_some_and(|node| node.up)
     }
 
     /// Returns a random network latency, usually short.
-    pub(crate) fn delay(&mut self) -> u64 {
+    pub(crate) fn network_delay(&mut self) -> u64 {
         match self.rng.u32(0..100) {
-            0..90 => self.between(1, 6),
-            90..98 => self.between(10, 200),
-            _ => self.between(200, 1500),
+            0..90 => self.random_between(1, 6),
+            90..98 => self.random_between(10, 200),
+            _ => self.random_between(200, 1500),
         }
     }
 
@@ -232,7 +232,7 @@ impl World {
     }
 
     /// Returns the process that an instance's host name resolves to.
-    pub(crate) fn named(&self, ordinal: Ordinal) -> Option<usize> {
+    pub(crate) fn process_of(&self, ordinal: Ordinal) -> Option<usize> {
         let process = self.api.pods.get(&ordinal)?.process?;
         self.process(process).map(|_| process)
     }
@@ -256,12 +256,12 @@ impl World {
         self.volumes.get_mut(&(process.ordinal, process.generation))
     }
 
-    pub(crate) fn data_of(&self, id: usize) -> Option<&Data> {
+    pub(crate) fn data_of(&self, id: usize) -> Option<&DataDir> {
         self.volume_of(id)?.data()
     }
 
     /// The running mysqld of a process and the data under it.
-    pub(crate) fn server_and_data(&mut self, id: usize) -> Option<(&mut Server, &mut Data)> {
+    pub(crate) fn server_and_data(&mut self, id: usize) -> Option<(&mut Server, &mut DataDir)> {
         let process = self.processes.get_mut(id).filter(|process| process.alive)?;
         let key = (process.ordinal, process.generation);
         let server = process.server_mut()?;
@@ -269,7 +269,7 @@ impl World {
         Some((server, data))
     }
 
-    pub(crate) fn running(&self, id: usize, run: u64) -> Option<&Server> {
+    pub(crate) fn running_server(&self, id: usize, run: u64) -> Option<&Server> {
         self.process(id)?
             .server()
             .filter(|server| server.run == run)
@@ -301,7 +301,7 @@ impl World {
             obeyed: 0,
             mysqld: Mysqld::Gated,
             failed_starts: 0,
-            said: Process::gated(),
+            said: Process::gated_state(),
             volume: ObservedVolume::Locked,
             round: 0,
             published: 0,
@@ -312,8 +312,8 @@ impl World {
             questions: None,
         });
         self.try_lock(id);
-        self.after(20, Event::Frame(id));
-        self.after(250, Event::Alone(Asks::Look(id)));
+        self.schedule(20, Event::StateReport(id));
+        self.schedule(250, Event::Peer(PeerEvent::Check(id)));
         id
     }
 
@@ -324,24 +324,24 @@ impl World {
         };
         if volume.lock.is_none() {
             volume.lock = Some(id);
-            let said = volume.said();
+            let said = volume.observed_state();
             if let Some(process) = self.process_mut(id) {
                 process.volume = said;
             }
         } else if volume.lock != Some(id) {
-            self.tally.count("volume locked by a previous agent");
+            self.counters.increment("volume locked by a previous agent");
         }
     }
 
     /// Kills mysqld. Its writes remain in the page cache.
-    pub(crate) fn end_mysqld(&mut self, id: usize) {
-        self.leave_in_engine(id);
-        let said = self.volume_of(id).map(Volume::said);
+    pub(crate) fn kill_mysqld(&mut self, id: usize) {
+        self.record_prepared_transactions(id);
+        let said = self.volume_of(id).map(Volume::observed_state);
         let Some(process) = self.process_mut(id) else {
             return;
         };
         process.mysqld = Mysqld::Gated;
-        process.said = Process::gated();
+        process.said = Process::gated_state();
         process.asking = None;
         if let Some(said) = said {
             process.volume = said;
@@ -350,10 +350,10 @@ impl World {
 
     /// Records the binlog transactions that InnoDB had not committed when mysqld died. An
     /// interrupted recovery may have committed them with the in-use flag still set.
-    fn leave_in_engine(&mut self, id: usize) {
+    fn record_prepared_transactions(&mut self, id: usize) {
         let prepared = match self.process(id).map(|process| &process.mysqld) {
             Some(Mysqld::Running(server)) => {
-                crate::disk::set(server.waiting.iter().map(|waiting| waiting.tx))
+                crate::disk::gtid_set(server.waiting.iter().map(|waiting| waiting.tx))
             }
             Some(Mysqld::Starting { .. }) => {
                 let holds = self
@@ -362,7 +362,7 @@ impl World {
                 if !holds || self.rng.bool() {
                     return;
                 }
-                self.tally.count("crash recoveries interrupted");
+                self.counters.increment("crash recoveries interrupted");
                 GtidSet::new()
             }
             Some(Mysqld::Gated) | None => return,
@@ -373,15 +373,15 @@ impl World {
     }
 
     /// Kills the whole container.
-    pub(crate) fn end_process(&mut self, id: usize) {
+    pub(crate) fn kill_process(&mut self, id: usize) {
         let is_undone = self.owns_volume(id)
             && self
                 .volume_of(id)
                 .is_some_and(|volume| volume.undo.is_some());
         if is_undone {
-            self.tally.count("rollbacks interrupted");
+            self.counters.increment("rollbacks interrupted");
         }
-        self.end_mysqld(id);
+        self.kill_mysqld(id);
         if let Some(process) = self.process_mut(id) {
             process.alive = false;
         }

@@ -1,8 +1,8 @@
 //! Runs the regression seeds and a few others, and checks that runs are deterministic.
 
-use sim::{End, run, run_traced};
+use sim::{RunVerdict, run, run_traced};
 
-fn kept() -> Vec<u64> {
+fn regression_seeds() -> Vec<u64> {
     include_str!("../seeds.txt")
         .lines()
         .filter_map(|line| line.split_whitespace().next()?.parse().ok())
@@ -10,11 +10,11 @@ fn kept() -> Vec<u64> {
 }
 
 #[test]
-fn every_seed_that_once_failed_ends_well() {
-    for seed in kept().into_iter().chain(0..20) {
+fn regression_seeds_pass() {
+    for seed in regression_seeds().into_iter().chain(0..20) {
         let outcome = run(seed);
         assert!(
-            !matches!(outcome.end, End::Violated(_)),
+            !matches!(outcome.end, RunVerdict::Violated(_)),
             "seed {seed}: {:?}; see cargo xtask sim --seed {seed}",
             outcome.end
         );
@@ -22,7 +22,7 @@ fn every_seed_that_once_failed_ends_well() {
 }
 
 #[test]
-fn a_seed_gives_the_same_run_every_time() {
+fn runs_are_deterministic() {
     for seed in 0..5 {
         assert_eq!(run(seed).hash, run_traced(seed).hash, "seed {seed}");
     }

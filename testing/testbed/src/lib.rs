@@ -2,11 +2,11 @@
 //! fixtures that end-to-end tests run on it.
 
 pub mod cluster;
+pub mod harness;
 pub mod host;
 pub mod image;
 pub mod prometheus;
 pub mod source_edit;
-pub mod stage;
-pub mod stale;
+pub mod stale_api;
 pub mod terminal;
 pub mod workload;

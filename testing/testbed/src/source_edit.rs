@@ -5,7 +5,7 @@ use serde::Deserialize;
 /// A find-and-replace edit of one file.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Edit {
+pub struct SourceEdit {
     /// The path relative to the repository root.
     pub file: String,
     /// The text to replace.
@@ -14,7 +14,7 @@ pub struct Edit {
     pub put: String,
 }
 
-impl Edit {
+impl SourceEdit {
     /// Returns the edited text, or the number of matches if it is not exactly one.
     pub fn apply(&self, text: &str) -> Result<String, usize> {
         let wanted: Vec<char> = self.find.chars().filter(|c| !c.is_whitespace()).collect();
@@ -26,7 +26,7 @@ impl Edit {
             .windows(wanted.len().max(1))
             .filter(|window| window.iter().map(|(_, c)| *c).eq(wanted.iter().copied()));
         let (Some(place), None) = (places.next(), places.next()) else {
-            return Err(places_of(&there, &wanted));
+            return Err(count_matches(&there, &wanted));
         };
         let first = place.first().map_or(0, |(at, _)| *at);
         let last = place.last().map_or(0, |(at, c)| at + c.len_utf8());
@@ -35,7 +35,7 @@ impl Edit {
     }
 }
 
-fn places_of(there: &[(usize, char)], wanted: &[char]) -> usize {
+fn count_matches(there: &[(usize, char)], wanted: &[char]) -> usize {
     there
         .windows(wanted.len().max(1))
         .filter(|window| window.iter().map(|(_, c)| *c).eq(wanted.iter().copied()))

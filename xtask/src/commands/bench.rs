@@ -3,22 +3,22 @@
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use drills::bench::{Part, bench, table};
+use drills::bench::{BenchScenario, bench, table};
 use xtask::tests::measure_rejoin;
 
-use super::Done;
+use super::TaskResult;
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
     /// Run only this benchmark; may be repeated.
-    #[arg(long = "only", value_enum, default_values_t = Part::ALL)]
-    parts: Vec<Part>,
+    #[arg(long = "only", value_enum, default_values_t = BenchScenario::ALL)]
+    parts: Vec<BenchScenario>,
     #[command(subcommand)]
-    what: Option<What>,
+    what: Option<Benchmark>,
 }
 
 #[derive(Debug, Subcommand)]
-enum What {
+enum Benchmark {
     /// Compare binary log truncation and re-cloning for rejoining a former primary. Needs no
     /// Kubernetes.
     Rejoin {
@@ -28,8 +28,8 @@ enum What {
     },
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Done {
-    if let Some(What::Rejoin { megabytes }) = arguments.what {
+pub(crate) fn run(arguments: &Arguments) -> TaskResult {
+    if let Some(Benchmark::Rejoin { megabytes }) = arguments.what {
         measure_rejoin(megabytes)?;
         return Ok(ExitCode::SUCCESS);
     }

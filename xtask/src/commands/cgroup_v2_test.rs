@@ -6,7 +6,7 @@ use clap::Args;
 use testbed::cluster::guest;
 use testbed::host::Progress;
 
-use super::Done;
+use super::TaskResult;
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
@@ -18,11 +18,11 @@ pub(crate) struct Arguments {
     in_guest: bool,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Done {
+pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     if arguments.in_guest {
         guest::run_checks()?;
     } else {
-        guest::test_cgroup_v2(arguments.timeout_minutes, &Progress::shown())?;
+        guest::test_cgroup_v2(arguments.timeout_minutes, &Progress::stderr())?;
     }
     Ok(ExitCode::SUCCESS)
 }

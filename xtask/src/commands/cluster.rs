@@ -3,11 +3,11 @@
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand, ValueEnum};
-use testbed::cluster::{self, Cluster, ClusterError, Existing, Options};
+use testbed::cluster::{self, Cluster, ClusterError, ExistingClusterPolicy, UpOptions};
 use testbed::host::Progress;
-use testbed::image::{Build, ImageError, load_katazuke};
+use testbed::image::{BuildProfile, ImageError, load_katazuke};
 
-use super::Done;
+use super::TaskResult;
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
@@ -93,43 +93,43 @@ enum ProcessFault {
     Start,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Done {
+pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     match &arguments.action {
         Action::Up { nodes, fresh } => up(
             *nodes,
             if *fresh {
-                Existing::Replace
+                ExistingClusterPolicy::Replace
             } else {
-                Existing::Keep
+                ExistingClusterPolicy::Keep
             },
         ),
-        Action::Down => done(cluster::down()),
+        Action::Down => to_task_result(cluster::down()),
         Action::Status => status(),
-        Action::Node { name, fault } => done(break_node(name, *fault)),
-        Action::ApiServer { fault } => done(break_api_server(*fault)),
-        Action::Etcd { fault } => done(break_etcd(*fault)),
+        Action::Node { name, fault } => to_task_result(apply_node_fault(name, *fault)),
+        Action::ApiServer { fault } => to_task_result(apply_api_server_fault(*fault)),
+        Action::Etcd { fault } => to_task_result(apply_etcd_fault(*fault)),
         Action::Kubectl { arguments } => {
-            become_child(Cluster::attach()?.kubectl_command().args(arguments))
+            run_in_foreground(Cluster::attach()?.kubectl_command().args(arguments))
         }
         Action::Client { command } => {
-            become_child(Cluster::attach()?.on_client_host().args(command))
+            run_in_foreground(Cluster::attach()?.on_client_host().args(command))
         }
     }
 }
 
-fn done(result: Result<(), ClusterError>) -> Done {
+fn to_task_result(result: Result<(), ClusterError>) -> TaskResult {
     result?;
     Ok(ExitCode::SUCCESS)
 }
 
-fn up(nodes: u8, existing: Existing) -> Done {
-    let progress = Progress::shown();
-    let cluster = cluster::up(&Options {
+fn up(nodes: u8, existing: ExistingClusterPolicy) -> TaskResult {
+    let progress = Progress::stderr();
+    let cluster = cluster::up(&UpOptions {
         nodes,
         existing,
         progress,
     })?;
-    match load_katazuke(&cluster, Build::Debug) {
+    match load_katazuke(&cluster, BuildProfile::Debug) {
         Ok(()) => progress.step("katazuke image loaded"),
         // A cluster is of use before the product compiles.
         Err(error @ ImageError::NoBinary { .. }) => {
@@ -141,7 +141,7 @@ fn up(nodes: u8, existing: Existing) -> Done {
     Ok(ExitCode::SUCCESS)
 }
 
-fn status() -> Done {
+fn status() -> TaskResult {
     let cluster = Cluster::attach()?;
     println!("API server  {}", cluster.api_url());
     println!("kubeconfig  {}", cluster.kubeconfig().display());
@@ -162,7 +162,7 @@ fn status() -> Done {
     Ok(ExitCode::SUCCESS)
 }
 
-fn break_node(name: &str, fault: NodeFault) -> Result<(), ClusterError> {
+fn apply_node_fault(name: &str, fault: NodeFault) -> Result<(), ClusterError> {
     let node = Cluster::attach()?.node(name)?;
     match fault {
         NodeFault::Crash => node.crash(),
@@ -177,7 +177,7 @@ fn break_node(name: &str, fault: NodeFault) -> Result<(), ClusterError> {
     }
 }
 
-fn break_api_server(fault: ProcessFault) -> Result<(), ClusterError> {
+fn apply_api_server_fault(fault: ProcessFault) -> Result<(), ClusterError> {
     let cluster = Cluster::attach()?;
     match fault {
         ProcessFault::Kill => cluster.api_server_kill(),
@@ -185,7 +185,7 @@ fn break_api_server(fault: ProcessFault) -> Result<(), ClusterError> {
     }
 }
 
-fn break_etcd(fault: ProcessFault) -> Result<(), ClusterError> {
+fn apply_etcd_fault(fault: ProcessFault) -> Result<(), ClusterError> {
     let cluster = Cluster::attach()?;
     match fault {
         ProcessFault::Kill => cluster.etcd_kill(),
@@ -194,13 +194,13 @@ fn break_etcd(fault: ProcessFault) -> Result<(), ClusterError> {
 }
 
 /// The hidden command behind `node … slow`.
-pub(crate) fn latency() -> Done {
-    cluster::hold_back()?;
+pub(crate) fn latency() -> TaskResult {
+    cluster::delay_packets()?;
     Ok(ExitCode::SUCCESS)
 }
 
 /// Runs a command with inherited standard streams and returns its exit code.
-fn become_child(command: &mut std::process::Command) -> Done {
+fn run_in_foreground(command: &mut std::process::Command) -> TaskResult {
     let status = command.status()?;
     let code = status.code().and_then(|code| u8::try_from(code).ok());
     Ok(code.map_or(ExitCode::FAILURE, ExitCode::from))

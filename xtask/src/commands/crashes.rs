@@ -4,7 +4,7 @@
 use std::num::NonZeroUsize;
 use std::process::ExitCode;
 
-use super::Done;
+use super::TaskResult;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
@@ -16,7 +16,7 @@ pub(crate) struct Arguments {
     calls: Option<NonZeroUsize>,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Done {
+pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     let calls = arguments.calls.map(|calls| calls.to_string());
     let status = testbed::host::cargo_command()
         .args(["test", "--workspace", "--test", "operator_loop"])

@@ -4,13 +4,15 @@ use std::process::ExitCode;
 
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
-use drills::demo::{AtTheEnd, ContextOptions, DemoError, Operator, Score, demo, demo_in_context};
+use drills::demo::{
+    CleanupPolicy, ContextOptions, DemoError, DemoReport, OperatorDisruption, demo, demo_in_context,
+};
 use testbed::image::MysqlImage;
 
-use super::Done;
+use super::TaskResult;
 
 /// Options that apply only to the local cluster.
-const LOCAL: [&str; 3] = ["keep", "kill_operator", "mysql"];
+const LOCAL_ONLY_OPTIONS: [&str; 3] = ["keep", "kill_operator", "mysql"];
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
@@ -24,19 +26,19 @@ pub(crate) struct Arguments {
     #[arg(long, value_enum, default_value_t)]
     mysql: MysqlImage,
     /// Run on the existing cluster of this kubeconfig context. Needs no root.
-    #[arg(long, value_name = "NAME", requires = "image", conflicts_with_all = LOCAL)]
+    #[arg(long, value_name = "NAME", requires = "image", conflicts_with_all = LOCAL_ONLY_OPTIONS)]
     context: Option<String>,
     /// Katazuke image, with --context.
-    #[arg(long, value_name = "REF", requires = "context", conflicts_with_all = LOCAL)]
+    #[arg(long, value_name = "REF", requires = "context", conflicts_with_all = LOCAL_ONLY_OPTIONS)]
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     image: Option<String>,
     /// MySQL image, with --context.
-    #[arg(long, value_name = "REF", requires = "context", conflicts_with_all = LOCAL)]
+    #[arg(long, value_name = "REF", requires = "context", conflicts_with_all = LOCAL_ONLY_OPTIONS)]
     #[arg(default_value = "mysql:9.7", value_parser = NonEmptyStringValueParser::new())]
     mysql_image: String,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Done {
+pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     let score = match arguments.context.clone().zip(arguments.image.clone()) {
         Some((context, image)) => demo_in_context(&ContextOptions {
             context,
@@ -45,20 +47,20 @@ pub(crate) fn run(arguments: &Arguments) -> Done {
         })?,
         None => run_locally(arguments)?,
     };
-    println!("\n{}\n{}", score.table(), score.sentence());
+    println!("\n{}\n{}", score.table(), score.summary());
     Ok(ExitCode::SUCCESS)
 }
 
-fn run_locally(arguments: &Arguments) -> Result<Score, DemoError> {
+fn run_locally(arguments: &Arguments) -> Result<DemoReport, DemoError> {
     let at_the_end = if arguments.keep {
-        AtTheEnd::Keep
+        CleanupPolicy::Keep
     } else {
-        AtTheEnd::Delete
+        CleanupPolicy::Delete
     };
     let operator = if arguments.kill_operator {
-        Operator::KilledAgainAndAgain
+        OperatorDisruption::KilledRepeatedly
     } else {
-        Operator::Undisturbed
+        OperatorDisruption::Undisturbed
     };
     demo(at_the_end, operator, arguments.mysql)
 }

@@ -3,10 +3,10 @@
 use std::process::ExitCode;
 
 use clap::Args;
-use drills::drill::{self, Drill, Often};
+use drills::drill::{self, Drill, DrillSchedule};
 use testbed::host::{project_root, read, write};
 
-use super::Done;
+use super::TaskResult;
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
@@ -30,7 +30,7 @@ pub(crate) struct Arguments {
     record: bool,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Done {
+pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     if arguments.list {
         for drill in drill::all() {
             println!("{drill:?} ({:?}, {:?})", drill.setup, drill.often);
@@ -38,15 +38,15 @@ pub(crate) fn run(arguments: &Arguments) -> Done {
         return Ok(ExitCode::SUCCESS);
     }
     if let Some(faults) = arguments.random {
-        let round = drill::random(faults, arguments.seed)?;
-        super::soak::tell(std::slice::from_ref(&round));
+        let round = drill::run_random(faults, arguments.seed)?;
+        super::soak::print_summary(std::slice::from_ref(&round));
         round.result?;
         return Ok(ExitCode::SUCCESS);
     }
-    let reports = drill::run(&chosen(arguments)?)?;
+    let reports = drill::run(&select_drills(arguments)?)?;
     println!("\n{}", drill::table(&reports));
     if arguments.record {
-        record(&reports)?;
+        save_results(&reports)?;
     }
     let all_passed = !reports.is_empty() && reports.iter().all(|report| report.result.is_ok());
     Ok(match all_passed {
@@ -55,21 +55,24 @@ pub(crate) fn run(arguments: &Arguments) -> Done {
     })
 }
 
-fn chosen(arguments: &Arguments) -> Result<Vec<&'static Drill>, drill::DrillError> {
+fn select_drills(arguments: &Arguments) -> Result<Vec<&'static Drill>, drill::DrillError> {
     if !arguments.scenario.is_empty() {
         let numbers = arguments.scenario.iter();
         return numbers.map(|number| drill::by_number(*number)).collect();
     }
-    let wanted = |drill: &&Drill| arguments.all || drill.often == Often::Always;
+    let wanted = |drill: &&Drill| arguments.all || drill.often == DrillSchedule::Always;
     Ok(drill::all().iter().filter(wanted).collect())
 }
 
-type Render = fn(&str, &[drill::Report]) -> String;
+type Render = fn(&str, &[drill::DrillReport]) -> String;
 
-const TABLES: [(&str, Render); 2] = [("results", drill::markdown), ("signals", drill::voices)];
+const TABLES: [(&str, Render); 2] = [
+    ("results", drill::results_markdown),
+    ("signals", drill::signals_markdown),
+];
 
 /// Keeps the rows of drills that were not run.
-fn record(reports: &[drill::Report]) -> Result<(), Box<dyn std::error::Error>> {
+fn save_results(reports: &[drill::DrillReport]) -> Result<(), Box<dyn std::error::Error>> {
     for (name, render) in TABLES {
         let path = project_root().join(format!("target/e2e/{name}.md"));
         let previous = if path.exists() {

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use xtask::fuzz::{Fuzzed, gtid};
+use xtask::fuzz::{FuzzReport, fuzz_gtid_sets};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
@@ -24,13 +24,13 @@ enum Target {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> ExitCode {
-    let Fuzzed {
+    let FuzzReport {
         inputs,
         read,
         kinds,
         broken,
     } = match arguments.target {
-        Target::Gtid => gtid(arguments.seconds, arguments.seed),
+        Target::Gtid => fuzz_gtid_sets(arguments.seconds, arguments.seed),
     };
     println!(
         "{inputs} inputs, {read} valid GTID sets, {kinds} distinct outcomes, seed {}",

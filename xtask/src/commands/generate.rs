@@ -6,7 +6,7 @@ use clap::Args;
 use testbed::host::project_root;
 use xtask::generate;
 
-use super::Done;
+use super::TaskResult;
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
@@ -15,7 +15,7 @@ pub(crate) struct Arguments {
     check: bool,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Done {
+pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     let root = project_root();
     if !arguments.check {
         for path in generate::generate(&root)? {
@@ -23,7 +23,7 @@ pub(crate) fn run(arguments: &Arguments) -> Done {
         }
         return Ok(ExitCode::SUCCESS);
     }
-    let stale = generate::stale(&root)?;
+    let stale = generate::stale_paths(&root)?;
     for path in &stale {
         println!(
             "{} is out of date; run `cargo xtask generate`",

@@ -7,7 +7,7 @@ use testbed::cluster::Cluster;
 use testbed::host::Progress;
 use testbed::image;
 
-use super::Done;
+use super::TaskResult;
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
@@ -30,8 +30,8 @@ enum Action {
     Load,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Done {
-    let progress = Progress::shown();
+pub(crate) fn run(arguments: &Arguments) -> TaskResult {
+    let progress = Progress::stderr();
     match arguments.action {
         Action::Mysql { series, root } => {
             let path = if root {
@@ -42,9 +42,9 @@ pub(crate) fn run(arguments: &Arguments) -> Done {
             println!("{}", path.display());
         }
         Action::Load => {
-            image::build_katazuke(image::Build::Debug)?;
+            image::build_katazuke(image::BuildProfile::Debug)?;
             progress.step("built");
-            image::load_katazuke(&Cluster::attach()?, image::Build::Debug)?;
+            image::load_katazuke(&Cluster::attach()?, image::BuildProfile::Debug)?;
             progress.step(&format!("loaded as {}", image::KATAZUKE));
         }
     }

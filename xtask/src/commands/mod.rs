@@ -18,10 +18,10 @@ pub(crate) mod tidy;
 pub(crate) mod workload;
 
 /// A task's exit code, or an error to print.
-pub(crate) type Done = Result<std::process::ExitCode, Box<dyn std::error::Error>>;
+pub(crate) type TaskResult = Result<std::process::ExitCode, Box<dyn std::error::Error>>;
 
 /// Formats an error followed by its sources.
-pub(crate) fn with_causes(error: &dyn std::error::Error) -> String {
+pub(crate) fn format_error_chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
     while let Some(error) = cause {

@@ -2,9 +2,9 @@
 
 use std::process::ExitCode;
 
-use xtask::mutants::{Wanted, all_caught, run_mutants, table};
+use xtask::mutants::{MutantOptions, all_caught, run_mutants, table};
 
-use super::Done;
+use super::TaskResult;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
@@ -18,11 +18,11 @@ pub(crate) struct Arguments {
     threads: Option<u64>,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Done {
+pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     let cores = std::thread::available_parallelism().map_or(1, |cores| cores.get() as u64);
-    let lines = run_mutants(&Wanted {
+    let lines = run_mutants(&MutantOptions {
         names: arguments.names.clone(),
-        pictures: arguments.core_tests,
+        core_tests: arguments.core_tests,
         threads: arguments.threads.unwrap_or(cores),
     })?;
     let (table, notes) = table(&lines);

@@ -5,8 +5,8 @@ mod catalogue;
 use std::process::ExitCode;
 
 use sim::{
-    Case, End, Exhausted, LARGER, Outcome, Report, USUAL, WANTED, exhaust, exhaust_all, explore,
-    run_traced, shrink,
+    DEFAULT_BUDGETS, EXTENDED_BUDGETS, ModelCheckReport, REQUIRED_COUNTERS, Report, RunConfig,
+    RunOutcome, RunVerdict, check_budgets, run_fault_pairs, run_seeds, run_traced, shrink,
 };
 
 #[derive(Debug, clap::Args)]
@@ -52,30 +52,34 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         return catalogue::run(&arguments.scenario, arguments.seed);
     }
     if let Some(seed) = arguments.seed {
-        return one(seed, arguments.shrink);
+        return run_seed(seed, arguments.shrink);
     }
     let cores = std::thread::available_parallelism().map_or(1, |cores| cores.get() as u64);
     let threads = arguments.threads.unwrap_or(cores);
     if arguments.exhaustive {
-        return exhaustive(arguments.larger, threads);
+        return run_exhaustive(arguments.larger, threads);
     }
     if arguments.pairs {
-        let report = exhaust(threads);
-        say(&report);
+        let report = run_fault_pairs(threads);
+        print_report(&report);
         println!("{} distinct observed states evaluated", report.states.len());
-        return verdict(&report, 0);
+        return check_report(&report, 0);
     }
-    let report = explore(arguments.first, arguments.seeds, threads);
-    say(&report);
-    verdict(&report, arguments.seeds)
+    let report = run_seeds(arguments.first, arguments.seeds, threads);
+    print_report(&report);
+    check_report(&report, arguments.seeds)
 }
 
 /// Limits memory use. A search that reaches the limit fails as incomplete.
 const STATES_MAX: usize = 40_000_000;
 
-fn exhaustive(larger: bool, threads: u64) -> ExitCode {
-    let budgets = if larger { LARGER } else { USUAL };
-    let all = exhaust_all(&budgets, STATES_MAX, usize::try_from(threads).unwrap_or(1));
+fn run_exhaustive(larger: bool, threads: u64) -> ExitCode {
+    let budgets = if larger {
+        EXTENDED_BUDGETS
+    } else {
+        DEFAULT_BUDGETS
+    };
+    let all = check_budgets(&budgets, STATES_MAX, usize::try_from(threads).unwrap_or(1));
     for found in &all {
         println!(
             "{:?}: {} states, {} steps, maximum depth {}{}",
@@ -97,19 +101,21 @@ fn exhaustive(larger: bool, threads: u64) -> ExitCode {
     }
     let states: usize = all.iter().map(|found| found.states).sum();
     println!("{states} states");
-    let good = |found: &Exhausted| found.complete && found.broken.is_none();
+    let good = |found: &ModelCheckReport| found.complete && found.broken.is_none();
     match all.iter().all(good) {
         true => ExitCode::SUCCESS,
         false => ExitCode::FAILURE,
     }
 }
 
-fn one(seed: u64, shrinks: bool) -> ExitCode {
-    let shrunk = shrinks.then(|| shrink(&Case::of(seed))).flatten();
+fn run_seed(seed: u64, shrinks: bool) -> ExitCode {
+    let shrunk = shrinks
+        .then(|| shrink(&RunConfig::from_seed(seed)))
+        .flatten();
     let Some(shrunk) = shrunk else {
-        return tell(seed, &run_traced(seed));
+        return print_outcome(seed, &run_traced(seed));
     };
-    let code = tell(seed, &shrunk.outcome);
+    let code = print_outcome(seed, &shrunk.outcome);
     println!(
         "shrunk to {} of {} faults, with {} events and {} trace lines from the first fault; {} \
          runs",
@@ -118,18 +124,18 @@ fn one(seed: u64, shrinks: bool) -> ExitCode {
     code
 }
 
-fn tell(seed: u64, outcome: &Outcome) -> ExitCode {
+fn print_outcome(seed: u64, outcome: &RunOutcome) -> ExitCode {
     for line in &outcome.trace {
         println!("{line}");
     }
     println!("seed {seed}, hash {:016x}: {:?}", outcome.hash, outcome.end);
     match &outcome.end {
-        End::Healthy | End::Held(_) => ExitCode::SUCCESS,
-        End::Violated(_) => ExitCode::FAILURE,
+        RunVerdict::Healthy | RunVerdict::Unrecovered(_) => ExitCode::SUCCESS,
+        RunVerdict::Violated(_) => ExitCode::FAILURE,
     }
 }
 
-fn say(report: &Report) {
+fn print_report(report: &Report) {
     for line in report.tally.lines() {
         println!("{line}");
     }
@@ -138,11 +144,11 @@ fn say(report: &Report) {
          invariant; hash {:016x}",
         report.seeds,
         report.healthy,
-        report.held.len(),
+        report.unrecovered.len(),
         report.violated.len(),
         report.hash
     );
-    for (seed, why) in &report.held {
+    for (seed, why) in &report.unrecovered {
         println!("blocked   --seed {seed}: {why}");
     }
     for (seed, why) in &report.violated {
@@ -151,12 +157,12 @@ fn say(report: &Report) {
 }
 
 /// Fails on a violation, or if a run of at least 2,000 seeds misses a coverage point.
-fn verdict(report: &Report, seeds: u64) -> ExitCode {
+fn check_report(report: &Report, seeds: u64) -> ExitCode {
     let missing = report.tally.missing();
     if !missing.is_empty() {
         println!(
             "coverage points not reached (out of {}): {}",
-            WANTED.len(),
+            REQUIRED_COUNTERS.len(),
             missing.join(", ")
         );
     }

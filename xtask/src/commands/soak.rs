@@ -3,9 +3,9 @@
 use std::process::ExitCode;
 
 use clap::Args;
-use drills::drill::{self, Round, Soaked};
+use drills::drill::{self, SeedResult, SoakReport};
 
-use super::Done;
+use super::TaskResult;
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
@@ -17,11 +17,14 @@ pub(crate) struct Arguments {
     seed: Option<u64>,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Done {
+pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     let seed = arguments.seed.unwrap_or_else(|| fastrand::u32(..).into());
-    let Soaked { rounds, broke_off } = drill::soak(arguments.minutes, seed)?;
-    tell(&rounds);
-    if let Some(why) = broke_off {
+    let SoakReport {
+        rounds,
+        fatal_error,
+    } = drill::soak(arguments.minutes, seed)?;
+    print_summary(&rounds);
+    if let Some(why) = fatal_error {
         return Err(why.into());
     }
     let all_passed = !rounds.is_empty() && rounds.iter().all(|round| round.result.is_ok());
@@ -32,6 +35,10 @@ pub(crate) fn run(arguments: &Arguments) -> Done {
 }
 
 /// Prints the results of all rounds.
-pub(crate) fn tell(rounds: &[Round]) {
-    println!("\n{}\n{}", drill::rounds(rounds), drill::sentences(rounds));
+pub(crate) fn print_summary(rounds: &[SeedResult]) {
+    println!(
+        "\n{}\n{}",
+        drill::seed_table(rounds),
+        drill::seed_summary(rounds)
+    );
 }

@@ -2,11 +2,11 @@
 
 use std::process::ExitCode;
 
-use testbed::stale::{Arguments, execute};
+use testbed::stale_api::{Arguments, execute};
 
-use super::Done;
+use super::TaskResult;
 
-pub(crate) fn run(arguments: &Arguments) -> Done {
+pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     execute(arguments)?;
     Ok(ExitCode::SUCCESS)
 }

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use clap::Args;
 use xtask::tests::{Scope, Tier, all_passed, run_tiers, table};
 
-use super::Done;
+use super::TaskResult;
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
@@ -17,7 +17,7 @@ pub(crate) struct Arguments {
     full: bool,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Done {
+pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     let scope = if arguments.full {
         Scope::Full
     } else {

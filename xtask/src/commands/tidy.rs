@@ -4,9 +4,9 @@ use std::process::ExitCode;
 
 use testbed::host::project_root;
 
-use super::Done;
+use super::TaskResult;
 
-pub(crate) fn run() -> Done {
+pub(crate) fn run() -> TaskResult {
     let findings = xtask::tidy::tidy(&project_root())?;
     for finding in &findings {
         println!("{finding}");

@@ -4,9 +4,9 @@ use std::process::ExitCode;
 
 use testbed::workload::{Command, execute};
 
-use super::Done;
+use super::TaskResult;
 
-pub(crate) fn run(command: Command) -> Done {
+pub(crate) fn run(command: Command) -> TaskResult {
     execute(command)?;
     Ok(ExitCode::SUCCESS)
 }

@@ -9,7 +9,7 @@ pub(super) const SEEDS: &[&str] = &[
     "3e11fa47-71ca-11e1-9e33-c80aa9429562:9223372036854775806,\n5a11fa47-71ca-11e1-9e33-c80aa9429562:_:1",
 ];
 
-pub(super) const PIECES: &[&str] = &[
+pub(super) const DICTIONARY: &[&str] = &[
     "3e11fa47-71ca-11e1-9e33-c80aa9429562",
     "5a11fa47-71ca-11e1-9e33-c80aa9429562",
     ":",
@@ -34,7 +34,7 @@ pub(super) const PIECES: &[&str] = &[
 ];
 
 /// Returns the input's outcome class, or an error if a property is violated.
-pub(super) fn try_out(input: &[u8], other: &[u8]) -> Result<String, String> {
+pub(super) fn check_input(input: &[u8], other: &[u8]) -> Result<String, String> {
     let text = String::from_utf8_lossy(input);
     // Whatever they say, they say something.
     let _one = text.parse::<gtid::Gtid>().is_ok();
@@ -53,9 +53,9 @@ pub(super) fn try_out(input: &[u8], other: &[u8]) -> Result<String, String> {
     };
     let other = String::from_utf8_lossy(other).parse::<GtidSet>();
     let other = other.unwrap_or_default();
-    forms(&set)?;
-    laws(&set, &other)?;
-    laws(&other, &set)?;
+    check_round_trips(&set)?;
+    check_set_laws(&set, &other)?;
+    check_set_laws(&other, &set)?;
     let intervals = set.intervals().count().min(9);
     let tags = set.intervals().filter(|(_, tag, _)| tag.is_some()).count();
     Ok(format!(
@@ -65,38 +65,38 @@ pub(super) fn try_out(input: &[u8], other: &[u8]) -> Result<String, String> {
     ))
 }
 
-fn holds(what: &str, holds: bool) -> Result<(), String> {
+fn check_property(what: &str, holds: bool) -> Result<(), String> {
     match holds {
         true => Ok(()),
         false => Err(format!("property violated: {what}")),
     }
 }
 
-fn forms(set: &GtidSet) -> Result<(), String> {
+fn check_round_trips(set: &GtidSet) -> Result<(), String> {
     let read = |text: String| text.parse::<GtidSet>().ok();
-    holds(
+    check_property(
         "text round trip",
         read(set.to_string()).as_ref() == Some(set),
     )?;
     let lines = read(format!("{set:#}"));
-    holds("multi-line text round trip", lines.as_ref() == Some(set))?;
+    check_property("multi-line text round trip", lines.as_ref() == Some(set))?;
     let json = serde_json::to_string(set).ok();
     let json = json.and_then(|json| serde_json::from_str::<GtidSet>(&json).ok());
-    holds("JSON round trip", json.as_ref() == Some(set))?;
-    holds(
+    check_property("JSON round trip", json.as_ref() == Some(set))?;
+    check_property(
         "is_empty agrees with count",
         set.is_empty() == (set.count() == 0),
     )
 }
 
-fn laws(a: &GtidSet, b: &GtidSet) -> Result<(), String> {
+fn check_set_laws(a: &GtidSet, b: &GtidSet) -> Result<(), String> {
     let (union, common, rest) = (a.union(b), a.intersect(b), a.subtract(b));
-    holds("a ∪ b ⊇ a", union.contains(a))?;
-    holds("a ∪ b = b ∪ a", union == b.union(a))?;
-    holds("a ⊇ a ∩ b", a.contains(&common) && b.contains(&common))?;
-    holds("(a ∖ b) ∪ (a ∩ b) = a", rest.union(&common) == *a)?;
-    holds("(a ∖ b) ∩ b = ∅", rest.intersect(b).is_empty())?;
-    holds("a ⊆ b ⇔ a ∖ b = ∅", b.contains(a) == rest.is_empty())?;
+    check_property("a ∪ b ⊇ a", union.contains(a))?;
+    check_property("a ∪ b = b ∪ a", union == b.union(a))?;
+    check_property("a ⊇ a ∩ b", a.contains(&common) && b.contains(&common))?;
+    check_property("(a ∖ b) ∪ (a ∩ b) = a", rest.union(&common) == *a)?;
+    check_property("(a ∖ b) ∩ b = ∅", rest.intersect(b).is_empty())?;
+    check_property("a ⊆ b ⇔ a ∖ b = ∅", b.contains(a) == rest.is_empty())?;
     let counted = union.count() + common.count() == a.count() + b.count();
-    holds("|a ∪ b| + |a ∩ b| = |a| + |b|", counted)
+    check_property("|a ∪ b| + |a ∩ b| = |a| + |b|", counted)
 }

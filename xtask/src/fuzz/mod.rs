@@ -10,11 +10,11 @@ use std::time::{Duration, Instant};
 
 use mutate::Mutator;
 
-const KEPT_OF_A_KIND: usize = 4;
+const MAX_CORPUS_INPUTS_PER_OUTCOME: usize = 4;
 
 /// The result of a fuzzing run.
 #[derive(Debug)]
-pub struct Fuzzed {
+pub struct FuzzReport {
     /// Inputs tried.
     pub inputs: u64,
     /// Inputs that were read as something.
@@ -26,14 +26,14 @@ pub struct Fuzzed {
 }
 
 /// Fuzzes the GTID set parser.
-pub fn gtid(seconds: u64, seed: u64) -> Fuzzed {
-    let mut mutator = Mutator::new(seed, gtid_sets::PIECES);
+pub fn fuzz_gtid_sets(seconds: u64, seed: u64) -> FuzzReport {
+    let mut mutator = Mutator::new(seed, gtid_sets::DICTIONARY);
     let mut corpus: Vec<Vec<u8>> = gtid_sets::SEEDS
         .iter()
         .map(|text| text.as_bytes().to_vec())
         .collect();
     let mut kinds: BTreeMap<String, usize> = BTreeMap::new();
-    let mut fuzzed = Fuzzed {
+    let mut fuzzed = FuzzReport {
         inputs: 0,
         read: 0,
         kinds: 0,
@@ -44,7 +44,7 @@ pub fn gtid(seconds: u64, seed: u64) -> Fuzzed {
         let input = mutator.next(&corpus);
         let other = mutator.pick(&corpus);
         fuzzed.inputs += 1;
-        let tried = catch_unwind(|| gtid_sets::try_out(&input, &other));
+        let tried = catch_unwind(|| gtid_sets::check_input(&input, &other));
         let tried = tried.unwrap_or_else(|_| Err("the fuzz target panicked".to_owned()));
         match tried {
             Err(why) => {
@@ -54,7 +54,7 @@ pub fn gtid(seconds: u64, seed: u64) -> Fuzzed {
             Ok(kind) => {
                 fuzzed.read += u64::from(kind.starts_with("set"));
                 let seen = kinds.entry(kind).or_default();
-                if *seen < KEPT_OF_A_KIND {
+                if *seen < MAX_CORPUS_INPUTS_PER_OUTCOME {
                     *seen += 1;
                     corpus.push(input);
                 }
@@ -70,8 +70,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_second_of_it_meets_sets_and_refusals_and_holds() {
-        let fuzzed = gtid(1, 7);
+    fn short_run_covers_valid_and_invalid_inputs() {
+        let fuzzed = fuzz_gtid_sets(1, 7);
         assert_eq!(fuzzed.broken, None);
         assert!(
             fuzzed.read > 50 && fuzzed.read < fuzzed.inputs,

@@ -18,64 +18,64 @@ impl Mutator {
     }
 
     /// xorshift64*: the same seed, the same inputs.
-    fn number(&mut self) -> u64 {
+    fn random_u64(&mut self) -> u64 {
         self.state ^= self.state >> 12;
         self.state ^= self.state << 25;
         self.state ^= self.state >> 27;
         self.state.wrapping_mul(0x2545_f491_4f6c_dd1d)
     }
 
-    fn below(&mut self, bound: usize) -> usize {
+    fn random_below(&mut self, bound: usize) -> usize {
         match u64::try_from(bound) {
-            Ok(bound) if bound > 0 => usize::try_from(self.number() % bound).unwrap_or(0),
+            Ok(bound) if bound > 0 => usize::try_from(self.random_u64() % bound).unwrap_or(0),
             Ok(_) | Err(_) => 0,
         }
     }
 
     pub(super) fn pick(&mut self, corpus: &[Vec<u8>]) -> Vec<u8> {
-        let index = self.below(corpus.len());
+        let index = self.random_below(corpus.len());
         corpus.get(index).cloned().unwrap_or_default()
     }
 
     /// Returns a random corpus entry with a few mutations.
     pub(super) fn next(&mut self, corpus: &[Vec<u8>]) -> Vec<u8> {
         let mut input = self.pick(corpus);
-        for _ in 0..=self.below(4) {
-            self.change(&mut input, corpus);
+        for _ in 0..=self.random_below(4) {
+            self.mutate(&mut input, corpus);
         }
         input.truncate(LENGTH_MAX);
         input
     }
 
-    fn change(&mut self, input: &mut Vec<u8>, corpus: &[Vec<u8>]) {
-        let at = self.below(input.len() + 1);
-        match self.below(7) {
+    fn mutate(&mut self, input: &mut Vec<u8>, corpus: &[Vec<u8>]) {
+        let at = self.random_below(input.len() + 1);
+        match self.random_below(7) {
             0 => {
-                let bit = self.below(8);
+                let bit = self.random_below(8);
                 if let Some(byte) = input.get_mut(at) {
                     *byte ^= 1 << bit;
                 }
             }
             1 => {
-                let byte = self.number().to_le_bytes()[0];
+                let byte = self.random_u64().to_le_bytes()[0];
                 input.insert(at, byte);
             }
             2 => {
-                let to = (at + self.below(20)).min(input.len());
+                let to = (at + self.random_below(20)).min(input.len());
                 input.drain(at..to);
             }
             3 | 4 => {
-                let piece = self.below(self.pieces.len());
+                let piece = self.random_below(self.pieces.len());
                 let piece = self.pieces.get(piece).copied().unwrap_or_default();
                 input.splice(at..at, piece.bytes());
             }
             5 => {
-                let number = self.number() >> self.below(64);
+                let number = self.random_u64() >> self.random_below(64);
                 input.splice(at..at, number.to_string().into_bytes());
             }
             _ => {
                 let other = self.pick(corpus);
-                let from = self.below(other.len() + 1);
+                let from = self.random_below(other.len() + 1);
                 input.splice(at..at, other.into_iter().skip(from));
             }
         }

@@ -6,17 +6,17 @@ use std::path::PathBuf;
 use manifests::{OPERATOR_NAMESPACE, monitoring};
 use serde_json::{Value, json};
 
-use super::{GenerateError, Generated, HEAD};
+use super::{GenerateError, GeneratedFile, HEADER};
 use testbed::prometheus::RULES;
 
-pub(super) fn files() -> Result<Vec<Generated>, GenerateError> {
+pub(super) fn files() -> Result<Vec<GeneratedFile>, GenerateError> {
     let mut objects = monitoring::pod_monitors()?;
     objects.push(rule_object()?);
     let objects: Result<Vec<String>, _> = objects.iter().map(serde_yaml_ng::to_string).collect();
     let scraped = json!({"scrape_configs": monitoring::scrape_configs()});
     Ok(vec![
-        generated("prometheus-operator.yaml", &objects?.join("---\n")),
-        generated("scrape-configs.yaml", &serde_yaml_ng::to_string(&scraped)?),
+        monitoring_file("prometheus-operator.yaml", &objects?.join("---\n")),
+        monitoring_file("scrape-configs.yaml", &serde_yaml_ng::to_string(&scraped)?),
     ])
 }
 
@@ -30,9 +30,9 @@ fn rule_object() -> Result<Value, GenerateError> {
     }))
 }
 
-fn generated(name: &str, text: &str) -> Generated {
-    Generated {
+fn monitoring_file(name: &str, text: &str) -> GeneratedFile {
+    GeneratedFile {
         path: PathBuf::from("monitoring").join(name),
-        text: format!("{HEAD}{text}"),
+        text: format!("{HEADER}{text}"),
     }
 }

@@ -2,10 +2,10 @@
 //! whitespace so that it survives reformatting.
 
 use serde::Deserialize;
-use testbed::source_edit::Edit;
+use testbed::source_edit::SourceEdit;
 
 /// The path of the mutant list, relative to the repository root.
-pub const LIST: &str = "testing/sim/mutants.yaml";
+pub const MUTANTS_FILE: &str = "testing/sim/mutants.yaml";
 
 /// Source edits that disable one safety rule.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
@@ -18,12 +18,12 @@ pub struct Mutant {
     /// What is different.
     pub what: String,
     /// The changes, all at once.
-    pub edits: Vec<Edit>,
+    pub edits: Vec<SourceEdit>,
     /// Worlds of this size only.
     pub replicas: Option<u32>,
     /// Worlds of this level only.
     pub acknowledge: Option<String>,
-    /// This row of faults in every world (testing/sim/src/stories.rs).
+    /// This row of faults in every world (testing/sim/src/fault_sequences.rs).
     pub story: Option<u32>,
     /// So many seeds at most.
     #[serde(default)]
@@ -40,12 +40,12 @@ pub struct Mutant {
 
 /// The mutant list is invalid.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
-pub enum ListError {
+pub enum MutantListError {
     /// It is not what it should be.
-    #[error("failed to parse {LIST}: {0}")]
+    #[error("failed to parse {MUTANTS_FILE}: {0}")]
     Syntax(String),
     /// A name that stands there twice, or an edit that changes nothing.
-    #[error("{LIST}: mutant `{name}`: {what}")]
+    #[error("{MUTANTS_FILE}: mutant `{name}`: {what}")]
     Mutant {
         /// Which.
         name: String,
@@ -55,11 +55,11 @@ pub enum ListError {
 }
 
 /// Reads the list.
-pub fn parse(text: &str) -> Result<Vec<Mutant>, ListError> {
-    let mutants: Vec<Mutant> =
-        serde_yaml_ng::from_str(text).map_err(|error| ListError::Syntax(error.to_string()))?;
+pub fn parse(text: &str) -> Result<Vec<Mutant>, MutantListError> {
+    let mutants: Vec<Mutant> = serde_yaml_ng::from_str(text)
+        .map_err(|error| MutantListError::Syntax(error.to_string()))?;
     for (number, mutant) in mutants.iter().enumerate() {
-        let wrong = |what: &str| ListError::Mutant {
+        let wrong = |what: &str| MutantListError::Mutant {
             name: mutant.name.clone(),
             what: what.to_owned(),
         };
@@ -78,8 +78,8 @@ impl Mutant {
     pub fn apply(
         &self,
         read: impl Fn(&str) -> Option<String>,
-    ) -> Result<Vec<(String, String)>, ListError> {
-        let wrong = |what: String| ListError::Mutant {
+    ) -> Result<Vec<(String, String)>, MutantListError> {
+        let wrong = |what: String| MutantListError::Mutant {
             name: self.name.clone(),
             what,
         };
@@ -113,8 +113,8 @@ impl Mutant {
 mod tests {
     use super::*;
 
-    fn edit(find: &str, put: &str) -> Edit {
-        Edit {
+    fn edit(find: &str, put: &str) -> SourceEdit {
+        SourceEdit {
             file: "a.rs".to_owned(),
             find: find.to_owned(),
             put: put.to_owned(),
@@ -122,21 +122,21 @@ mod tests {
     }
 
     #[test]
-    fn a_place_is_found_however_it_is_broken_into_lines() {
+    fn edit_ignores_whitespace() {
         let text = "fn a() {\n    one(\n        2,\n    )\n}\n";
         let changed = edit("one(2,)\n", "three()\n").apply(text);
         assert_eq!(changed, Ok("fn a() {\n    three()\n}\n".to_owned()));
     }
 
     #[test]
-    fn a_place_that_is_gone_or_there_twice_is_counted() {
+    fn edit_requires_exactly_one_match() {
         assert_eq!(edit("x", "y").apply("a b"), Err(0));
         assert_eq!(edit("x", "y").apply("x x"), Err(2));
         assert_eq!(edit("", "y").apply("x x"), Err(0));
     }
 
     #[test]
-    fn a_mutant_whose_text_is_gone_is_named() {
+    fn error_names_outdated_mutant() {
         let mutant = Mutant {
             name: "r9".to_owned(),
             rule: "R9".to_owned(),

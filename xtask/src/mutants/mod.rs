@@ -1,30 +1,30 @@
 //! Mutation testing. Disables each safety rule in a copy of the core or the model, and runs the
 //! simulator until an invariant is violated. Undetected and outdated mutants are reported.
 
-mod caught;
 mod list;
-mod tree;
+mod search;
+mod workspace;
 
 use std::path::{Path, PathBuf};
 
-pub use caught::{Caught, Verdict};
-pub use list::{LIST, ListError, Mutant, parse};
+pub use list::{MUTANTS_FILE, Mutant, MutantListError, parse};
+pub use search::{Counterexample, MutantOutcome};
 
 use testbed::host::{HostError, project_root, read};
 use testbed::terminal::{Table, Terminal};
-use tree::Copy;
+use workspace::ScratchWorkspace;
 
 /// The mutants could not be run.
 #[derive(Debug, thiserror::Error)]
 pub enum MutantsError {
     /// The list is wrong.
     #[error(transparent)]
-    List(#[from] ListError),
+    List(#[from] MutantListError),
     /// A program or a file.
     #[error(transparent)]
     Host(#[from] HostError),
     /// A name that is not on the list.
-    #[error("there is no mutant `{0}` in {LIST}")]
+    #[error("there is no mutant `{0}` in {MUTANTS_FILE}")]
     Unknown(String),
     /// The copy.
     #[error("failed to copy to {path}")]
@@ -41,57 +41,60 @@ pub enum MutantsError {
 
 /// The result and duration of one mutant.
 #[derive(Debug, Clone)]
-pub struct Line {
+pub struct MutantReport {
     /// The mutant.
     pub mutant: Mutant,
     /// What became of it.
-    pub verdict: Verdict,
+    pub verdict: MutantOutcome,
     /// Whether the core tests detect the mutant, if they were run.
-    pub pictures: Option<bool>,
+    pub core_tests: Option<bool>,
     /// How long it took.
     pub seconds: f64,
 }
 
 /// Options for [`run_mutants`].
 #[derive(Debug, Clone, Default)]
-pub struct Wanted {
+pub struct MutantOptions {
     /// Only these; all, if none is named.
     pub names: Vec<String>,
     /// Whether the core's own tests are asked, too.
-    pub pictures: bool,
+    pub core_tests: bool,
     /// Threads for the seeds.
     pub threads: u64,
 }
 
 /// Runs the mutants of the list, one after the other.
-pub fn run_mutants(wanted: &Wanted) -> Result<Vec<Line>, MutantsError> {
-    let mutants = chosen(parse(&read(&project_root().join(LIST))?)?, &wanted.names)?;
+pub fn run_mutants(wanted: &MutantOptions) -> Result<Vec<MutantReport>, MutantsError> {
+    let mutants = select_mutants(
+        parse(&read(&project_root().join(MUTANTS_FILE))?)?,
+        &wanted.names,
+    )?;
     let mut terminal = Terminal::new();
-    let mut copy = Copy::make()?;
-    terminal.say("building the unmodified code");
+    let mut copy = ScratchWorkspace::create()?;
+    terminal.log("building the unmodified code");
     let original = copy.build("original")?;
     let mut lines = Vec::new();
     for mutant in mutants {
         let began = terminal.seconds();
-        let verdict = verdict(&mut copy, &original, &mutant, wanted.threads)?;
+        let verdict = run_mutant(&mut copy, &original, &mutant, wanted.threads)?;
         let in_core = mutant
             .edits
             .iter()
             .any(|e| e.file.starts_with("crates/core"));
-        let pictures = (wanted.pictures && in_core).then(|| copy.pictures_see_it());
+        let core_tests = (wanted.core_tests && in_core).then(|| copy.core_tests_fail());
         let seconds = terminal.seconds() - began;
-        terminal.say(&format!("{}: {verdict}", mutant.name));
-        lines.push(Line {
+        terminal.log(&format!("{}: {verdict}", mutant.name));
+        lines.push(MutantReport {
             mutant,
             verdict,
-            pictures,
+            core_tests,
             seconds,
         });
     }
     Ok(lines)
 }
 
-fn chosen(mutants: Vec<Mutant>, names: &[String]) -> Result<Vec<Mutant>, MutantsError> {
+fn select_mutants(mutants: Vec<Mutant>, names: &[String]) -> Result<Vec<Mutant>, MutantsError> {
     let known = |name: &&String| mutants.iter().all(|mutant| mutant.name != **name);
     if let Some(unknown) = names.iter().find(known) {
         return Err(MutantsError::Unknown(unknown.clone()));
@@ -100,38 +103,38 @@ fn chosen(mutants: Vec<Mutant>, names: &[String]) -> Result<Vec<Mutant>, Mutants
     Ok(mutants.into_iter().filter(wanted).collect())
 }
 
-fn verdict(
-    copy: &mut Copy,
+fn run_mutant(
+    copy: &mut ScratchWorkspace,
     original: &Path,
     mutant: &Mutant,
     threads: u64,
-) -> Result<Verdict, MutantsError> {
-    copy.become_mutant(mutant)?;
+) -> Result<MutantOutcome, MutantsError> {
+    copy.apply_mutant(mutant)?;
     let trace = copy.folder().join(format!("{}.txt", mutant.name));
-    let caught = copy
-        .build("mutant")
-        .and_then(|program| caught::hunt(&program, original, mutant, threads, &trace));
+    let caught = copy.build("mutant").and_then(|program| {
+        search::find_counterexample(&program, original, mutant, threads, &trace)
+    });
     match caught {
-        Err(MutantsError::Host(error)) => Ok(Verdict::Broken(error.to_string())),
+        Err(MutantsError::Host(error)) => Ok(MutantOutcome::RunFailed(error.to_string())),
         other => other,
     }
 }
 
 /// Whether every mutant was caught, except those marked as `missed`.
-pub fn all_caught(lines: &[Line]) -> bool {
+pub fn all_caught(lines: &[MutantReport]) -> bool {
     !lines.is_empty() && lines.iter().all(is_as_expected)
 }
 
-fn is_as_expected(line: &Line) -> bool {
+fn is_as_expected(line: &MutantReport) -> bool {
     match &line.verdict {
-        Verdict::Caught(_) => line.mutant.missed.is_none(),
-        Verdict::Missed { .. } => line.mutant.missed.is_some(),
-        Verdict::Spurious(_) | Verdict::Broken(_) => false,
+        MutantOutcome::Caught(_) => line.mutant.missed.is_none(),
+        MutantOutcome::Missed { .. } => line.mutant.missed.is_some(),
+        MutantOutcome::Spurious(_) | MutantOutcome::RunFailed(_) => false,
     }
 }
 
 /// The result table, and notes on missed mutants and unexpected outcomes.
-pub fn table(lines: &[Line]) -> (Table, Vec<String>) {
+pub fn table(lines: &[MutantReport]) -> (Table, Vec<String>) {
     let mut table = Table::new(&[
         "mutant",
         "rule",
@@ -145,14 +148,14 @@ pub fn table(lines: &[Line]) -> (Table, Vec<String>) {
     ]);
     let mut notes = Vec::new();
     for line in lines {
-        let Line {
+        let MutantReport {
             mutant,
             verdict,
-            pictures,
+            core_tests,
             seconds,
         } = line;
         let [by, seed, faults, events, lines] = verdict.cells();
-        let pictures = pictures.map_or("", |seen| if seen { "caught" } else { "missed" });
+        let core_tests = core_tests.map_or("", |seen| if seen { "caught" } else { "missed" });
         let seconds = format!("{seconds:.0}");
         table.row(
             [
@@ -163,7 +166,7 @@ pub fn table(lines: &[Line]) -> (Table, Vec<String>) {
                 &faults,
                 &events,
                 &lines,
-                pictures,
+                core_tests,
                 &seconds,
             ]
             .map(str::to_owned),
@@ -173,14 +176,14 @@ pub fn table(lines: &[Line]) -> (Table, Vec<String>) {
     (table, notes)
 }
 
-fn note(line: &Line) -> Option<String> {
+fn note(line: &MutantReport) -> Option<String> {
     let name = &line.mutant.name;
     match (&line.verdict, &line.mutant.missed) {
-        (Verdict::Caught(_), None) => None,
-        (Verdict::Caught(_), Some(_)) => Some(format!(
+        (MutantOutcome::Caught(_), None) => None,
+        (MutantOutcome::Caught(_), Some(_)) => Some(format!(
             "{name}: caught although marked as `missed`; remove that field"
         )),
-        (Verdict::Missed { seeds, others }, None) => {
+        (MutantOutcome::Missed { seeds, others }, None) => {
             let others = match others.is_empty() {
                 true => String::new(),
                 false => format!(" (ignored violations: {})", others.join(", ")),
@@ -190,11 +193,11 @@ fn note(line: &Line) -> Option<String> {
                 line.mutant.what
             ))
         }
-        (Verdict::Missed { .. }, Some(why)) => {
+        (MutantOutcome::Missed { .. }, Some(why)) => {
             Some(format!("{name}: undetected, as expected: {why}"))
         }
-        (Verdict::Broken(why), _) => Some(format!("{name}: could not be run: {why}")),
-        (Verdict::Spurious(seed), _) => Some(format!(
+        (MutantOutcome::RunFailed(why), _) => Some(format!("{name}: could not be run: {why}")),
+        (MutantOutcome::Spurious(seed), _) => Some(format!(
             "{name}: seed {seed} also fails without the mutant, which indicates a real bug"
         )),
     }

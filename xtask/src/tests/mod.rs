@@ -32,14 +32,14 @@ pub fn run_tiers(tiers: &[Tier], scope: Scope) -> Result<Vec<StepReport>, HostEr
         .collect();
     // A failed demo or drill leaves its cluster running.
     if needs_kubernetes && let Err(error) = cluster::down() {
-        terminal.say(&StepError::from(error).to_string());
+        terminal.log(&StepError::from(error).to_string());
     }
     Ok(reports)
 }
 
 fn run_step(tier: Tier, step: &Step, terminal: &mut Terminal) -> StepReport {
     let title = step.title;
-    terminal.say(&format!("──── {tier}: {title}"));
+    terminal.log(&format!("──── {tier}: {title}"));
     let started = Instant::now();
     let result = step.run();
     let seconds = started.elapsed().as_secs_f64();
@@ -47,7 +47,7 @@ fn run_step(tier: Tier, step: &Step, terminal: &mut Terminal) -> StepReport {
         Ok(()) => "passed".to_owned(),
         Err(error) => format!("FAILED: {error}"),
     };
-    terminal.say(&format!("──── {tier}: {title}: {outcome} ({seconds:.0} s)"));
+    terminal.log(&format!("──── {tier}: {title}: {outcome} ({seconds:.0} s)"));
     StepReport {
         tier,
         title,

@@ -10,30 +10,30 @@ type Filters = &'static [&'static str];
 
 /// One test per capability of the agent.
 const QUICK_AGENT_TESTS: Filters = &[
-    "alone::a_primary_that_is_killed_without_an_operator",
-    "bootstrap::a_user_without_a_passwd_entry",
+    "autonomous::killed_primary_resumes_without_operator_or_data_loss",
+    "bootstrap::runs_as_unprivileged_user_without_passwd_entry",
     "certificates::",
     "client::",
-    "failover::no_acknowledged_write_is_lost",
-    "faults::a_frozen_mysqld_goes_on",
-    "fence_at_source::a_member_that_is_locked_out",
-    "gate::nobody_enters_without",
-    "levels::a_running_receiver_fsyncs",
-    "logs::a_slow_statement_is_a_line",
-    "metrics::dashboards_made_for_mysqld_exporter",
-    "replica::damaged_relay_logs_are_named",
-    "settings::whatever_is_changed_by_hand",
-    "switchover::sigterm_never_answers_ok",
-    "trim::a_killed_primary_with_a_hundred_waiters",
+    "failover::failover_under_load_loses_no_acknowledged_write",
+    "faults::freeze_fault_ends_on_timeout_or_request",
+    "fence_at_source::locked_out_replica_cannot_acknowledge",
+    "startup::login_requires_password_or_peer_certificate",
+    "durability::fsynced_level_applies_immediately_and_survives_restart",
+    "logs::forwards_slow_query_and_reclaims_disk_space",
+    "metrics::exports_metrics_used_by_mysqld_exporter_dashboards",
+    "replica::corrupt_relay_logs_are_reported_and_refetched",
+    "settings::reports_and_reverts_manual_changes",
+    "switchover::sigterm_never_confirms_unacknowledged_commit",
+    "binlog_truncation::killed_primary_rejoins_with_its_data_and_new_uuid",
 ];
 
 /// One test per capability of the operator. The demo covers failover and switchover.
 const QUICK_CLUSTER_TESTS: Filters = &[
     "cluster::scaling_up_and_down_loses_nothing",
-    "deletion::c9_a_new_cluster_goes_on_with_the_volumes",
-    "explained::a_setting_that_mysqld_refuses",
+    "deletion::c9_adopts_only_pvcs",
+    "diagnostics::a_setting_that_mysqld_refuses",
     "mysql_image::",
-    "others::w4_a_field_that_another_manager_takes",
+    "field_ownership::w4_a_field_that_another_manager_takes_is_yielded_or_reclaimed",
     "real_game_days::a_run_of_one_drill_passes",
 ];
 
@@ -122,8 +122,12 @@ fn full(tier: Tier) -> Vec<Step> {
         Tier::Cluster => vec![
             step("invalid specs and scaling", 30, e2e(&["cluster::"], 1)),
             step("deletion", 30, e2e(&["deletion::"], 1)),
-            step("other controllers", 30, e2e(&["others::", "gitops::"], 1)),
-            step("status messages", 20, e2e(&["explained::"], 3)),
+            step(
+                "other controllers",
+                30,
+                e2e(&["field_ownership::", "gitops::"], 1),
+            ),
+            step("status messages", 20, e2e(&["diagnostics::"], 3)),
             step("MySQL 8.4 image", 15, e2e(&["mysql_image::"], 1)),
         ],
         Tier::Demo => quick_and(&[

@@ -8,14 +8,14 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use super::StepError;
-use testbed::host::{line_of, start};
+use testbed::host::{format_command, start};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs `command` with inherited output. At the limit, kills it and its descendants.
-pub(super) fn run_within(command: &mut Command, minutes: u64) -> Result<(), StepError> {
+pub(super) fn run_with_timeout(command: &mut Command, minutes: u64) -> Result<(), StepError> {
     let mut child = start(command)?;
-    let command = line_of(command);
+    let command = format_command(command);
     let deadline = Instant::now() + Duration::from_secs(60 * minutes);
     loop {
         match child.try_wait()? {
@@ -81,11 +81,11 @@ mod tests {
 
     #[test]
     fn a_failing_missing_or_hanging_program_is_an_error() {
-        let run = |program: &str| run_within(&mut Command::new(program), 1);
+        let run = |program: &str| run_with_timeout(&mut Command::new(program), 1);
         assert!(run("true").is_ok());
         assert!(matches!(run("false"), Err(StepError::Failed { .. })));
         assert!(matches!(run("/no/such"), Err(StepError::Host(_))));
-        let hangs = run_within(Command::new("sleep").arg("600"), 0);
+        let hangs = run_with_timeout(Command::new("sleep").arg("600"), 0);
         assert!(matches!(hangs, Err(StepError::TimedOut { .. })));
     }
 }

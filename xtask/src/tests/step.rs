@@ -2,10 +2,11 @@
 
 use std::process::{Command, ExitStatus, Stdio};
 
-use super::process::run_within;
+use super::process::run_with_timeout;
 use testbed::cluster::{self, ClusterError};
 use testbed::host::{
-    HostError, Progress, cargo_command, go_command, local_kube, project_root, run, this_program,
+    HostError, Progress, cargo_command, current_executable, go_command, local_kube, project_root,
+    run,
 };
 use testbed::image::{ImageError, MysqlImage, mysql_root};
 
@@ -91,12 +92,12 @@ impl Step {
     pub(super) fn run(&self) -> Result<(), StepError> {
         let minutes = self.timeout_minutes;
         match self.action {
-            Action::Cargo(arguments) => run_within(&mut cargo(arguments), minutes),
-            Action::Xtask(arguments) => run_within(&mut xtask(arguments)?, minutes),
+            Action::Cargo(arguments) => run_with_timeout(&mut cargo(arguments), minutes),
+            Action::Xtask(arguments) => run_with_timeout(&mut xtask(arguments)?, minutes),
             Action::Go(subcommand) => {
                 // Downloads the modules and fills Go's build cache.
-                local_kube(&Progress::shown())?;
-                run_within(go_command(subcommand).arg("./..."), minutes)
+                local_kube(&Progress::stderr())?;
+                run_with_timeout(go_command(subcommand).arg("./..."), minutes)
             }
             Action::Tests(tests) => tests.run(minutes),
         }
@@ -111,12 +112,12 @@ impl Tests {
         command.args(self.filters);
         command.arg(format!("--test-threads={}", self.threads));
         match self.fixture {
-            Fixture::None => run_within(&mut command, minutes),
-            Fixture::Mysqld => run_within(with_mysqld(&mut command)?, minutes),
+            Fixture::None => run_with_timeout(&mut command, minutes),
+            Fixture::Mysqld => run_with_timeout(with_mysqld(&mut command)?, minutes),
             Fixture::Cluster => {
                 let mut up = xtask("cluster up --fresh")?;
-                run_within(&mut up, CLUSTER_UP_TIMEOUT_MINUTES)?;
-                let result = run_within(command.arg("--nocapture"), minutes);
+                run_with_timeout(&mut up, CLUSTER_UP_TIMEOUT_MINUTES)?;
+                let result = run_with_timeout(command.arg("--nocapture"), minutes);
                 result.and(cluster::down().map_err(StepError::from))
             }
         }
@@ -142,7 +143,7 @@ fn cargo(arguments: &str) -> Command {
 }
 
 fn xtask(arguments: &str) -> Result<Command, StepError> {
-    Ok(in_project(Command::new(this_program()?), arguments))
+    Ok(in_project(Command::new(current_executable()?), arguments))
 }
 
 fn in_project(mut command: Command, arguments: &str) -> Command {
@@ -153,14 +154,14 @@ fn in_project(mut command: Command, arguments: &str) -> Command {
 }
 
 fn with_mysqld(command: &mut Command) -> Result<&mut Command, StepError> {
-    let root = mysql_root(MysqlImage::V9_7, &Progress::shown())?;
+    let root = mysql_root(MysqlImage::V9_7, &Progress::stderr())?;
     Ok(command.env("KATAZUKE_MYSQL_ROOT", root))
 }
 
 /// `cargo xtask bench rejoin`: compares binary log truncation with a new clone.
 pub fn measure_rejoin(megabytes: u64) -> Result<(), StepError> {
     let mut command = cargo("bench --profile dev --workspace --bench rejoin -- --megabytes");
-    run_within(with_mysqld(command.arg(megabytes.to_string()))?, 30)
+    run_with_timeout(with_mysqld(command.arg(megabytes.to_string()))?, 30)
 }
 
 #[cfg(test)]

@@ -7,14 +7,14 @@ use std::path::{Path, PathBuf};
 use cargo_metadata::{DependencyKind, Metadata, NodeDep, PackageId};
 
 use super::Finding;
-use super::table::Row;
+use super::table::DependencyRule;
 
 /// The page with the table.
 pub(super) const PAGE: &str = "ARCHITECTURE.md";
 
 /// A workspace crate and its dependencies.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Ours {
+pub struct WorkspaceCrate {
     /// Name of the crate's directory.
     pub name: String,
     /// Path of its `Cargo.toml`, relative to the workspace.
@@ -30,17 +30,17 @@ pub struct Ours {
 }
 
 /// Extracts the workspace crates from Cargo's metadata.
-pub fn ours_of(metadata: &Metadata) -> Vec<Ours> {
-    let graph = Graph::of(metadata);
+pub fn workspace_crates(metadata: &Metadata) -> Vec<WorkspaceCrate> {
+    let graph = Graph::new(metadata);
     metadata
         .workspace_members
         .iter()
         .map(|id| {
             let path = &metadata[id].manifest_path;
             let relative = path.strip_prefix(&metadata.workspace_root).unwrap_or(path);
-            Ours {
+            WorkspaceCrate {
                 manifest: relative.into(),
-                ..graph.crate_of(id)
+                ..graph.describe_crate(id)
             }
         })
         .collect()
@@ -53,7 +53,7 @@ struct Graph<'a> {
 }
 
 impl<'a> Graph<'a> {
-    fn of(metadata: &'a Metadata) -> Self {
+    fn new(metadata: &'a Metadata) -> Self {
         let members: BTreeSet<_> = metadata.workspace_members.iter().collect();
         let name_of = |package: &cargo_metadata::Package| {
             let folder = package
@@ -77,14 +77,14 @@ impl<'a> Graph<'a> {
         }
     }
 
-    fn crate_of(&self, id: &'a PackageId) -> Ours {
-        let mut found = Ours {
+    fn describe_crate(&self, id: &'a PackageId) -> WorkspaceCrate {
+        let mut found = WorkspaceCrate {
             name: self.name(id),
-            ..Ours::default()
+            ..WorkspaceCrate::default()
         };
         for dependency in self.edges.get(id).copied().unwrap_or_default() {
             let name = self.name(&dependency.pkg);
-            if is_only_for_tests(dependency) {
+            if is_dev_dependency(dependency) {
                 found.in_tests.insert(name);
             } else if self.members.contains(&dependency.pkg) {
                 found.ours.insert(name);
@@ -92,14 +92,14 @@ impl<'a> Graph<'a> {
                 found.outside.insert(name);
             }
         }
-        self.reach(id, &mut found.reached);
+        self.collect_transitive(id, &mut found.reached);
         found
     }
 
-    fn reach(&self, id: &PackageId, reached: &mut BTreeSet<String>) {
+    fn collect_transitive(&self, id: &PackageId, reached: &mut BTreeSet<String>) {
         for dependency in self.edges.get(id).copied().unwrap_or_default() {
-            if !is_only_for_tests(dependency) && reached.insert(self.name(&dependency.pkg)) {
-                self.reach(&dependency.pkg, reached);
+            if !is_dev_dependency(dependency) && reached.insert(self.name(&dependency.pkg)) {
+                self.collect_transitive(&dependency.pkg, reached);
             }
         }
     }
@@ -112,7 +112,7 @@ impl<'a> Graph<'a> {
     }
 }
 
-fn is_only_for_tests(dependency: &NodeDep) -> bool {
+fn is_dev_dependency(dependency: &NodeDep) -> bool {
     dependency
         .dep_kinds
         .iter()
@@ -120,30 +120,33 @@ fn is_only_for_tests(dependency: &NodeDep) -> bool {
 }
 
 /// Returns all violations of the table.
-pub(super) fn check(rows: &[Row], crates: &[Ours]) -> Vec<Finding> {
+pub(super) fn check(rows: &[DependencyRule], crates: &[WorkspaceCrate]) -> Vec<Finding> {
     let mut findings = Vec::new();
     for ours in crates {
         match rows.iter().find(|row| row.name == ours.name) {
-            Some(row) => findings.extend(breaches(row, ours)),
-            None => findings.push(of_page(format!("the table has no row for `{}`", ours.name))),
+            Some(row) => findings.extend(violations(row, ours)),
+            None => findings.push(table_finding(format!(
+                "the table has no row for `{}`",
+                ours.name
+            ))),
         }
     }
     let gone = rows
         .iter()
         .filter(|row| !crates.iter().any(|ours| ours.name == row.name));
-    findings.extend(gone.map(|row| of_page(format!("there is no crate `{}`", row.name))));
+    findings.extend(gone.map(|row| table_finding(format!("there is no crate `{}`", row.name))));
     let mut names = BTreeSet::new();
     let twice = rows.iter().filter(|row| !names.insert(&row.name));
-    findings.extend(twice.map(|row| of_page(format!("`{}` has two rows", row.name))));
+    findings.extend(twice.map(|row| table_finding(format!("`{}` has two rows", row.name))));
     findings
 }
 
-fn of_page(what: String) -> Finding {
+fn table_finding(what: String) -> Finding {
     Finding::new(Path::new(PAGE), None, what)
 }
 
-fn breaches(row: &Row, ours: &Ours) -> Vec<Finding> {
-    let Ours {
+fn violations(row: &DependencyRule, ours: &WorkspaceCrate) -> Vec<Finding> {
+    let WorkspaceCrate {
         name,
         manifest,
         ours: own,
@@ -164,12 +167,12 @@ fn breaches(row: &Row, ours: &Ours) -> Vec<Finding> {
         }
     };
     let mut findings = of(own, &|dependency| {
-        let is_refused = !row.ours.admits(dependency);
+        let is_refused = !row.ours.allows(dependency);
         is_refused
             .then(|| format!("`{name}` may not depend on workspace crate `{dependency}` ({PAGE})"))
     });
     findings.extend(of(outside, &|dependency| {
-        let is_refused = !row.outside.admits(dependency);
+        let is_refused = !row.outside.allows(dependency);
         is_refused.then(|| format!("`{name}` may not depend on `{dependency}` ({PAGE})"))
     }));
     findings.extend(of(reached, &never("link")));
@@ -185,9 +188,14 @@ mod tests {
     const TABLE: &str = "| crate | ours | from outside | never |\n|-|-|-|-|\n\
                          | `core` | `gtid` | `serde` | `kube`, `tokio` |\n";
 
-    fn core(ours: &[&str], outside: &[&str], reached: &[&str], in_tests: &[&str]) -> Ours {
+    fn core(
+        ours: &[&str],
+        outside: &[&str],
+        reached: &[&str],
+        in_tests: &[&str],
+    ) -> WorkspaceCrate {
         let set = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
-        Ours {
+        WorkspaceCrate {
             name: "core".into(),
             manifest: "crates/core/Cargo.toml".into(),
             ours: set(ours),
@@ -197,7 +205,7 @@ mod tests {
         }
     }
 
-    fn findings(crates: &[Ours]) -> Vec<String> {
+    fn findings(crates: &[WorkspaceCrate]) -> Vec<String> {
         let rows = parse_table(TABLE).unwrap();
         check(&rows, crates)
             .into_iter()
@@ -206,18 +214,18 @@ mod tests {
     }
 
     #[test]
-    fn what_the_table_allows_is_fine() {
+    fn accepts_allowed_dependencies() {
         assert!(findings(&[core(&["gtid"], &["serde"], &["serde"], &["proptest"])]).is_empty());
     }
 
     #[test]
-    fn a_crate_from_outside_that_is_not_listed_is_named() {
+    fn reports_unlisted_external_crate() {
         let found = findings(&[core(&[], &["rand"], &["rand"], &[])]);
         assert_eq!(found, ["`core` may not depend on `rand` (ARCHITECTURE.md)"]);
     }
 
     #[test]
-    fn never_holds_through_others_and_in_tests() {
+    fn reports_banned_transitive_and_dev_dependencies() {
         let found = findings(&[core(&["wire"], &[], &["wire", "kube"], &["tokio"])]);
         assert_eq!(
             found,
@@ -231,9 +239,9 @@ mod tests {
 
     #[test]
     fn a_crate_without_a_row_and_a_row_without_a_crate_are_findings() {
-        let stray = Ours {
+        let stray = WorkspaceCrate {
             name: "stray".into(),
-            ..Ours::default()
+            ..WorkspaceCrate::default()
         };
         let found = findings(&[stray]);
         assert_eq!(

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use super::Finding;
-use super::tree::Tree;
+use super::tree::SourceTree;
 
 /// The maximum length of a Rust file.
 pub(super) const LINES_MAX: usize = 500;
@@ -16,7 +16,7 @@ const LONG_FILES: [(&str, usize, &str); 0] = [];
 const SLEEPING_TESTS: [(&str, &str); 8] = [
     ("crates/logs/src/level.rs", "time is paused in these tests"),
     (
-        "crates/operator/src/supervisor.rs",
+        "crates/operator/src/cluster/supervisor.rs",
         "time is paused in that test",
     ),
     (
@@ -28,7 +28,7 @@ const SLEEPING_TESTS: [(&str, &str); 8] = [
         "the heartbeat of a fake agent",
     ),
     (
-        "crates/gameday-controller/tests/game_days/ground.rs",
+        "crates/gameday-controller/tests/game_days/environment.rs",
         "time is paused in these tests",
     ),
     (
@@ -36,7 +36,7 @@ const SLEEPING_TESTS: [(&str, &str); 8] = [
         "the pause of a writer, in virtual time",
     ),
     (
-        "crates/operator/tests/operator_loop/fake/life.rs",
+        "crates/operator/tests/operator_loop/fake/operator_process.rs",
         "the heartbeat of an agent of the model, in virtual time",
     ),
     (
@@ -59,7 +59,7 @@ pub(super) fn allows_sleep(path: &Path) -> bool {
 }
 
 /// Reports exceptions that are no longer needed.
-pub(super) fn stale(tree: &Tree) -> Vec<Finding> {
+pub(super) fn find_unused(tree: &SourceTree) -> Vec<Finding> {
     let this = Path::new("xtask/src/tidy/exceptions.rs");
     let long = LONG_FILES.iter().filter(|(file, _, _)| {
         tree.text(Path::new(file))

@@ -4,19 +4,19 @@
 use std::path::{Component, Path, PathBuf};
 
 use super::Finding;
-use super::tree::{File, Tree};
+use super::tree::{File, SourceTree};
 
 /// All findings in one page.
-pub(super) fn check(file: &File, tree: &Tree) -> Vec<Finding> {
+pub(super) fn check(file: &File, tree: &SourceTree) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for (number, line) in outside_of_code(file) {
-        let broken = targets(line).filter_map(|target| problem(&file.path, target, tree));
+    for (number, line) in lines_outside_code_blocks(file) {
+        let broken = link_targets(line).filter_map(|target| check_link(&file.path, target, tree));
         findings.extend(broken.map(|what| Finding::new(&file.path, Some(number), what)));
     }
     findings
 }
 
-fn outside_of_code(file: &File) -> impl Iterator<Item = (usize, &str)> {
+fn lines_outside_code_blocks(file: &File) -> impl Iterator<Item = (usize, &str)> {
     let mut in_code = false;
     file.lines().filter(move |(_, line)| {
         let is_fence = line.trim_start().starts_with("```");
@@ -26,14 +26,14 @@ fn outside_of_code(file: &File) -> impl Iterator<Item = (usize, &str)> {
 }
 
 /// The target of each `[text](target)` on the line.
-fn targets(line: &str) -> impl Iterator<Item = &str> {
+fn link_targets(line: &str) -> impl Iterator<Item = &str> {
     line.match_indices("](").filter_map(|(at, _)| {
         let rest = &line[at + 2..];
         rest.find([')', ' ']).map(|end| &rest[..end])
     })
 }
 
-fn problem(page: &Path, target: &str, tree: &Tree) -> Option<String> {
+fn check_link(page: &Path, target: &str, tree: &SourceTree) -> Option<String> {
     if target.contains("://") || target.starts_with("mailto:") {
         return None;
     }
@@ -43,7 +43,7 @@ fn problem(page: &Path, target: &str, tree: &Tree) -> Option<String> {
     } else {
         resolve(page, path)
     };
-    if !tree.has(&to) {
+    if !tree.contains(&to) {
         return Some(format!("broken link `{target}`"));
     }
     let has_heading = heading.is_empty()
@@ -81,8 +81,8 @@ fn anchor(line: &str) -> String {
 mod tests {
     use super::*;
 
-    fn found(text: &str) -> Vec<String> {
-        let mut tree = Tree::default();
+    fn messages(text: &str) -> Vec<String> {
+        let mut tree = SourceTree::default();
         tree.add("README.md", "# Katazuke");
         tree.add("docs/page.md", text);
         tree.add("docs/other.md", "# Title\n\n## Two words, and `code`\n");
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn links_to_files_folders_headings_and_sites_are_fine() {
+    fn accepts_valid_links() {
         for link in [
             "other.md",
             "../README.md",
@@ -105,21 +105,21 @@ mod tests {
             "other.md#two-words-and-code",
             "https://go.dev",
         ] {
-            assert!(found(&format!("[x]({link})")).is_empty(), "{link}");
+            assert!(messages(&format!("[x]({link})")).is_empty(), "{link}");
         }
     }
 
     #[test]
     fn a_missing_file_and_a_missing_heading_are_found() {
-        assert_eq!(found("[x](gone.md)"), ["broken link `gone.md`"]);
+        assert_eq!(messages("[x](gone.md)"), ["broken link `gone.md`"]);
         assert_eq!(
-            found("[x](other.md#three)"),
+            messages("[x](other.md#three)"),
             ["docs/other.md has no heading `#three`"]
         );
     }
 
     #[test]
     fn code_is_not_a_link() {
-        assert!(found("```\na[0](x)\n```\n").is_empty());
+        assert!(messages("```\na[0](x)\n```\n").is_empty());
     }
 }

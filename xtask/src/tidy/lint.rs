@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::Finding;
-use super::tree::Tree;
+use super::tree::SourceTree;
 
 const FILE: &str = "crates/core/clippy.toml";
 
@@ -21,7 +21,7 @@ const BANNED: [&str; 10] = [
 ];
 
 /// Reports each missing ban.
-pub(super) fn core_bans_what_it_must(tree: &Tree) -> Vec<Finding> {
+pub(super) fn check_core_clippy_config(tree: &SourceTree) -> Vec<Finding> {
     let path = Path::new(FILE);
     let text = tree.text(path).unwrap_or_default();
     let missing = BANNED
@@ -38,6 +38,9 @@ mod tests {
 
     #[test]
     fn a_missing_file_bans_nothing() {
-        assert_eq!(core_bans_what_it_must(&Tree::default()).len(), BANNED.len());
+        assert_eq!(
+            check_core_clippy_config(&SourceTree::default()).len(),
+            BANNED.len()
+        );
     }
 }

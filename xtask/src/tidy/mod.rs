@@ -6,17 +6,17 @@ mod exceptions;
 mod links;
 mod lint;
 mod mutants;
+mod portability;
 mod runbooks;
 mod sources;
 mod table;
-mod texts;
 mod tree;
 
 use std::path::{Path, PathBuf};
 
-pub use dependencies::{Ours, ours_of};
-pub use table::{Row, TableError, parse_table};
-pub use tree::{Tree, TreeError};
+pub use dependencies::{WorkspaceCrate, workspace_crates};
+pub use table::{DependencyRule, TableError, parse_table};
+pub use tree::{SourceTree, TreeError};
 
 /// A rule violation and its location.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -67,11 +67,11 @@ pub enum TidyError {
 
 /// Runs all checks on the repository at `root`.
 pub fn tidy(root: &Path) -> Result<Vec<Finding>, TidyError> {
-    let tree = Tree::read(root)?;
+    let tree = SourceTree::read(root)?;
     let mut findings = dependency_findings(root, &tree)?;
-    findings.extend(lint::core_bans_what_it_must(&tree));
-    for file in tree.texts() {
-        findings.extend(texts::check(file));
+    findings.extend(lint::check_core_clippy_config(&tree));
+    for file in tree.text_files() {
+        findings.extend(portability::check(file));
         if file.is_rust() {
             findings.extend(sources::check(file));
         }
@@ -79,10 +79,10 @@ pub fn tidy(root: &Path) -> Result<Vec<Finding>, TidyError> {
             findings.extend(links::check(file, &tree));
         }
     }
-    findings.extend(exceptions::stale(&tree));
-    findings.extend(mutants::stale(&tree));
+    findings.extend(exceptions::find_unused(&tree));
+    findings.extend(mutants::find_outdated(&tree));
     findings.extend(runbooks::check(&tree)?);
-    let stale = crate::generate::stale(root)?;
+    let stale = crate::generate::stale_paths(root)?;
     findings.extend(
         stale
             .iter()
@@ -92,11 +92,11 @@ pub fn tidy(root: &Path) -> Result<Vec<Finding>, TidyError> {
     Ok(findings)
 }
 
-fn dependency_findings(root: &Path, tree: &Tree) -> Result<Vec<Finding>, TidyError> {
+fn dependency_findings(root: &Path, tree: &SourceTree) -> Result<Vec<Finding>, TidyError> {
     let page = tree.text(Path::new(dependencies::PAGE))?;
     let rows = parse_table(page)?;
     let metadata = cargo_metadata::MetadataCommand::new()
         .manifest_path(root.join("Cargo.toml"))
         .exec()?;
-    Ok(dependencies::check(&rows, &ours_of(&metadata)))
+    Ok(dependencies::check(&rows, &workspace_crates(&metadata)))
 }

@@ -3,12 +3,12 @@
 use std::path::Path;
 
 use super::Finding;
-use super::tree::Tree;
-use crate::mutants::{LIST, parse};
+use super::tree::SourceTree;
+use crate::mutants::{MUTANTS_FILE, parse};
 
 /// Reports mutants that can no longer be applied.
-pub(super) fn stale(tree: &Tree) -> Vec<Finding> {
-    let path = Path::new(LIST);
+pub(super) fn find_outdated(tree: &SourceTree) -> Vec<Finding> {
+    let path = Path::new(MUTANTS_FILE);
     let found = |what: String| Finding::new(path, None, what);
     let Ok(text) = tree.text(path) else {
         return vec![found("is missing".to_owned())];
@@ -30,19 +30,19 @@ mod tests {
         "- {name: a, rule: R1, what: x, seeds: 1, edits: [{file: a.rs, find: one, put: two}]}";
 
     #[test]
-    fn a_text_that_is_gone_is_a_finding_with_the_mutants_name() {
-        let mut tree = Tree::default();
-        tree.add(LIST, MUTANT);
+    fn reports_outdated_mutant_by_name() {
+        let mut tree = SourceTree::default();
+        tree.add(MUTANTS_FILE, MUTANT);
         tree.add("a.rs", "one");
-        assert!(stale(&tree).is_empty());
+        assert!(find_outdated(&tree).is_empty());
         tree.add("a.rs", "three");
-        let findings = stale(&tree);
+        let findings = find_outdated(&tree);
         assert_eq!(findings.len(), 1);
         assert!(findings[0].what.contains("`a`"), "{findings:?}");
     }
 
     #[test]
-    fn a_list_that_is_gone_is_a_finding() {
-        assert_eq!(stale(&Tree::default()).len(), 1);
+    fn reports_missing_mutants_file() {
+        assert_eq!(find_outdated(&SourceTree::default()).len(), 1);
     }
 }

@@ -5,37 +5,37 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::Finding;
-use super::tree::{Tree, TreeError};
+use super::tree::{SourceTree, TreeError};
 use testbed::prometheus::alerts;
 
 const RULES: &str = "monitoring/rules.yaml";
 const DASHBOARD: &str = "monitoring/dashboard.json";
 const METRICS: &str = "docs/metrics.md";
-const PAGES: &str = "docs/runbooks";
-const LIST: &str = "docs/runbooks/README.md";
+const RUNBOOK_DIR: &str = "docs/runbooks";
+const RUNBOOK_INDEX: &str = "docs/runbooks/README.md";
 
-pub(super) fn check(tree: &Tree) -> Result<Vec<Finding>, TreeError> {
+pub(super) fn check(tree: &SourceTree) -> Result<Vec<Finding>, TreeError> {
     let rules = tree.text(Path::new(RULES))?;
-    let list = tree.text(Path::new(LIST))?;
+    let list = tree.text(Path::new(RUNBOOK_INDEX))?;
     let alerts = alerts(rules);
     let mut findings = Vec::new();
     let mut found = |path: &str, what: String| {
         findings.push(Finding::new(Path::new(path), None, what));
     };
     for alert in &alerts {
-        let page = format!("{PAGES}/{alert}.md");
-        if !tree.has(Path::new(&page)) {
+        let page = format!("{RUNBOOK_DIR}/{alert}.md");
+        if !tree.contains(Path::new(&page)) {
             found(RULES, format!("{alert} has no runbook: {page}"));
         }
         if !rules.contains(&format!("runbook: {page}\n")) {
             found(RULES, format!("{alert} does not link to its runbook"));
         }
         if !list.contains(&format!("]({alert}.md)")) {
-            found(LIST, format!("{alert} is not in the index"));
+            found(RUNBOOK_INDEX, format!("{alert} is not in the index"));
         }
     }
-    for file in tree.texts() {
-        let is_page = file.path.starts_with(PAGES) && file.path != Path::new(LIST);
+    for file in tree.text_files() {
+        let is_page = file.path.starts_with(RUNBOOK_DIR) && file.path != Path::new(RUNBOOK_INDEX);
         let alert = file.path.file_stem().unwrap_or_default().to_string_lossy();
         if is_page && !alerts.contains(&*alert) {
             found(&file.path.to_string_lossy(), "has no alert".to_owned());
@@ -46,7 +46,7 @@ pub(super) fn check(tree: &Tree) -> Result<Vec<Finding>, TreeError> {
         let text = tree.text(Path::new(path))?;
         let unknown = metrics(text)
             .into_iter()
-            .filter(|metric| !is_known(metric, known));
+            .filter(|metric| !is_documented(metric, known));
         for metric in unknown {
             found(path, format!("{metric} is not in {METRICS}"));
         }
@@ -62,7 +62,7 @@ fn metrics(text: &str) -> BTreeSet<&str> {
 }
 
 /// Whether the metric, its histogram or its family (`mysql_global_status_*`) is documented.
-fn is_known(metric: &str, known: &str) -> bool {
+fn is_documented(metric: &str, known: &str) -> bool {
     let histogram = metric.trim_end_matches("_bucket");
     let mut families = known.match_indices("_*`").filter_map(|(end, _)| {
         let (_, family) = known[..=end].rsplit_once('`')?;
@@ -78,8 +78,8 @@ mod tests {
     const RULE: &str =
         "  - alert: A\n    expr: katazuke_a == 1\n      runbook: docs/runbooks/A.md\n";
 
-    fn found(files: &[(&str, &str)]) -> Vec<String> {
-        let mut tree = Tree::default();
+    fn messages(files: &[(&str, &str)]) -> Vec<String> {
+        let mut tree = SourceTree::default();
         tree.add(RULES, RULE);
         tree.add(
             DASHBOARD,
@@ -89,7 +89,7 @@ mod tests {
             METRICS,
             "| `katazuke_a` | `katazuke_b` | `mysql_global_status_*` |",
         );
-        tree.add(LIST, "[A](A.md)");
+        tree.add(RUNBOOK_INDEX, "[A](A.md)");
         tree.add("docs/runbooks/A.md", "# A");
         for (path, text) in files {
             tree.add(*path, *text);
@@ -99,15 +99,15 @@ mod tests {
     }
 
     #[test]
-    fn an_alert_with_its_page_and_metrics_that_there_are_is_fine() {
-        assert_eq!(found(&[]), [""; 0]);
+    fn accepts_alert_with_runbook_and_documented_metrics() {
+        assert_eq!(messages(&[]), [""; 0]);
     }
 
     #[test]
-    fn what_is_missing_on_either_side_is_found() {
+    fn reports_missing_runbooks_alerts_and_metrics() {
         let other = RULE.replace("alert: A", "alert: B");
         assert_eq!(
-            found(&[(RULES, &other)]),
+            messages(&[(RULES, &other)]),
             [
                 "monitoring/rules.yaml: B has no runbook: docs/runbooks/B.md",
                 "monitoring/rules.yaml: B does not link to its runbook",
@@ -116,7 +116,7 @@ mod tests {
             ]
         );
         assert_eq!(
-            found(&[(METRICS, "`katazuke_a` `katazuke_bb`")]),
+            messages(&[(METRICS, "`katazuke_a` `katazuke_bb`")]),
             [
                 "monitoring/dashboard.json: katazuke_b_bucket is not in docs/metrics.md",
                 "monitoring/dashboard.json: mysql_global_status_c is not in docs/metrics.md",

@@ -19,19 +19,19 @@ const FORBIDDEN: [(&str, &str); 5] = [
 ];
 
 /// How many lines before a sleep are searched for a deadline.
-const LOOP_LINES: usize = 25;
+const DEADLINE_SEARCH_LINES: usize = 25;
 
 /// All findings in one file.
 pub(super) fn check(file: &File) -> Vec<Finding> {
     let mut findings = Vec::new();
-    findings.extend(head(file));
-    findings.extend(length(file));
-    findings.extend(forbidden(file));
+    findings.extend(check_header(file));
+    findings.extend(check_length(file));
+    findings.extend(check_forbidden_markers(file));
     findings.extend(sleeps_in_tests(file));
     findings
 }
 
-fn head(file: &File) -> Option<Finding> {
+fn check_header(file: &File) -> Option<Finding> {
     let first = file.text.lines().next().unwrap_or_default();
     let says = first.strip_prefix("//!").map(str::trim);
     match says {
@@ -44,7 +44,7 @@ fn head(file: &File) -> Option<Finding> {
     }
 }
 
-fn length(file: &File) -> Option<Finding> {
+fn check_length(file: &File) -> Option<Finding> {
     let (lines, allowed) = (file.text.lines().count(), lines_max(&file.path));
     let what = if allowed == LINES_MAX {
         format!("has {lines} lines; {LINES_MAX} is the limit")
@@ -54,7 +54,7 @@ fn length(file: &File) -> Option<Finding> {
     (lines > allowed).then(|| Finding::new(&file.path, None, what))
 }
 
-fn forbidden(file: &File) -> Vec<Finding> {
+fn check_forbidden_markers(file: &File) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (number, line) in file.lines() {
         for (text, why) in FORBIDDEN {
@@ -81,7 +81,7 @@ fn sleeps_in_tests(file: &File) -> Vec<Finding> {
         .iter()
         .position(|line| is_test || *line == "#[cfg(test)]");
     let tests = (first.unwrap_or(lines.len())..lines.len()).filter(|index| {
-        let near = &lines[index.saturating_sub(LOOP_LINES)..*index];
+        let near = &lines[index.saturating_sub(DEADLINE_SEARCH_LINES)..*index];
         let is_pause = near
             .iter()
             .any(|line| line.contains("deadline") || line.contains("elapsed("));
@@ -104,7 +104,7 @@ fn is_in_tests(path: &Path) -> bool {
 mod tests {
     use super::*;
 
-    fn found(path: &str, text: &str) -> Vec<String> {
+    fn messages(path: &str, text: &str) -> Vec<String> {
         let file = File {
             path: path.into(),
             text: text.into(),
@@ -113,29 +113,29 @@ mod tests {
     }
 
     #[test]
-    fn a_head_a_short_body_and_no_leftovers_is_tidy() {
-        assert!(found("a.rs", "//! Does a thing.\nfn a() {}\n").is_empty());
+    fn accepts_clean_file() {
+        assert!(messages("a.rs", "//! Does a thing.\nfn a() {}\n").is_empty());
     }
 
     #[test]
-    fn a_file_without_a_head_is_found() {
+    fn reports_missing_header() {
         for text in ["fn a() {}\n", "//!\nfn a() {}\n", "", "//! placeholder\n"] {
-            assert_eq!(found("a.rs", text).len(), 1, "{text:?}");
+            assert_eq!(messages("a.rs", text).len(), 1, "{text:?}");
         }
     }
 
     #[test]
     fn a_file_of_501_lines_is_found() {
         let text = format!("//! Long.\n{}", "\n".repeat(LINES_MAX - 1));
-        assert!(found("a.rs", &text).is_empty());
-        let finding = found("a.rs", &format!("{text}\n"));
+        assert!(messages("a.rs", &text).is_empty());
+        let finding = messages("a.rs", &format!("{text}\n"));
         assert_eq!(finding, ["a.rs: has 501 lines; 500 is the limit"]);
     }
 
     #[test]
-    fn leftovers_are_found_with_their_line() {
+    fn reports_forbidden_markers_with_line() {
         for (word, _) in FORBIDDEN {
-            let finding = found("a.rs", &format!("//! A.\n\n  {word}x)\n"));
+            let finding = messages("a.rs", &format!("//! A.\n\n  {word}x)\n"));
             assert!(finding[0].starts_with("a.rs:3: "), "{finding:?}");
         }
     }
@@ -143,16 +143,16 @@ mod tests {
     #[test]
     fn sleeping_is_a_finding_only_in_tests() {
         let call = concat!("sleep", "(second);\n");
-        assert!(found("src/a.rs", &format!("//! A.\n{call}")).is_empty());
+        assert!(messages("src/a.rs", &format!("//! A.\n{call}")).is_empty());
         assert_eq!(
-            found("src/a.rs", &format!("//! A.\n#[cfg(test)]\n{call}")).len(),
+            messages("src/a.rs", &format!("//! A.\n#[cfg(test)]\n{call}")).len(),
             1
         );
         assert_eq!(
-            found("crates/a/tests/a.rs", &format!("//! A.\n{call}")).len(),
+            messages("crates/a/tests/a.rs", &format!("//! A.\n{call}")).len(),
             1
         );
         let pause = format!("//! A.\nassert!(Instant::now() < deadline);\n{call}");
-        assert!(found("crates/a/tests/a.rs", &pause).is_empty());
+        assert!(messages("crates/a/tests/a.rs", &pause).is_empty());
     }
 }

@@ -8,15 +8,15 @@ const COLUMNS: usize = 4;
 
 /// The crates that a table cell allows.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Allowed {
+pub enum AllowedCrates {
     /// The cell says "any".
     Any,
     /// These and no others; a dash is an empty list.
     Only(BTreeSet<String>),
 }
 
-impl Allowed {
-    pub(super) fn admits(&self, name: &str) -> bool {
+impl AllowedCrates {
+    pub(super) fn allows(&self, name: &str) -> bool {
         match self {
             Self::Any => true,
             Self::Only(names) => names.contains(name),
@@ -26,13 +26,13 @@ impl Allowed {
 
 /// The allowed and banned dependencies of one crate.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Row {
+pub struct DependencyRule {
     /// Folder below `crates/`.
     pub name: String,
     /// Crates of this workspace.
-    pub ours: Allowed,
+    pub ours: AllowedCrates,
     /// Crates from outside, as direct dependencies.
-    pub outside: Allowed,
+    pub outside: AllowedCrates,
     /// Crates that it must not even reach through others.
     pub never: BTreeSet<String>,
 }
@@ -45,7 +45,7 @@ pub enum TableError {
     Missing,
     /// A row has too few or too many cells.
     #[error("the row `{row}` has {cells} cells instead of {COLUMNS}")]
-    Cells {
+    CellCount {
         /// The row.
         row: String,
         /// How many it has.
@@ -53,14 +53,14 @@ pub enum TableError {
     },
     /// The first cell has no name in backticks.
     #[error("the row `{row}` names no crate in backticks")]
-    Nameless {
+    MissingName {
         /// The row.
         row: String,
     },
 }
 
 /// The rows of the first table whose first column is "crate".
-pub fn parse_table(page: &str) -> Result<Vec<Row>, TableError> {
+pub fn parse_table(page: &str) -> Result<Vec<DependencyRule>, TableError> {
     let mut lines = page.lines().skip_while(|line| !is_heading(line));
     if lines.next().is_none() {
         return Err(TableError::Missing);
@@ -87,37 +87,37 @@ fn cells(line: &str) -> Vec<&str> {
         .collect()
 }
 
-fn parse_row(line: &str) -> Result<Row, TableError> {
+fn parse_row(line: &str) -> Result<DependencyRule, TableError> {
     let cells = cells(line);
     let [name, ours, outside, never] = cells.as_slice() else {
-        return Err(TableError::Cells {
+        return Err(TableError::CellCount {
             row: line.to_owned(),
             cells: cells.len(),
         });
     };
-    let Some(name) = names(name).into_iter().next() else {
-        return Err(TableError::Nameless {
+    let Some(name) = parse_names(name).into_iter().next() else {
+        return Err(TableError::MissingName {
             row: line.to_owned(),
         });
     };
-    Ok(Row {
+    Ok(DependencyRule {
         name,
-        ours: allowed(ours),
-        outside: allowed(outside),
-        never: names(never),
+        ours: parse_allowed(ours),
+        outside: parse_allowed(outside),
+        never: parse_names(never),
     })
 }
 
-fn allowed(cell: &str) -> Allowed {
+fn parse_allowed(cell: &str) -> AllowedCrates {
     if cell.starts_with("any") {
-        Allowed::Any
+        AllowedCrates::Any
     } else {
-        Allowed::Only(names(cell))
+        AllowedCrates::Only(parse_names(cell))
     }
 }
 
 /// Extracts the names in backticks and ignores other text.
-fn names(cell: &str) -> BTreeSet<String> {
+fn parse_names(cell: &str) -> BTreeSet<String> {
     cell.split('`')
         .skip(1)
         .step_by(2)
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_is_names_in_backticks_and_words_for_people() {
+    fn parses_only_names_in_backticks() {
         let page = "text\n\n| crate | ours | from outside | never |\n|---|---|---|---|\n\
                     | `core` | `gtid` | `serde`, `thiserror` | `kube`, a clock |\n\
                     | `xtask` | any | any | – |\n\nmore | text\n";
@@ -142,16 +142,16 @@ mod tests {
         assert_eq!(
             rows,
             [
-                Row {
+                DependencyRule {
                     name: "core".into(),
-                    ours: Allowed::Only(set(&["gtid"])),
-                    outside: Allowed::Only(set(&["serde", "thiserror"])),
+                    ours: AllowedCrates::Only(set(&["gtid"])),
+                    outside: AllowedCrates::Only(set(&["serde", "thiserror"])),
                     never: set(&["kube"]),
                 },
-                Row {
+                DependencyRule {
                     name: "xtask".into(),
-                    ours: Allowed::Any,
-                    outside: Allowed::Any,
+                    ours: AllowedCrates::Any,
+                    outside: AllowedCrates::Any,
                     never: set(&[])
                 },
             ]
@@ -161,8 +161,8 @@ mod tests {
     #[test]
     fn a_dash_allows_nothing() {
         let rows = parse_table("| crate | a | b | c |\n|-|-|-|-|\n| `gtid` | – | – | – |").unwrap();
-        assert!(!rows[0].ours.admits("wire"));
-        assert!(!rows[0].outside.admits("serde"));
+        assert!(!rows[0].ours.allows("wire"));
+        assert!(!rows[0].outside.allows("serde"));
     }
 
     #[test]
@@ -171,12 +171,12 @@ mod tests {
         let broken = "| crate | a | b | c |\n|-|-|-|-|\n| `gtid` | – |";
         assert!(matches!(
             parse_table(broken),
-            Err(TableError::Cells { cells: 2, .. })
+            Err(TableError::CellCount { cells: 2, .. })
         ));
         let nameless = "| crate | a | b | c |\n|-|-|-|-|\n| gtid | – | – | – |";
         assert!(matches!(
             parse_table(nameless),
-            Err(TableError::Nameless { .. })
+            Err(TableError::MissingName { .. })
         ));
     }
 }

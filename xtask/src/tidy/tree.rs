@@ -66,12 +66,12 @@ pub enum TreeError {
 
 /// All text files, by path.
 #[derive(Debug, Clone, Default)]
-pub struct Tree {
+pub struct SourceTree {
     files: BTreeMap<PathBuf, File>,
     others: Vec<PathBuf>,
 }
 
-impl Tree {
+impl SourceTree {
     /// Reads tracked files and untracked files that are not ignored.
     pub fn read(root: &Path) -> Result<Self, TreeError> {
         let mut tree = Self::default();
@@ -106,7 +106,7 @@ impl Tree {
     }
 
     /// Every text file, in order.
-    pub fn texts(&self) -> impl Iterator<Item = &File> {
+    pub fn text_files(&self) -> impl Iterator<Item = &File> {
         self.files.values()
     }
 
@@ -121,7 +121,7 @@ impl Tree {
     }
 
     /// Whether a file or a folder of this name is in the tree.
-    pub fn has(&self, path: &Path) -> bool {
+    pub fn contains(&self, path: &Path) -> bool {
         let below = |file: &PathBuf| file.starts_with(path);
         path == Path::new("") || self.files.keys().any(below) || self.others.iter().any(below)
     }

@@ -1,12 +1,12 @@
 //! Publishes the progress of background jobs.
 
-use wire::{Job, JobKind};
+use wire::{JobKind, JobProgress};
 
 use super::Agent;
 
 impl Agent {
     pub(crate) fn begin_job(&self, kind: JobKind, stage: &str) {
-        let job = Job {
+        let job = JobProgress {
             kind,
             stage: stage.to_owned(),
             percent: None,
@@ -15,7 +15,7 @@ impl Agent {
         self.publish(|state| state.job = Some(job));
     }
 
-    pub(crate) fn job_stage(&self, stage: &str, percent: Option<u8>) {
+    pub(crate) fn set_job_stage(&self, stage: &str, percent: Option<u8>) {
         self.publish(|state| {
             if let Some(job) = &mut state.job {
                 stage.clone_into(&mut job.stage);

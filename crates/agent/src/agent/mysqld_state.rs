@@ -9,60 +9,54 @@ use std::{
 };
 
 use tokio::sync::Notify;
-use wire::{Frame, Mysqld, Stamp};
+use wire::{MysqldState, RecordRevision, WatchFrame};
 
 use super::Agent;
-use crate::{
-    acts::{
-        app::App,
-        level::{Relay, Seen},
-    },
-    lock,
-    mysqld::child::Child,
-    nudge::Nudges,
-    sql::{
-        observe::{Begun, Observation, Pulse},
-        session::{Login, Session},
-    },
-    strictness::Serving,
-    volume::live_binlog::LiveBinlog,
-};
+use crate::commands::app_account::Credentials;
+use crate::commands::durability::{RelayLogSyncTracker, SyncSettings};
+use crate::lock;
+use crate::mysqld::child::ChildProcess;
+use crate::semisync::strictness::WritablePrimary;
+use crate::semisync::unblock::NoopWriteTracker;
+use crate::sql::observe::{PollStart, ServerObservation, SourceHeartbeat};
+use crate::sql::session::{Login, Session};
+use crate::volume::live_binlog::LiveBinlog;
 
 /// A running mysqld process and its connections.
 #[derive(Debug)]
-pub(crate) struct Running {
-    pub(crate) child: Child,
+pub(crate) struct RunningMysqld {
+    pub(crate) child: ChildProcess,
     pub(crate) login: Login,
     /// The peers whose accounts the init file unlocked.
-    pub(crate) booted_with: Vec<String>,
+    pub(crate) initial_peers: Vec<String>,
     /// Persistent connection for commands, separate from the polling connection.
-    pub(crate) orders: tokio::sync::Mutex<Session>,
+    pub(crate) command_session: tokio::sync::Mutex<Session>,
     /// Triggers an immediate poll.
-    pub(crate) poke: Notify,
+    pub(crate) poll_trigger: Notify,
     pub(crate) binlog: Mutex<LiveBinlog>,
-    pub(crate) facts: Mutex<Facts>,
+    pub(crate) state: Mutex<MysqldRuntimeState>,
     /// Held while enabling or disabling source-side semi-sync.
-    pub(crate) source_switch: tokio::sync::Mutex<()>,
-    pub(crate) nudges: Nudges,
+    pub(crate) semi_sync_lock: tokio::sync::Mutex<()>,
+    pub(crate) noop_writes: NoopWriteTracker,
     observations: AtomicU64,
 }
 
-impl Running {
+impl RunningMysqld {
     /// Takes the peers listed in the init file. Their accounts are verified after startup.
-    pub(crate) fn new(child: Child, login: Login, booted_with: Vec<String>) -> Self {
+    pub(crate) fn new(child: ChildProcess, login: Login, initial_peers: Vec<String>) -> Self {
         Self {
             child,
-            booted_with,
-            orders: tokio::sync::Mutex::new(Session::closed(login.clone())),
+            initial_peers,
+            command_session: tokio::sync::Mutex::new(Session::lazy(login.clone())),
             login,
-            poke: Notify::new(),
+            poll_trigger: Notify::new(),
             binlog: Mutex::default(),
-            facts: Mutex::new(Facts {
+            state: Mutex::new(MysqldRuntimeState {
                 read_only: true,
-                ..Facts::default()
+                ..MysqldRuntimeState::default()
             }),
-            source_switch: tokio::sync::Mutex::new(()),
-            nudges: Nudges::default(),
+            semi_sync_lock: tokio::sync::Mutex::new(()),
+            noop_writes: NoopWriteTracker::default(),
             observations: AtomicU64::new(0),
         }
     }
@@ -70,81 +64,85 @@ impl Running {
 
 /// What the agent tracks in memory about a running mysqld.
 #[derive(Debug, Default)]
-pub(crate) struct Facts {
+pub(crate) struct MysqldRuntimeState {
     /// mysqld has accepted a connection and passed the startup checks.
-    pub(crate) answered: bool,
+    pub(crate) startup_complete: bool,
     /// `super_read_only` is in effect: set at startup, or the SET has returned (fact 9).
     pub(crate) read_only: bool,
     /// Set while this server is the writable primary.
-    pub(crate) serving: Option<Serving>,
+    pub(crate) serving: Option<WritablePrimary>,
     /// Peers with unlocked accounts. All others are locked and disconnected. `None` during a change
     /// or after a failed one.
     pub(crate) peers: Option<Vec<String>>,
     /// The application credentials that last logged in successfully.
-    pub(crate) app: Option<App>,
+    pub(crate) app: Option<Credentials>,
     /// Credentials that were rejected even after an account update, and when.
-    pub(crate) app_in_vain: Option<(App, Instant)>,
-    pub(crate) drift: Vec<wire::Drift>,
+    pub(crate) rejected_app: Option<(Credentials, Instant)>,
+    pub(crate) drift: Vec<wire::SettingDrift>,
     /// Accounts locked because an external replica used them to acknowledge commits.
-    pub(crate) outsiders: Vec<String>,
-    pub(crate) relay: Relay,
+    pub(crate) locked_external_accounts: Vec<String>,
+    pub(crate) relay: RelayLogSyncTracker,
     no_tx: u64,
     published: u64,
-    last_answer: Option<Instant>,
-    source_pulse: Option<Pulse>,
-    source_heard: Option<Instant>,
+    last_response: Option<Instant>,
+    source_heartbeat: Option<SourceHeartbeat>,
+    last_source_activity: Option<Instant>,
 }
 
-impl Facts {
+impl MysqldRuntimeState {
     /// Whether the agent has enabled writes and not disabled them since.
-    pub(crate) fn is_open(&self) -> bool {
+    pub(crate) fn is_writable_primary(&self) -> bool {
         self.serving.is_some() && !self.read_only
     }
 
     /// Records activity from the source. Changes count only while the receiver is connected,
     /// because the counters also change during reconnection attempts.
-    fn hear(&mut self, pulse: Option<Pulse>, now: Instant) {
-        match (&self.source_pulse, &pulse) {
-            (Some(_), None) => self.source_heard = None,
-            (None, Some(_)) => self.source_heard = Some(now),
-            (Some(before), Some(after)) if after.attached && before.beat != after.beat => {
-                self.source_heard = Some(now);
+    fn record_source_heartbeat(&mut self, heartbeat: Option<SourceHeartbeat>, now: Instant) {
+        match (&self.source_heartbeat, &heartbeat) {
+            (Some(_), None) => self.last_source_activity = None,
+            (None, Some(_)) => self.last_source_activity = Some(now),
+            (Some(before), Some(after)) if after.connected && before.progress != after.progress => {
+                self.last_source_activity = Some(now);
             }
             (None, None) | (Some(_), Some(_)) => return,
         }
-        self.source_pulse = pulse;
+        self.source_heartbeat = heartbeat;
     }
 }
 
 impl Agent {
     /// Builds a heartbeat frame, which carries no state.
-    pub(crate) fn heartbeat(&self) -> Frame {
-        let mut frame = Frame {
+    pub(crate) fn heartbeat(&self) -> WatchFrame {
+        let mut frame = WatchFrame {
             state: None,
             unanswered_milliseconds: 0,
             source_silent_milliseconds: None,
         };
         if let Some(running) = self.running() {
-            let facts = lock(&running.facts);
-            frame.unanswered_milliseconds = facts.last_answer.map_or(0, milliseconds_since);
-            frame.source_silent_milliseconds = facts.source_heard.map(milliseconds_since);
+            let runtime = lock(&running.state);
+            frame.unanswered_milliseconds = runtime.last_response.map_or(0, milliseconds_since);
+            frame.source_silent_milliseconds = runtime.last_source_activity.map(milliseconds_since);
         }
         frame
     }
 
     /// Numbers a poll before it starts, so that concurrent polls can be ordered.
-    pub(crate) fn begin_observation(&self, running: &Running) -> Begun {
-        let as_of = *lock(&self.obeyed);
-        Begun {
+    pub(crate) fn begin_observation(&self, running: &RunningMysqld) -> PollStart {
+        let as_of = *lock(&self.last_executed);
+        PollStart {
             number: running.observations.fetch_add(1, Ordering::SeqCst) + 1,
             as_of,
-            open_to: lock(&running.facts).peers.clone(),
+            unlocked_peers: lock(&running.state).peers.clone(),
         }
     }
 
     /// Publishes a poll result, unless a newer one was published or mysqld has exited.
-    pub(crate) fn publish_observation(&self, running: &Running, observation: Observation) {
-        let Observation {
+    pub(crate) fn publish_observation(
+        &self,
+        running: &RunningMysqld,
+        observation: ServerObservation,
+    ) {
+        let ServerObservation {
             number,
             mut server,
             sync_relay_log,
@@ -152,63 +150,66 @@ impl Agent {
             refuses_writes: _,
             ackers: _,
             filter,
-            source_pulse,
+            source_heartbeat,
         } = observation;
         if let Some(filter) = filter {
-            self.note_filter(filter);
+            self.record_replication_filter(filter);
         }
-        let app = App::read(&self.options.app_dir).ok();
-        let mut facts = lock(&running.facts);
+        let app = Credentials::read(&self.options.app_dir).ok();
+        let mut runtime = lock(&running.state);
         let now = Instant::now();
-        facts.last_answer = Some(now);
-        if number <= facts.published {
+        runtime.last_response = Some(now);
+        if number <= runtime.published {
             return;
         }
-        facts.published = number;
-        facts.hear(source_pulse, now);
-        let doubtful = facts
+        runtime.published = number;
+        runtime.record_source_heartbeat(source_heartbeat, now);
+        let not_strict = runtime
             .serving
-            .filter(|serving| serving.is_doubted(&server.semi_sync, facts.no_tx));
-        facts.no_tx = server.semi_sync.no_tx;
-        server.read_only &= facts.read_only;
-        server.app_ready = App::still_holds(facts.app.as_ref(), app.as_ref());
+            .filter(|serving| serving.may_have_skipped_acks(&server.semi_sync, runtime.no_tx));
+        runtime.no_tx = server.semi_sync.no_tx;
+        server.read_only &= runtime.read_only;
+        server.app_ready = Credentials::is_current(runtime.app.as_ref(), app.as_ref());
         // Report the unlocked peers only if they did not change during the poll.
-        server.open_to = server
-            .open_to
-            .filter(|open| facts.peers.as_ref() == Some(open));
-        server.drift.clone_from(&facts.drift);
-        server.outsiders.clone_from(&facts.outsiders);
+        server.unlocked_peers = server
+            .unlocked_peers
+            .filter(|open| runtime.peers.as_ref() == Some(open));
+        server.drift.clone_from(&runtime.drift);
+        server
+            .external_replica_accounts
+            .clone_from(&runtime.locked_external_accounts);
         server.filtered = self.record().and_then(|record| record.filtered);
-        let seen = Seen {
+        let sync_settings = SyncSettings {
             sync_relay_log,
             commits_are_synced,
         };
-        let relay_log = facts
-            .relay
-            .observe(number, seen, &server.received(), &server.executed);
+        let relay_log =
+            runtime
+                .relay
+                .observe(number, sync_settings, &server.received(), &server.executed);
         // Report fsync durability only if the persisted level keeps it across a restart.
         server.relay_log = match self.record().map(|record| record.acknowledge) {
-            Some(wire::Acknowledge::Fsynced) => relay_log,
-            Some(wire::Acknowledge::Received) | None => wire::RelayLog::Written,
+            Some(wire::DurabilityLevel::Fsynced) => relay_log,
+            Some(wire::DurabilityLevel::Received) | None => wire::RelayLogDurability::Written,
         };
         // Publish under the lock to keep polls in order.
-        if running.child.ended().is_none() {
+        if running.child.exit_status().is_none() {
             self.publish(|state| {
-                state.mysqld = Mysqld::Running {
+                state.mysqld = MysqldState::Running {
                     server: Box::new(server),
                 }
             });
         }
-        drop(facts);
-        if let Some(serving) = doubtful {
-            self.mark_not_strict(serving);
+        drop(runtime);
+        if let Some(serving) = not_strict {
+            self.record_ack_violation(serving);
         }
     }
 
     /// Marks later observations as taken after a command with this version.
-    pub(crate) fn obeyed(&self, stamp: Stamp) {
-        let mut obeyed = lock(&self.obeyed);
-        *obeyed = stamp.max(*obeyed);
+    pub(crate) fn record_executed_command(&self, stamp: RecordRevision) {
+        let mut last_executed = lock(&self.last_executed);
+        *last_executed = stamp.max(*last_executed);
     }
 }
 

@@ -11,13 +11,13 @@ enum Command {
     /// Manage saved rolled-back transactions.
     Archive(agent::ArchiveCommand),
     /// Run the mysql client with the application account.
-    Mysql(agent::ClientCommand),
+    Mysql(agent::MysqlClientCommand),
 }
 
 fn main() -> ExitCode {
     match Command::parse() {
         Command::Run(options) => agent::main(*options),
-        Command::Archive(asked) => agent::archive(&asked),
-        Command::Mysql(asked) => agent::client(&asked),
+        Command::Archive(command) => agent::run_archive_command(&command),
+        Command::Mysql(command) => agent::run_mysql_client(&command),
     }
 }

@@ -2,7 +2,9 @@
 
 use std::{fs::File, io, os::unix::fs::MetadataExt, path::Path};
 
-use crate::{acts::ActError, options::Options, volume::durable};
+use crate::commands::CommandError;
+use crate::options::Options;
+use crate::volume::durable;
 use nix::{
     errno::Errno,
     fcntl::{FallocateFlags, fallocate},
@@ -10,52 +12,56 @@ use nix::{
 };
 
 /// Smallest allocation attempted when space runs out.
-const PIECE_BYTES_MIN: i64 = 4096;
+const MIN_CHUNK_BYTES: i64 = 4096;
 /// Provisioners round sizes up. A file system that exceeds the requested size by more than this
 /// factor is assumed to be shared.
-const LARGER_MAX: u64 = 2;
+const MAX_SIZE_FACTOR: u64 = 2;
 
 /// Fills the volume to `percent`. `volume_bytes` is the size requested by the PVC.
-pub(super) fn fill(options: &Options, percent: u8, volume_bytes: u64) -> Result<(), ActError> {
-    let io = |source| ActError::Io {
-        doing: "fill the volume",
+pub(super) fn fill_volume(
+    options: &Options,
+    percent: u8,
+    volume_bytes: u64,
+) -> Result<(), CommandError> {
+    let io = |source| CommandError::Io {
+        operation: "fill the volume",
         source,
     };
     // The temporary directory is an emptyDir, so it identifies the node's disk.
     let device = |path: &Path| path.metadata().map(|meta| meta.dev()).map_err(io);
     if device(&options.agent_dir)? == device(&options.tmp_dir)? {
         let message = "the volume is on the node's own disk; filling it would affect other Pods";
-        return Err(ActError::wrong_state(message));
+        return Err(CommandError::wrong_state(message));
     }
     let stat = statvfs(&options.agent_dir).map_err(|errno| io(errno.into()))?;
     let bytes = |blocks: u64| blocks * stat.fragment_size();
     let (all, free) = (bytes(stat.blocks()), bytes(stat.blocks_available()));
-    if all > volume_bytes.saturating_mul(LARGER_MAX) {
-        return Err(ActError::wrong_state(format!(
+    if all > volume_bytes.saturating_mul(MAX_SIZE_FACTOR) {
+        return Err(CommandError::wrong_state(format!(
             "the PVC requests {volume_bytes} bytes but its file system has {all}, so it may be \
              shared with other workloads. If it is dedicated, set spec.storage.size to its \
              actual size"
         )));
     }
-    let stays = all / 100 * u64::from(100 - percent.min(100));
-    let wanted = free.saturating_sub(stays);
-    if wanted == 0 {
-        return Err(ActError::wrong_state(format!(
+    let keep_free = all / 100 * u64::from(100 - percent.min(100));
+    let desired = free.saturating_sub(keep_free);
+    if desired == 0 {
+        return Err(CommandError::wrong_state(format!(
             "the volume is already more than {percent}% full"
         )));
     }
-    let file = File::create(options.ballast()).map_err(io)?;
-    take(&file, i64::try_from(wanted).unwrap_or(i64::MAX)).map_err(io)
+    let file = File::create(options.ballast_path()).map_err(io)?;
+    allocate(&file, i64::try_from(desired).unwrap_or(i64::MAX)).map_err(io)
 }
 
 /// Allocates as much as possible. The file system needs some of its free space for metadata.
-fn take(file: &File, wanted: i64) -> io::Result<()> {
-    let (mut taken, mut piece) = (0, wanted);
-    while taken < wanted && piece >= PIECE_BYTES_MIN {
-        piece = piece.min(wanted - taken);
-        match fallocate(file, FallocateFlags::empty(), taken, piece) {
-            Ok(()) => taken += piece,
-            Err(Errno::ENOSPC) => piece /= 2,
+fn allocate(file: &File, desired: i64) -> io::Result<()> {
+    let (mut allocated, mut chunk) = (0, desired);
+    while allocated < desired && chunk >= MIN_CHUNK_BYTES {
+        chunk = chunk.min(desired - allocated);
+        match fallocate(file, FallocateFlags::empty(), allocated, chunk) {
+            Ok(()) => allocated += chunk,
+            Err(Errno::ENOSPC) => chunk /= 2,
             Err(Errno::EINTR) => {}
             Err(errno) => return Err(errno.into()),
         }
@@ -65,7 +71,7 @@ fn take(file: &File, wanted: i64) -> io::Result<()> {
 
 /// Called at agent startup and shutdown, because the ballast file, unlike other faults, outlives
 /// the process.
-pub(crate) fn clear(options: &Options) {
+pub(crate) fn clean_up(options: &Options) {
     if let Err(error) = remove(options) {
         tracing::error!(%error, "failed to remove the game day ballast file from the volume");
     }
@@ -73,5 +79,5 @@ pub(crate) fn clear(options: &Options) {
 
 /// Succeeds if the file does not exist.
 pub(super) fn remove(options: &Options) -> io::Result<()> {
-    durable::remove_file(&options.ballast())
+    durable::remove_file(&options.ballast_path())
 }

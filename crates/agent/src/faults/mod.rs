@@ -3,8 +3,8 @@
 //! controller fails.
 
 pub(crate) mod ballast;
-mod brown_out;
-mod link;
+mod brownout;
+mod replication;
 mod settings;
 
 use std::{
@@ -17,124 +17,135 @@ use axum::{Json, Router, body::Bytes, extract::State, routing::post};
 use nix::sys::signal::Signal;
 use tokio::time::{Instant, sleep, sleep_until};
 use wire::{
-    FAULT_SECONDS_MAX, Fault, FaultReply, FaultRequest, Faults, Injection, Outcome, Refusal, layout,
+    AgentFault, CommandOutcome, FAULT_SECONDS_MAX, FaultInjection, FaultReply, FaultRequest,
+    FaultStatus, RejectionReason, layout,
 };
 
-use crate::{
-    acts::ActError,
-    agent::{Agent, Running},
-    lock,
-};
+use crate::agent::{Agent, RunningMysqld};
+use crate::commands::CommandError;
+use crate::lock;
 
-const AGAIN: Duration = Duration::from_secs(1);
+const REVERT_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// How often to check that fault injection is still enabled.
-const CONSENT: Duration = Duration::from_secs(1);
+const ENABLED_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Injects, tracks and reverts faults.
 #[derive(Debug)]
-struct Breaker {
+struct FaultInjector {
     agent: Arc<Agent>,
     /// Distinguishes agent processes, because PIDs are reused after a container restart.
-    life: uuid::Uuid,
-    broken: Mutex<Broken>,
+    agent_id: uuid::Uuid,
+    state: Mutex<FaultInjectorState>,
     /// Held while injecting or reverting, so that a late step cannot reapply a finished fault.
-    at_work: tokio::sync::Mutex<()>,
+    operation_lock: tokio::sync::Mutex<()>,
 }
 
 #[derive(Debug, Default)]
-struct Broken {
-    active: Option<Active>,
+struct FaultInjectorState {
+    active: Option<ActiveFault>,
     /// IDs of finished faults. A game day has only a few.
-    over: Vec<String>,
+    finished: Vec<String>,
     /// Finished faults whose variable changes the operator did not revert.
-    neglected: Vec<String>,
+    not_reverted_by_operator: Vec<String>,
 }
 
 #[derive(Debug, Clone)]
-struct Active {
+struct ActiveFault {
     id: String,
-    fault: Fault,
-    until: Instant,
+    fault: AgentFault,
+    expires_at: Instant,
     /// The target process.
-    running: Arc<Running>,
+    running: Arc<RunningMysqld>,
 }
 
 /// Routes for the game day controller.
 pub(crate) fn router(agent: Arc<Agent>) -> Router {
-    let breaker = Breaker {
+    let injector = FaultInjector {
         agent,
-        life: uuid::Uuid::new_v4(),
-        broken: Mutex::default(),
-        at_work: tokio::sync::Mutex::default(),
+        agent_id: uuid::Uuid::new_v4(),
+        state: Mutex::default(),
+        operation_lock: tokio::sync::Mutex::default(),
     };
     Router::new()
-        .route(wire::PATH_FAULTS, post(take))
-        .with_state(Arc::new(breaker))
+        .route(wire::PATH_FAULTS, post(handle_fault_request))
+        .with_state(Arc::new(injector))
 }
 
-async fn take(State(breaker): State<Arc<Breaker>>, body: Bytes) -> Json<FaultReply> {
-    let taken = match serde_json::from_slice(&body) {
+async fn handle_fault_request(
+    State(injector): State<Arc<FaultInjector>>,
+    body: Bytes,
+) -> Json<FaultReply> {
+    let result = match serde_json::from_slice(&body) {
         Ok(request) => {
             // Use a separate task, so that a client disconnect cannot cancel the operation midway.
-            let worker = Arc::clone(&breaker);
-            let answered = tokio::spawn(async move { answer(&worker, request).await }).await;
-            answered.unwrap_or_else(|error| {
-                Err(ActError::Io {
-                    doing: "inject or revert the fault",
+            let worker = Arc::clone(&injector);
+            let joined = tokio::spawn(async move { execute_request(&worker, request).await }).await;
+            joined.unwrap_or_else(|error| {
+                Err(CommandError::Io {
+                    operation: "inject or revert the fault",
                     source: io::Error::other(error),
                 })
             })
         }
-        Err(error) => Err(ActError::refused(Refusal::Unknown, error.to_string())),
+        Err(error) => Err(CommandError::refused(
+            RejectionReason::Unknown,
+            error.to_string(),
+        )),
     };
-    let outcome = match taken {
-        Ok(()) => Outcome::Done,
+    let outcome = match result {
+        Ok(()) => CommandOutcome::Done,
         Err(error) => {
             tracing::warn!(%error, "game day fault request failed");
-            Outcome::from(error)
+            CommandOutcome::from(error)
         }
     };
-    let faults = breaker.tell();
+    let faults = injector.status();
     Json(FaultReply { outcome, faults })
 }
 
-async fn answer(breaker: &Arc<Breaker>, request: FaultRequest) -> Result<(), ActError> {
+async fn execute_request(
+    injector: &Arc<FaultInjector>,
+    request: FaultRequest,
+) -> Result<(), CommandError> {
     match request {
         FaultRequest::Look => Ok(()),
-        FaultRequest::Undo => breaker.undo_now().await,
-        FaultRequest::Inject(injection) => inject(breaker, injection).await,
+        FaultRequest::Undo => injector.revert_active_fault().await,
+        FaultRequest::Inject(injection) => inject(injector, injection).await,
     }
 }
 
-async fn inject(breaker: &Arc<Breaker>, injection: Injection) -> Result<(), ActError> {
-    let Injection {
+async fn inject(
+    injector: &Arc<FaultInjector>,
+    injection: FaultInjection,
+) -> Result<(), CommandError> {
+    let FaultInjection {
         id,
         cluster_uid,
         server,
         fault,
     } = injection;
-    let Some(running) = breaker.meant(&cluster_uid, &server) else {
+    let Some(running) = injector.find_target(&cluster_uid, &server) else {
         let message = format!(
             "the target mysqld process {server} of cluster {cluster_uid} is not running here"
         );
-        return Err(ActError::refused(Refusal::NotMe, message));
+        return Err(CommandError::refused(RejectionReason::NotMe, message));
     };
-    if breaker.agent.state().terminating {
-        return Err(ActError::wrong_state("the Pod is being deleted"));
+    if injector.agent.state().terminating {
+        return Err(CommandError::wrong_state("the Pod is being deleted"));
     }
-    let lasts = fault.seconds();
-    if lasts > FAULT_SECONDS_MAX {
+    let seconds = fault.seconds();
+    if seconds > FAULT_SECONDS_MAX {
         let message =
-            format!("fault duration {lasts} s exceeds the maximum of {FAULT_SECONDS_MAX} s");
-        return Err(ActError::wrong_state(message));
+            format!("fault duration {seconds} s exceeds the maximum of {FAULT_SECONDS_MAX} s");
+        return Err(CommandError::wrong_state(message));
     }
-    let active = Active {
+    let active = ActiveFault {
         id,
         fault,
-        until: Instant::now() + Duration::from_secs(lasts.into()),
+        expires_at: Instant::now() + Duration::from_secs(seconds.into()),
         running,
     };
-    if !breaker.begin(active.clone())? {
+    if !injector.register_fault(active.clone())? {
         return Ok(());
     }
     let fault_json = serde_json::to_string(&fault).unwrap_or_default();
@@ -143,51 +154,57 @@ async fn inject(breaker: &Arc<Breaker>, injection: Injection) -> Result<(), ActE
         fault = fault_json,
         "injecting game day fault"
     );
-    if lasts > 0 {
-        tokio::spawn(undo_in_time(Arc::clone(breaker), active.clone()));
+    if seconds > 0 {
+        tokio::spawn(revert_on_expiry(Arc::clone(injector), active.clone()));
     }
-    let broken = break_it(breaker, &active).await;
-    if lasts == 0 || broken.is_err() {
-        breaker.undo_until_done(&active).await;
+    let result = apply_fault(injector, &active).await;
+    if seconds == 0 || result.is_err() {
+        injector.revert_with_retry(&active).await;
     }
-    if broken.is_err() {
-        breaker.never_was(&active.id);
+    if result.is_err() {
+        injector.forget_fault(&active.id);
     }
-    broken
+    result
 }
 
-async fn break_it(breaker: &Arc<Breaker>, active: &Active) -> Result<(), ActError> {
-    let _at_work = breaker.at_work.lock().await;
-    if !breaker.is_active(active) {
+async fn apply_fault(
+    injector: &Arc<FaultInjector>,
+    active: &ActiveFault,
+) -> Result<(), CommandError> {
+    let _guard = injector.operation_lock.lock().await;
+    if !injector.is_active(active) {
         return Ok(());
     }
-    let (agent, running) = (&breaker.agent, &active.running);
+    let (agent, running) = (&injector.agent, &active.running);
     match active.fault {
-        Fault::Kill => drop(running.child.kill().await),
-        Fault::Stop => running.child.signal(Signal::SIGTERM),
-        Fault::Freeze { .. } => running.child.signal(Signal::SIGSTOP),
-        Fault::Slow { .. } => {
-            tokio::spawn(brown_out::go_on(Arc::clone(breaker), active.clone()));
+        AgentFault::Kill => drop(running.child.kill().await),
+        AgentFault::Stop => running.child.signal(Signal::SIGTERM),
+        AgentFault::Freeze { .. } => running.child.signal(Signal::SIGSTOP),
+        AgentFault::Slow { .. } => {
+            tokio::spawn(brownout::throttle_mysqld(
+                Arc::clone(injector),
+                active.clone(),
+            ));
         }
-        Fault::Fill {
+        AgentFault::Fill {
             percent,
             volume_bytes,
             ..
         } => {
             let options = agent.options.clone();
-            let filling = move || ballast::fill(&options, percent, volume_bytes);
+            let filling = move || ballast::fill_volume(&options, percent, volume_bytes);
             let filled = tokio::task::spawn_blocking(filling).await;
-            filled.map_err(|error| ActError::Io {
-                doing: "fill the volume",
+            filled.map_err(|error| CommandError::Io {
+                operation: "fill the volume",
                 source: io::Error::other(error),
             })??;
         }
-        Fault::Silence { .. } => agent.audience.ignore(),
-        Fault::Cut { .. } => link::cut(agent, running).await?,
-        Fault::Change { .. } => {
-            settings::change(agent, running).await?;
-            tokio::spawn(settings::until_put_back(
-                Arc::clone(breaker),
+        AgentFault::Silence { .. } => agent.operator_presence.start_partition(),
+        AgentFault::Cut { .. } => replication::disconnect_replicas(agent, running).await?,
+        AgentFault::Change { .. } => {
+            settings::inject_drift(agent, running).await?;
+            tokio::spawn(settings::finish_when_reverted(
+                Arc::clone(injector),
                 active.clone(),
             ));
         }
@@ -197,127 +214,144 @@ async fn break_it(breaker: &Arc<Breaker>, active: &Active) -> Result<(), ActErro
 
 /// Reverts the fault when it expires or when the game day certificate is removed, after which the
 /// controller can no longer request that.
-async fn undo_in_time(breaker: Arc<Breaker>, active: Active) {
-    while Instant::now() < active.until && breaker.is_active(&active) && breaker.is_armed() {
-        sleep_until(active.until.min(Instant::now() + CONSENT)).await;
+async fn revert_on_expiry(injector: Arc<FaultInjector>, active: ActiveFault) {
+    while Instant::now() < active.expires_at
+        && injector.is_active(&active)
+        && injector.is_injection_enabled()
+    {
+        sleep_until(
+            active
+                .expires_at
+                .min(Instant::now() + ENABLED_CHECK_INTERVAL),
+        )
+        .await;
     }
-    breaker.undo_until_done(&active).await;
+    injector.revert_with_retry(&active).await;
 }
 
-impl Breaker {
-    fn name(&self, running: &Running) -> String {
-        format!("{}/{}", self.life, running.child.pid())
+impl FaultInjector {
+    fn process_id(&self, running: &RunningMysqld) -> String {
+        format!("{}/{}", self.agent_id, running.child.pid())
     }
 
-    fn living(&self) -> Option<Arc<Running>> {
+    fn running_mysqld(&self) -> Option<Arc<RunningMysqld>> {
         let running = self.agent.running();
-        running.filter(|running| running.child.ended().is_none())
+        running.filter(|running| running.child.exit_status().is_none())
     }
 
-    fn meant(&self, cluster_uid: &str, server: &str) -> Option<Arc<Running>> {
-        let living = self.living().filter(|running| self.name(running) == server);
-        living.filter(|_| self.agent.options.cluster_uid == cluster_uid)
+    fn find_target(&self, cluster_uid: &str, server: &str) -> Option<Arc<RunningMysqld>> {
+        let target = self
+            .running_mysqld()
+            .filter(|running| self.process_id(running) == server);
+        target.filter(|_| self.agent.options.cluster_uid == cluster_uid)
     }
 
-    fn tell(&self) -> Faults {
-        let server = self.living().map(|running| self.name(&running));
-        let broken = lock(&self.broken);
-        let active = broken.active.iter();
-        Faults {
+    fn status(&self) -> FaultStatus {
+        let server = self
+            .running_mysqld()
+            .map(|running| self.process_id(&running));
+        let state = lock(&self.state);
+        let active = state.active.iter();
+        FaultStatus {
             server,
             active: active.map(|active| active.id.clone()).collect(),
-            over: broken.over.clone(),
-            neglected: broken.neglected.clone(),
-            unwilling: None,
+            finished: state.finished.clone(),
+            self_reverted: state.not_reverted_by_operator.clone(),
+            blocked_reason: None,
         }
     }
 
     /// Registers the fault. Returns `false` if it is already active or finished.
-    fn begin(&self, begun: Active) -> Result<bool, ActError> {
-        let mut broken = lock(&self.broken);
-        if broken.over.contains(&begun.id) {
+    fn register_fault(&self, fault: ActiveFault) -> Result<bool, CommandError> {
+        let mut state = lock(&self.state);
+        if state.finished.contains(&fault.id) {
             return Ok(false);
         }
-        match &broken.active {
-            Some(active) if active.id == begun.id => Ok(false),
-            Some(other) => Err(ActError::wrong_state(format!(
+        match &state.active {
+            Some(active) if active.id == fault.id => Ok(false),
+            Some(other) => Err(CommandError::wrong_state(format!(
                 "fault {} is still active",
                 other.id
             ))),
             None => {
-                broken.active = Some(begun);
+                state.active = Some(fault);
                 Ok(true)
             }
         }
     }
 
-    async fn undo_now(&self) -> Result<(), ActError> {
-        let active = lock(&self.broken).active.clone();
+    async fn revert_active_fault(&self) -> Result<(), CommandError> {
+        let active = lock(&self.state).active.clone();
         match active {
-            Some(active) => self.undo(&active).await,
+            Some(active) => self.revert(&active).await,
             None => Ok(()),
         }
     }
 
-    fn is_armed(&self) -> bool {
-        self.agent.options.tls(layout::TLS_GAMEDAY).exists()
+    fn is_injection_enabled(&self) -> bool {
+        self.agent.options.tls_path(layout::TLS_GAMEDAY).exists()
     }
 
     /// Forgets a failed injection. Reporting it as finished would imply that it took effect.
-    fn never_was(&self, id: &str) {
-        let mut broken = lock(&self.broken);
-        broken.over.retain(|over| over != id);
-        broken.neglected.retain(|neglected| neglected != id);
+    fn forget_fault(&self, id: &str) {
+        let mut state = lock(&self.state);
+        state.finished.retain(|over| over != id);
+        state.not_reverted_by_operator.retain(|other| other != id);
     }
 
-    fn is_active(&self, active: &Active) -> bool {
-        let broken = lock(&self.broken);
-        let present = broken.active.as_ref();
+    fn is_active(&self, active: &ActiveFault) -> bool {
+        let state = lock(&self.state);
+        let present = state.active.as_ref();
         present.is_some_and(|present| present.id == active.id)
     }
 
-    async fn undo_until_done(&self, active: &Active) {
+    async fn revert_with_retry(&self, active: &ActiveFault) {
         while self.is_active(active) {
-            if let Err(error) = self.undo(active).await {
+            if let Err(error) = self.revert(active).await {
                 tracing::error!(%error, id = active.id, "failed to revert game day fault; retrying");
-                sleep(AGAIN).await;
+                sleep(REVERT_RETRY_INTERVAL).await;
             }
         }
     }
 
     /// Does nothing if already reverted, because another fault may be active by now.
-    async fn undo(&self, active: &Active) -> Result<(), ActError> {
-        let _at_work = self.at_work.lock().await;
+    async fn revert(&self, active: &ActiveFault) -> Result<(), CommandError> {
+        let _guard = self.operation_lock.lock().await;
         if !self.is_active(active) {
             return Ok(());
         }
         let (agent, running) = (&self.agent, &active.running);
-        let mut is_neglected = false;
+        let mut still_changed = false;
         match active.fault {
-            Fault::Kill | Fault::Stop => {}
-            Fault::Freeze { .. } | Fault::Slow { .. } => running.child.signal(Signal::SIGCONT),
-            Fault::Fill { .. } => {
+            AgentFault::Kill | AgentFault::Stop => {}
+            AgentFault::Freeze { .. } | AgentFault::Slow { .. } => {
+                running.child.signal(Signal::SIGCONT);
+            }
+            AgentFault::Fill { .. } => {
                 let options = agent.options.clone();
                 let removed = tokio::task::spawn_blocking(move || ballast::remove(&options)).await;
                 let removed = removed.map_err(io::Error::other).flatten();
-                removed.map_err(|source| ActError::Io {
-                    doing: "remove the ballast file",
+                removed.map_err(|source| CommandError::Io {
+                    operation: "remove the ballast file",
                     source,
                 })?;
             }
-            Fault::Silence { .. } => agent.audience.attend(),
+            AgentFault::Silence { .. } => agent.operator_presence.end_partition(),
             // Restarting mysqld restores its accounts and variables.
-            Fault::Cut { .. } | Fault::Change { .. } if running.child.ended().is_some() => {}
-            Fault::Cut { .. } => link::mend(agent, running).await?,
-            Fault::Change { .. } => is_neglected = settings::put_back(agent, running).await?,
-        }
-        let mut broken = lock(&self.broken);
-        if let Some(ended) = broken.active.take_if(|one| one.id == active.id) {
-            tracing::warn!(id = ended.id, "reverted game day fault");
-            if is_neglected {
-                broken.neglected.push(ended.id.clone());
+            AgentFault::Cut { .. } | AgentFault::Change { .. }
+                if running.child.exit_status().is_some() => {}
+            AgentFault::Cut { .. } => replication::restore_replica_access(agent, running).await?,
+            AgentFault::Change { .. } => {
+                still_changed = settings::revert_drift(agent, running).await?;
             }
-            broken.over.push(ended.id);
+        }
+        let mut state = lock(&self.state);
+        if let Some(reverted) = state.active.take_if(|current| current.id == active.id) {
+            tracing::warn!(id = reverted.id, "reverted game day fault");
+            if still_changed {
+                state.not_reverted_by_operator.push(reverted.id.clone());
+            }
+            state.finished.push(reverted.id);
         }
         Ok(())
     }

@@ -14,123 +14,142 @@ use tokio::{
     time::timeout,
 };
 
-use super::exporter::{Answers, Pairs};
+use super::exporter::{MysqlStats, NameValuePairs};
 use crate::{
-    agent::Running,
-    sql::session::{Login, Session, SqlError, text},
+    agent::RunningMysqld,
+    sql::session::{Login, Session, SqlError, column_text},
 };
 
-const PAUSE: Duration = Duration::from_secs(5);
+const CACHE_TTL: Duration = Duration::from_secs(5);
 /// How long a scrape waits for a sample.
-const PATIENCE: Duration = Duration::from_secs(2);
+const SCRAPE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Caches samples. One sampler is used across mysqld restarts.
 #[derive(Debug)]
-pub(crate) struct Sampler {
+pub(crate) struct StatsSampler {
     /// Locked while a sample is being collected.
-    kept: Arc<Mutex<Option<Kept>>>,
-    last: watch::Sender<Option<Round>>,
+    connection: Arc<Mutex<Option<CachedConnection>>>,
+    last: watch::Sender<Option<StatsSample>>,
 }
 
 /// The connection reused between samples.
 #[derive(Debug)]
-struct Kept {
-    server: Weak<Running>,
+struct CachedConnection {
+    server: Weak<RunningMysqld>,
     session: Session,
 }
 
 #[derive(Debug)]
-struct Round {
-    server: Weak<Running>,
-    ended: Instant,
-    answers: Option<Arc<Answers>>,
+struct StatsSample {
+    server: Weak<RunningMysqld>,
+    collected_at: Instant,
+    stats: Option<Arc<MysqlStats>>,
 }
 
-impl Sampler {
+impl StatsSampler {
     pub(crate) fn new() -> Self {
         Self {
-            kept: Arc::default(),
+            connection: Arc::default(),
             last: watch::Sender::new(None),
         }
     }
 
     /// Returns a sample at most a few seconds old, or `None` if mysqld does not respond in time.
-    pub(super) async fn answers(&self, running: &Arc<Running>) -> Option<Arc<Answers>> {
+    pub(super) async fn stats(&self, running: &Arc<RunningMysqld>) -> Option<Arc<MysqlStats>> {
         let server = Arc::downgrade(running);
-        let is_recent = |last: &Option<Round>| {
-            last.as_ref()
-                .is_some_and(|last| last.server.ptr_eq(&server) && last.ended.elapsed() < PAUSE)
+        let is_recent = |last: &Option<StatsSample>| {
+            last.as_ref().is_some_and(|last| {
+                last.server.ptr_eq(&server) && last.collected_at.elapsed() < CACHE_TTL
+            })
         };
-        let mut rounds = self.last.subscribe();
-        if let Ok(kept) = Arc::clone(&self.kept).try_lock_owned()
+        let mut samples = self.last.subscribe();
+        if let Ok(connection) = Arc::clone(&self.connection).try_lock_owned()
             && !is_recent(&self.last.borrow())
         {
             let login = running.login.clone();
-            tokio::spawn(round(kept, server.clone(), login, self.last.clone()));
+            tokio::spawn(collect_sample(
+                connection,
+                server.clone(),
+                login,
+                self.last.clone(),
+            ));
         }
-        let last = timeout(PATIENCE, rounds.wait_for(is_recent)).await;
-        last.ok()?.ok()?.as_ref()?.answers.clone()
+        let last = timeout(SCRAPE_TIMEOUT, samples.wait_for(is_recent)).await;
+        last.ok()?.ok()?.as_ref()?.stats.clone()
     }
 }
 
 /// Has no timeout, but returns when mysqld exits.
-async fn round(
-    mut kept: OwnedMutexGuard<Option<Kept>>,
-    server: Weak<Running>,
+async fn collect_sample(
+    mut connection: OwnedMutexGuard<Option<CachedConnection>>,
+    server: Weak<RunningMysqld>,
     login: Login,
-    last: watch::Sender<Option<Round>>,
+    last: watch::Sender<Option<StatsSample>>,
 ) {
-    let former = kept.take().filter(|kept| kept.server.ptr_eq(&server));
-    let answers = match ask(former.map(|kept| kept.session), login).await {
-        Ok((session, answers)) => {
-            *kept = Some(Kept {
+    let previous = connection
+        .take()
+        .filter(|connection| connection.server.ptr_eq(&server));
+    let stats = match query_stats(previous.map(|connection| connection.session), login).await {
+        Ok((session, stats)) => {
+            *connection = Some(CachedConnection {
                 server: server.clone(),
                 session,
             });
-            Some(Arc::new(answers))
+            Some(Arc::new(stats))
         }
         Err(error) => {
             tracing::debug!(%error, "failed to collect MySQL metrics");
             None
         }
     };
-    last.send_replace(Some(Round {
+    last.send_replace(Some(StatsSample {
         server,
-        ended: Instant::now(),
-        answers,
+        collected_at: Instant::now(),
+        stats,
     }));
 }
 
 /// Uses only statements that do not block behind stalled commits (fact 8).
-async fn ask(session: Option<Session>, login: Login) -> Result<(Session, Answers), SqlError> {
+async fn query_stats(
+    session: Option<Session>,
+    login: Login,
+) -> Result<(Session, MysqlStats), SqlError> {
     let mut session = match session {
         Some(session) => session,
-        None => Session::open_patiently(login).await?,
+        None => Session::open_without_timeout(login).await?,
     };
-    let status = session.rows_patiently("SHOW GLOBAL STATUS").await?;
-    let variables = session.rows_patiently("SHOW GLOBAL VARIABLES").await?;
-    let channels = session.rows_patiently("SHOW REPLICA STATUS").await?;
-    let ours = |row: &&Row| text(row, "Channel_Name").is_none_or(|name| name.is_empty());
-    let answers = Answers {
+    let status = session.query_without_timeout("SHOW GLOBAL STATUS").await?;
+    let variables = session
+        .query_without_timeout("SHOW GLOBAL VARIABLES")
+        .await?;
+    let channels = session.query_without_timeout("SHOW REPLICA STATUS").await?;
+    let is_default_channel =
+        |row: &&Row| column_text(row, "Channel_Name").is_none_or(|name| name.is_empty());
+    let stats = MysqlStats {
         status: variables_of(&status),
         variables: variables_of(&variables),
-        replica: channels.iter().find(ours).map(columns_of),
+        replica: channels.iter().find(is_default_channel).map(columns_of),
     };
-    Ok((session, answers))
+    Ok((session, stats))
 }
 
-fn variables_of(rows: &[Row]) -> Pairs {
+fn variables_of(rows: &[Row]) -> NameValuePairs {
     rows.iter()
-        .filter_map(|row| Some((text(row, "Variable_name")?, text(row, "Value")?)))
+        .filter_map(|row| {
+            Some((
+                column_text(row, "Variable_name")?,
+                column_text(row, "Value")?,
+            ))
+        })
         .collect()
 }
 
-fn columns_of(row: &Row) -> Pairs {
+fn columns_of(row: &Row) -> NameValuePairs {
     let columns = row.columns_ref().iter();
     columns
         .filter_map(|column| {
             let name = column.name_str().into_owned();
-            let value = text(row, &name)?;
+            let value = column_text(row, &name)?;
             Some((name, value))
         })
         .collect()

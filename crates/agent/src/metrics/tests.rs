@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::*;
 
-const PAGE: &str = include_str!("../../../../docs/metrics.md");
+const METRICS_DOC: &str = include_str!("../../../../docs/metrics.md");
 const A: &str = "3e11fa47-71ca-11e1-9e33-c80aa9429562";
 
 /// A replica state that produces every metric.
@@ -43,42 +43,42 @@ fn replica() -> AgentState {
     serde_json::from_value(state).unwrap()
 }
 
-fn own(state: AgentState) -> String {
-    let mut text = Text::default();
-    let known = Known {
+fn render_agent_metrics(state: AgentState) -> String {
+    let mut text = MetricsEncoder::default();
+    let metrics = AgentMetrics {
         state,
         uptime: Duration::from_secs(5),
-        operator_silent: Duration::ZERO,
+        operator_disconnected: Duration::ZERO,
         certificate_expiry: Some(1_800_000_000),
-        flush: Some(Duration::from_micros(1500)),
+        fsync_latency: Some(Duration::from_micros(1500)),
     };
-    add_own(&mut text, &known);
+    add_agent_metrics(&mut text, &metrics);
     text.to_string()
 }
 
 #[test]
-fn the_page_lists_every_metric_of_the_agent_and_no_other() {
-    let text = own(replica());
+fn docs_list_exactly_the_exported_metrics() {
+    let text = render_agent_metrics(replica());
     let types = text
         .lines()
         .filter_map(|line| line.strip_prefix("# TYPE ")?.split_once(' '));
-    let mut given: Vec<String> = types
+    let mut exported: Vec<String> = types
         .map(|(name, kind)| format!("| `{name}` | {kind} | |"))
         .collect();
-    let rows = PAGE
+    let rows = METRICS_DOC
         .lines()
         .filter(|line| line.starts_with("| `katazuke_agent_"));
     let mut listed: Vec<String> = rows
         .map(|row| row.split_inclusive('|').take(4).collect())
         .collect();
-    given.sort();
+    exported.sort();
     listed.sort();
-    assert_eq!(given, listed);
+    assert_eq!(exported, listed);
 }
 
 #[test]
-fn what_is_known_is_told_in_numbers() {
-    let text = own(replica());
+fn exports_state_values() {
+    let text = render_agent_metrics(replica());
     for line in [
         "katazuke_agent_certificate_expiry_time_seconds 1800000000",
         "katazuke_agent_disk_flush_seconds 0.0015",
@@ -88,7 +88,7 @@ fn what_is_known_is_told_in_numbers() {
         "katazuke_agent_mysqld_serving 1",
         "katazuke_agent_version_seen 7",
     ] {
-        assert!(text.lines().any(|told| told == line), "{line}\n{text}");
+        assert!(text.lines().any(|actual| actual == line), "{line}\n{text}");
     }
     assert!(text.ends_with("# EOF\n"));
 }
@@ -97,6 +97,6 @@ fn what_is_known_is_told_in_numbers() {
 fn metrics_match_baseline() {
     compat::assert_lines(
         "metrics/agent.txt",
-        compat::describe::metrics(&own(replica())),
+        compat::describe::metrics(&render_agent_metrics(replica())),
     );
 }

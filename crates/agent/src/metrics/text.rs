@@ -6,7 +6,7 @@ use std::{
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum MetricType {
     /// Sample names get the suffix `_total`.
     Counter,
     Gauge,
@@ -15,10 +15,10 @@ pub(super) enum Kind {
 
 /// Metadata shared by all samples of a metric.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Family<'a> {
+pub(super) struct MetricFamily<'a> {
     /// Excludes the `_total` suffix.
     pub(super) name: &'a str,
-    pub(super) kind: Kind,
+    pub(super) kind: MetricType,
     pub(super) help: &'static str,
 }
 
@@ -27,71 +27,74 @@ pub(super) type Labels = Vec<(&'static str, String)>;
 
 /// Samples grouped by family and sorted by name.
 #[derive(Debug, Default)]
-pub(super) struct Text(BTreeMap<String, Written>);
+pub(super) struct MetricsEncoder(BTreeMap<String, FamilySamples>);
 
 #[derive(Debug)]
-struct Written {
-    kind: Kind,
+struct FamilySamples {
+    kind: MetricType,
     help: &'static str,
     samples: BTreeMap<Labels, String>,
 }
 
-impl Text {
-    pub(super) fn add(&mut self, family: Family<'_>, labels: Labels, value: impl Display) {
-        let Family { name, kind, help } = family;
-        let written = self.0.entry(name.to_owned()).or_insert_with(|| Written {
-            kind,
-            help,
-            samples: BTreeMap::new(),
-        });
-        written.samples.insert(labels, value.to_string());
+impl MetricsEncoder {
+    pub(super) fn add(&mut self, family: MetricFamily<'_>, labels: Labels, value: impl Display) {
+        let MetricFamily { name, kind, help } = family;
+        let entry = self
+            .0
+            .entry(name.to_owned())
+            .or_insert_with(|| FamilySamples {
+                kind,
+                help,
+                samples: BTreeMap::new(),
+            });
+        entry.samples.insert(labels, value.to_string());
     }
 
     /// Adds a gauge without labels.
     pub(super) fn gauge(&mut self, name: &str, help: &'static str, value: impl Display) {
-        let kind = Kind::Gauge;
-        self.add(Family { name, kind, help }, Labels::new(), value);
+        let kind = MetricType::Gauge;
+        self.add(MetricFamily { name, kind, help }, Labels::new(), value);
     }
 }
 
-impl Display for Text {
-    fn fmt(&self, to: &mut Formatter<'_>) -> fmt::Result {
-        for (name, written) in &self.0 {
-            let (kind, end) = match written.kind {
-                Kind::Counter => ("counter", "_total"),
-                Kind::Gauge => ("gauge", ""),
-                Kind::Unknown => ("unknown", ""),
+impl Display for MetricsEncoder {
+    fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
+        for (name, entry) in &self.0 {
+            let (kind, suffix) = match entry.kind {
+                MetricType::Counter => ("counter", "_total"),
+                MetricType::Gauge => ("gauge", ""),
+                MetricType::Unknown => ("unknown", ""),
             };
-            writeln!(to, "# HELP {name} {}", written.help)?;
-            writeln!(to, "# TYPE {name} {kind}")?;
-            for (labels, value) in &written.samples {
-                write!(to, "{name}{end}")?;
-                write_labels(to, labels)?;
-                writeln!(to, " {value}")?;
+            writeln!(formatter, "# HELP {name} {}", entry.help)?;
+            writeln!(formatter, "# TYPE {name} {kind}")?;
+            for (labels, value) in &entry.samples {
+                write!(formatter, "{name}{suffix}")?;
+                write_labels(formatter, labels)?;
+                writeln!(formatter, " {value}")?;
             }
         }
-        to.write_str("# EOF\n")
+        formatter.write_str("# EOF\n")
     }
 }
 
-fn write_labels(to: &mut Formatter<'_>, labels: &Labels) -> fmt::Result {
+fn write_labels(formatter: &mut Formatter<'_>, labels: &Labels) -> fmt::Result {
     if labels.is_empty() {
         return Ok(());
     }
     let mut before = '{';
     for (label, value) in labels {
-        write!(to, "{before}{label}=\"")?;
+        write!(formatter, "{before}{label}=\"")?;
         for letter in value.chars() {
             match letter {
-                '\n' => to.write_str("\\n")?,
-                '"' | '\\' => write!(to, "\\{letter}")?,
-                _ => write!(to, "{letter}")?,
+                '\n' => formatter.write_str("\\n")?,
+                '"' | '\\' => write!(formatter, "\\{letter}")?,
+                _ => write!(formatter, "{letter}")?,
             }
         }
-        to.write_str("\"")?;
+        formatter.write_str("\"")?;
         before = ',';
     }
-    to.write_str("}")
+    formatter.write_str("}")
 }
 
 #[cfg(test)]
@@ -99,11 +102,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn families_are_told_once_and_labels_are_quoted() {
-        let mut text = Text::default();
-        let family = Family {
+    fn deduplicates_samples_and_escapes_labels() {
+        let mut text = MetricsEncoder::default();
+        let family = MetricFamily {
             name: "orders",
-            kind: Kind::Counter,
+            kind: MetricType::Counter,
             help: "Orders",
         };
         for (act, count) in [("Open", 1), ("a \"b\" \\ c\nd", 2), ("Open", 3)] {
@@ -114,7 +117,7 @@ mod tests {
             );
         }
         text.gauge("up", "Is up", 1);
-        let wanted = r#"# HELP orders Orders
+        let expected = r#"# HELP orders Orders
 # TYPE orders counter
 orders_total{act="Open",by="x"} 3
 orders_total{act="a \"b\" \\ c\nd",by="x"} 2
@@ -123,6 +126,6 @@ orders_total{act="a \"b\" \\ c\nd",by="x"} 2
 up 1
 # EOF
 "#;
-        assert_eq!(text.to_string(), wanted);
+        assert_eq!(text.to_string(), expected);
     }
 }

@@ -3,10 +3,10 @@
 use jiff::{civil::DateTime, tz::TimeZone};
 
 /// Date formats used by mysqld, all in UTC.
-const DATES: [&str; 2] = ["%b %d %H:%M:%S %Y GMT", "%Y-%m-%d %H:%M:%S"];
+const DATE_FORMATS: [&str; 2] = ["%b %d %H:%M:%S %Y GMT", "%Y-%m-%d %H:%M:%S"];
 
 /// Parses a boolean, number or date.
-pub(super) fn number(text: &str) -> Option<f64> {
+pub(super) fn parse_metric_value(text: &str) -> Option<f64> {
     match text.to_ascii_lowercase().as_str() {
         "yes" | "on" => Some(1.0),
         "no" | "off" | "disabled" | "connecting" => Some(0.0),
@@ -14,12 +14,12 @@ pub(super) fn number(text: &str) -> Option<f64> {
             .parse()
             .ok()
             .filter(|number: &f64| number.is_finite())
-            .or_else(|| seconds_since_1970(text)),
+            .or_else(|| parse_timestamp(text)),
     }
 }
 
-fn seconds_since_1970(text: &str) -> Option<f64> {
-    let date = DATES
+fn parse_timestamp(text: &str) -> Option<f64> {
+    let date = DATE_FORMATS
         .iter()
         .find_map(|format| DateTime::strptime(format, text).ok())?;
     let at = date.to_zoned(TimeZone::UTC).ok()?.timestamp();
@@ -31,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn switches_numbers_and_dates_are_numbers_and_nothing_else_is() {
+    fn parses_only_booleans_numbers_and_dates() {
         let numbers = [
             ("ON", 1.0),
             ("Yes", 1.0),
@@ -45,10 +45,10 @@ mod tests {
             ("2026-01-02 03:04:05", 1_767_323_045.0),
         ];
         for (text, value) in numbers {
-            assert_eq!(number(text), Some(value), "{text}");
+            assert_eq!(parse_metric_value(text), Some(value), "{text}");
         }
         for text in ["", "inf", "NaN", "9.7.4", "binlog.000012", "/tmp", "1G"] {
-            assert_eq!(number(text), None, "{text}");
+            assert_eq!(parse_metric_value(text), None, "{text}");
         }
     }
 }

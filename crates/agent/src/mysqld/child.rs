@@ -25,16 +25,18 @@ use tokio::{
     sync::watch,
 };
 
-use crate::{lock, mysqld::log::Log, volume::durable};
+use crate::lock;
+use crate::mysqld::error_log::ErrorLog;
+use crate::volume::durable;
 
 /// The exit code or terminating signal of a child process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Ended {
+pub(crate) struct ChildExitStatus {
     pub(crate) code: Option<i32>,
     pub(crate) signal: Option<i32>,
 }
 
-impl std::fmt::Display for Ended {
+impl std::fmt::Display for ChildExitStatus {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match (self.code, self.signal) {
             (Some(code), _) => write!(formatter, "exit code {code}"),
@@ -44,27 +46,27 @@ impl std::fmt::Display for Ended {
     }
 }
 
-type Waiters = Mutex<BTreeMap<i32, watch::Sender<Option<Ended>>>>;
+type ExitWaiters = Mutex<BTreeMap<i32, watch::Sender<Option<ChildExitStatus>>>>;
 
 /// Spawns and reaps child processes.
 #[derive(Debug, Clone)]
-pub(crate) struct Children {
-    waiters: Arc<Waiters>,
+pub(crate) struct ProcessManager {
+    waiters: Arc<ExitWaiters>,
 }
 
 /// A handle to a child process.
 #[derive(Debug)]
-pub(crate) struct Child {
+pub(crate) struct ChildProcess {
     pid: Pid,
-    ended: watch::Receiver<Option<Ended>>,
-    is_asked_to_end: AtomicBool,
-    pub(crate) log: Log,
+    exit_status: watch::Receiver<Option<ChildExitStatus>>,
+    is_shutdown_requested: AtomicBool,
+    pub(crate) log: ErrorLog,
 }
 
-impl Children {
+impl ProcessManager {
     /// Starts the reaper task.
-    pub(crate) fn reap() -> io::Result<Self> {
-        let waiters = Arc::new(Waiters::default());
+    pub(crate) fn start_reaper() -> io::Result<Self> {
+        let waiters = Arc::new(ExitWaiters::default());
         let mut exits = signal(SignalKind::child())?;
         let reaped = Arc::clone(&waiters);
         tokio::spawn(async move {
@@ -78,50 +80,54 @@ impl Children {
     /// Starts mysqld after removing a stale socket lock file. In a new container, the PID in that
     /// file may belong to another process, which prevents startup (MY-010268). The volume lock
     /// guarantees that no other mysqld uses the socket.
-    pub(crate) fn serve(&self, socket: &Path, command: &mut Command) -> io::Result<Child> {
+    pub(crate) fn spawn_server(
+        &self,
+        socket: &Path,
+        command: &mut Command,
+    ) -> io::Result<ChildProcess> {
         let mut lock = socket.as_os_str().to_owned();
         lock.push(".lock");
         durable::remove_file(Path::new(&lock))?;
-        self.start(command)
+        self.spawn(command)
     }
 
     /// Spawns a process and forwards its standard error as a MySQL error log.
-    pub(crate) fn start(&self, command: &mut Command) -> io::Result<Child> {
+    pub(crate) fn spawn(&self, command: &mut Command) -> io::Result<ChildProcess> {
         command
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::piped());
-        let (sender, ended) = watch::channel(None);
+        let (sender, exit_status) = watch::channel(None);
         // Hold the lock until the PID is registered, so that the reaper cannot miss it.
         let mut waiters = lock(&self.waiters);
         let mut process = command.spawn()?;
         let pid = i32::try_from(process.id()).map_err(io::Error::other)?;
         waiters.insert(pid, sender);
         drop(waiters);
-        let log = Log::follow(process.stderr.take());
-        Ok(Child {
+        let log = ErrorLog::spawn_reader(process.stderr.take());
+        Ok(ChildProcess {
             pid: Pid::from_raw(pid),
-            ended,
-            is_asked_to_end: AtomicBool::default(),
+            exit_status,
+            is_shutdown_requested: AtomicBool::default(),
             log,
         })
     }
 }
 
-fn reap_all(waiters: &Waiters) {
+fn reap_all(waiters: &ExitWaiters) {
     let mut waiters = lock(waiters);
     loop {
-        let (pid, ended) = match waitpid(None, Some(WaitPidFlag::WNOHANG)) {
+        let (pid, exit_status) = match waitpid(None, Some(WaitPidFlag::WNOHANG)) {
             Ok(WaitStatus::Exited(pid, code)) => (
                 pid,
-                Ended {
+                ChildExitStatus {
                     code: Some(code),
                     signal: None,
                 },
             ),
             Ok(WaitStatus::Signaled(pid, signal, _)) => (
                 pid,
-                Ended {
+                ChildExitStatus {
                     code: None,
                     signal: Some(signal as i32),
                 },
@@ -134,31 +140,31 @@ fn reap_all(waiters: &Waiters) {
             }
         };
         if let Some(waiter) = waiters.remove(&pid.as_raw()) {
-            let _unheard = waiter.send(Some(ended));
+            let _no_receiver = waiter.send(Some(exit_status));
         }
     }
 }
 
-impl Child {
+impl ChildProcess {
     pub(crate) fn pid(&self) -> i32 {
         self.pid.as_raw()
     }
 
     /// `None` while it runs.
-    pub(crate) fn ended(&self) -> Option<Ended> {
-        *self.ended.borrow()
+    pub(crate) fn exit_status(&self) -> Option<ChildExitStatus> {
+        *self.exit_status.borrow()
     }
 
     /// Returns once the child is dead and reaped.
-    pub(crate) async fn wait(&self) -> Ended {
-        let mut ended = self.ended.clone();
-        match ended.wait_for(Option::is_some).await {
-            Ok(value) => value.unwrap_or(Ended {
+    pub(crate) async fn wait(&self) -> ChildExitStatus {
+        let mut exit_status = self.exit_status.clone();
+        match exit_status.wait_for(Option::is_some).await {
+            Ok(value) => value.unwrap_or(ChildExitStatus {
                 code: None,
                 signal: None,
             }),
             // The reaper has stopped because the agent is exiting.
-            Err(_) => Ended {
+            Err(_) => ChildExitStatus {
                 code: None,
                 signal: None,
             },
@@ -167,7 +173,7 @@ impl Child {
 
     /// Sends a signal, unless the child was reaped and its PID may have been reused.
     pub(crate) fn signal(&self, signal: Signal) {
-        if self.ended().is_none()
+        if self.exit_status().is_none()
             && let Err(error) = kill(self.pid, signal)
         {
             tracing::warn!(pid = self.pid(), %signal, %error, "failed to send signal");
@@ -175,18 +181,18 @@ impl Child {
     }
 
     /// Requests a clean shutdown with SIGTERM.
-    pub(crate) fn ask_to_end(&self) {
-        self.is_asked_to_end.store(true, Ordering::Relaxed);
+    pub(crate) fn request_shutdown(&self) {
+        self.is_shutdown_requested.store(true, Ordering::Relaxed);
         self.signal(Signal::SIGTERM);
     }
 
     /// Whether the agent itself requested a shutdown.
-    pub(crate) fn is_asked_to_end(&self) -> bool {
-        self.is_asked_to_end.load(Ordering::Relaxed)
+    pub(crate) fn is_shutdown_requested(&self) -> bool {
+        self.is_shutdown_requested.load(Ordering::Relaxed)
     }
 
     /// Sends SIGKILL and waits until the child is reaped.
-    pub(crate) async fn kill(&self) -> Ended {
+    pub(crate) async fn kill(&self) -> ChildExitStatus {
         self.signal(Signal::SIGKILL);
         self.wait().await
     }

@@ -9,35 +9,35 @@ use std::{
 };
 
 use crate::sql::{
-    accounts::{ADMINISTRATOR, AGENT, Account, REPLICATES},
-    session::OWN_SETTINGS,
+    accounts::{ADMIN_USER, AGENT_ACCOUNT, IS_REPLICATION_ACCOUNT, ReplicationAccount},
+    session::SESSION_SETTINGS,
 };
 
 /// Returns the statements that set up the agent and peer accounts. All replication accounts are
 /// locked first, so unlisted ones stay locked (clustering.md, section 14).
-pub(crate) fn statements(password: &str, peers: &[Account]) -> Vec<String> {
+pub(crate) fn account_statements(password: &str, peers: &[ReplicationAccount]) -> Vec<String> {
     let mut statements = vec![
-        OWN_SETTINGS.to_owned(),
+        SESSION_SETTINGS.to_owned(),
         "SET SESSION sql_log_bin=0".to_owned(),
-        format!("CREATE USER IF NOT EXISTS {AGENT}"),
+        format!("CREATE USER IF NOT EXISTS {AGENT_ACCOUNT}"),
         format!(
-            "ALTER USER {AGENT} IDENTIFIED WITH caching_sha2_password BY '{password}' \
+            "ALTER USER {AGENT_ACCOUNT} IDENTIFIED WITH caching_sha2_password BY '{password}' \
              REQUIRE NONE PASSWORD EXPIRE NEVER ACCOUNT UNLOCK"
         ),
-        format!("GRANT ALL ON *.* TO {AGENT} WITH GRANT OPTION"),
+        format!("GRANT ALL ON *.* TO {AGENT_ACCOUNT} WITH GRANT OPTION"),
         // --initialize-insecure creates root without a password.
         "ALTER USER IF EXISTS root@localhost ACCOUNT LOCK".to_owned(),
-        format!("UPDATE mysql.user SET account_locked='Y' WHERE {REPLICATES}"),
+        format!("UPDATE mysql.user SET account_locked='Y' WHERE {IS_REPLICATION_ACCOUNT}"),
         "FLUSH PRIVILEGES".to_owned(),
     ];
-    statements.extend(peers.iter().flat_map(Account::open));
+    statements.extend(peers.iter().flat_map(ReplicationAccount::enable_statements));
     statements
 }
 
 /// Returns the statements that set up the administrator account. This grants no new access: a user
 /// who can exec into the Pod can already read the data files and mysqld's memory.
-pub(crate) fn administrator(password: &str) -> [String; 3] {
-    let account = format!("{ADMINISTRATOR}@localhost");
+pub(crate) fn admin_account_statements(password: &str) -> [String; 3] {
+    let account = format!("{ADMIN_USER}@localhost");
     [
         format!("CREATE USER IF NOT EXISTS {account}"),
         format!(

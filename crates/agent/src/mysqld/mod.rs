@@ -1,9 +1,10 @@
 //! The mysqld process: configuration, startup, supervision and logs.
 
 pub(crate) mod child;
+pub(crate) mod config_validation;
+pub(crate) mod error_log;
 pub(crate) mod init_file;
-pub(crate) mod log;
 pub(crate) mod my_cnf;
 pub(crate) mod settings;
 pub(crate) mod slow_log;
-pub(crate) mod trial;
+pub(crate) mod supervisor;

@@ -10,47 +10,49 @@ use wire::layout;
 
 use crate::{options::Options, volume::durable};
 
-fn given(options: &Options) -> PathBuf {
+fn mounted_path(options: &Options) -> PathBuf {
     options.config_dir.join(layout::MY_CNF_FILE)
 }
 
 /// The known-good copy. It survives a node reboot but not Pod deletion.
-fn kept(options: &Options) -> PathBuf {
+fn known_good_path(options: &Options) -> PathBuf {
     options.tmp_dir.join("katazuke-my.cnf")
 }
 
 /// The copy used for the current start attempt.
-fn tried(options: &Options) -> PathBuf {
+fn candidate_path(options: &Options) -> PathBuf {
     options.run_dir.join("my.cnf")
 }
 
-fn there(path: PathBuf) -> Option<PathBuf> {
+fn existing_file(path: PathBuf) -> Option<PathBuf> {
     path.is_file().then_some(path)
 }
 
 /// The file for initialization and for the clone recipient.
-pub(crate) fn for_a_while(options: &Options) -> Option<PathBuf> {
-    there(kept(options)).or_else(|| there(given(options)))
+pub(crate) fn path_for_temporary_server(options: &Options) -> Option<PathBuf> {
+    existing_file(known_good_path(options)).or_else(|| existing_file(mounted_path(options)))
 }
 
 /// The file for the main server.
-pub(crate) fn to_serve(options: &Options) -> io::Result<Option<PathBuf>> {
-    if let Some(kept) = there(kept(options)) {
-        return Ok(Some(kept));
+pub(crate) fn prepare_for_server(options: &Options) -> io::Result<Option<PathBuf>> {
+    if let Some(known_good) = existing_file(known_good_path(options)) {
+        return Ok(Some(known_good));
     }
-    let Some(given) = there(given(options)) else {
+    let Some(mounted) = existing_file(mounted_path(options)) else {
         return Ok(None);
     };
-    let tried = tried(options);
-    durable::write(&tried, &fs::read(given)?)?;
-    Ok(Some(tried))
+    let candidate = candidate_path(options);
+    durable::write(&candidate, &fs::read(mounted)?)?;
+    Ok(Some(candidate))
 }
 
 /// Keeps the current file after a successful start.
-pub(crate) fn worked(options: &Options) -> io::Result<()> {
-    let kept = kept(options);
-    match there(tried(options)) {
-        Some(tried) if !kept.is_file() => durable::write(&kept, &fs::read(tried)?),
+pub(crate) fn save_known_good(options: &Options) -> io::Result<()> {
+    let known_good = known_good_path(options);
+    match existing_file(candidate_path(options)) {
+        Some(candidate) if !known_good.is_file() => {
+            durable::write(&known_good, &fs::read(candidate)?)
+        }
         Some(_) | None => Ok(()),
     }
 }

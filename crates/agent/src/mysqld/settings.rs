@@ -3,13 +3,13 @@
 
 use std::{path::Path, process::Command};
 
-use wire::{Acknowledge, layout};
+use wire::{DurabilityLevel, layout};
 
 use crate::{mysqld::my_cnf, options::Options};
 
 /// Forced values that are read back at run time: variable, value on the
 /// command line, value as `SELECT @@` shows it.
-const FORCED: [(&str, &str, &str); 25] = [
+const FORCED_VARIABLES: [(&str, &str, &str); 25] = [
     ("gtid_mode", "ON", "ON"),
     ("enforce_gtid_consistency", "ON", "ON"),
     ("log_replica_updates", "ON", "1"),
@@ -32,7 +32,11 @@ const FORCED: [(&str, &str, &str); 25] = [
     ("binlog_transaction_compression", "ON", "1"),
     // The agent must be able to parse the binlogs.
     ("binlog_encryption", "OFF", "0"),
-    ("disabled_storage_engines", ENGINES, ENGINES),
+    (
+        "disabled_storage_engines",
+        DISABLED_ENGINES,
+        DISABLED_ENGINES,
+    ),
     (
         "rpl_semi_sync_source_wait_point",
         "AFTER_SYNC",
@@ -48,7 +52,7 @@ const FORCED: [(&str, &str, &str); 25] = [
     ("secure_file_priv", "NULL", "NULL"),
 ];
 /// Forced variables that cannot be changed at run time.
-const FIXED: [&str; 7] = [
+const STATIC_VARIABLES: [&str; 7] = [
     "log_replica_updates",
     "persisted_globals_load",
     "innodb_flush_method",
@@ -58,14 +62,14 @@ const FIXED: [&str; 7] = [
     "secure_file_priv",
 ];
 /// The durability guarantees do not hold for these engines (fact 3).
-const ENGINES: &str = "MyISAM,ARCHIVE,CSV,BLACKHOLE,MRG_MYISAM,FEDERATED";
+const DISABLED_ENGINES: &str = "MyISAM,ARCHIVE,CSV,BLACKHOLE,MRG_MYISAM,FEDERATED";
 const PLUGINS: [&str; 3] = [
     "rpl_semi_sync_source=semisync_source.so",
     "rpl_semi_sync_replica=semisync_replica.so",
     "clone=mysql_clone.so",
 ];
 /// Initial state after every start, until commands change it.
-const AT_BOOT: [&str; 5] = [
+const STARTUP_FLAGS: [&str; 5] = [
     "--super-read-only=ON",
     "--read-only=ON",
     "--offline-mode=ON",
@@ -74,16 +78,16 @@ const AT_BOOT: [&str; 5] = [
 ];
 
 /// The `sync_relay_log` value for a durability level (clustering.md, section 3).
-pub(crate) const fn sync_relay_log(level: Acknowledge) -> u32 {
+pub(crate) const fn sync_relay_log(level: DurabilityLevel) -> u32 {
     match level {
-        Acknowledge::Received => 10_000,
-        Acknowledge::Fsynced => 1,
+        DurabilityLevel::Received => 10_000,
+        DurabilityLevel::Fsynced => 1,
     }
 }
 
 /// The forced variables for a durability level, with values as `SELECT @@` shows them.
-pub(crate) fn forced(level: Acknowledge) -> Vec<(&'static str, String)> {
-    let mut forced: Vec<_> = FORCED
+pub(crate) fn forced_variables(level: DurabilityLevel) -> Vec<(&'static str, String)> {
+    let mut forced: Vec<_> = FORCED_VARIABLES
         .iter()
         .map(|(name, _, shown)| (*name, (*shown).to_owned()))
         .collect();
@@ -93,12 +97,12 @@ pub(crate) fn forced(level: Acknowledge) -> Vec<(&'static str, String)> {
 
 /// Whether a forced variable can be changed at run time.
 pub(crate) fn is_dynamic(name: &str) -> bool {
-    !FIXED.contains(&name)
+    !STATIC_VARIABLES.contains(&name)
 }
 
 /// The error log must stay on standard error. `--log-error` cannot force that (it would create
 /// `stderr.err`), so my.cnf must not set it.
-fn program(options: &Options, my_cnf: Option<&Path>) -> Command {
+fn base_command(options: &Options, my_cnf: Option<&Path>) -> Command {
     let mut command = Command::new(&options.mysqld);
     // This variable would make mysqld expect its parent to restart it.
     command.env_remove("MYSQLD_PARENT_PID");
@@ -110,7 +114,7 @@ fn program(options: &Options, my_cnf: Option<&Path>) -> Command {
         command.arg("--user=root");
     }
     command.arg(format!("--tmpdir={}", options.tmp_dir.display()));
-    let slow_log = options.slow_log();
+    let slow_log = options.slow_log_path();
     command.arg(format!("--slow-query-log-file={}", slow_log.display()));
     // Without the file there is no reader, so disable the log even if my.cnf enables it.
     if !slow_log.is_file() {
@@ -119,36 +123,40 @@ fn program(options: &Options, my_cnf: Option<&Path>) -> Command {
     command
 }
 
-fn tls(command: &mut Command, options: &Options, prefix: &str) {
+fn add_tls_arguments(command: &mut Command, options: &Options, prefix: &str) {
     for (name, file) in [
         ("ca", layout::TLS_CA),
         ("cert", layout::TLS_CERT),
         ("key", layout::TLS_KEY),
     ] {
-        command.arg(format!("--{prefix}-{name}={}", options.tls(file).display()));
+        command.arg(format!(
+            "--{prefix}-{name}={}",
+            options.tls_path(file).display()
+        ));
     }
 }
 
 /// Returns the mysqld arguments common to all instances.
-pub fn forced_arguments(level: Acknowledge) -> Vec<String> {
+pub fn forced_arguments(level: DurabilityLevel) -> Vec<String> {
     let plugins = PLUGINS.map(|plugin| format!("--plugin-load-add={plugin}"));
-    let forced = FORCED.map(|(name, value, _)| format!("--{}={value}", name.replace('_', "-")));
+    let forced =
+        FORCED_VARIABLES.map(|(name, value, _)| format!("--{}={value}", name.replace('_', "-")));
     plugins
         .into_iter()
         .chain(forced)
-        .chain(AT_BOOT.map(str::to_owned))
+        .chain(STARTUP_FLAGS.map(str::to_owned))
         .chain([format!("--sync-relay-log={}", sync_relay_log(level))])
         .collect()
 }
 
 /// Builds the command for the main server.
-pub(crate) fn server(
+pub(crate) fn server_command(
     options: &Options,
     my_cnf: Option<&Path>,
-    level: Acknowledge,
+    level: DurabilityLevel,
     init_file: &Path,
 ) -> Command {
-    let mut command = program(options, my_cnf);
+    let mut command = base_command(options, my_cnf);
     command
         .args(forced_arguments(level))
         .arg(format!("--log-bin={}", layout::BINLOG_BASENAME))
@@ -165,14 +173,17 @@ pub(crate) fn server(
             options.run_dir.join("mysqld.pid").display()
         ))
         .arg(format!("--init-file={}", init_file.display()));
-    tls(&mut command, options, "ssl");
+    add_tls_arguments(&mut command, options, "ssl");
     command
 }
 
 /// Builds the command that initializes a data directory. Fsync is disabled because the agent syncs
 /// the whole directory afterwards.
-pub(crate) fn initialise(options: &Options, datadir: &Path) -> Command {
-    let mut command = program(options, my_cnf::for_a_while(options).as_deref());
+pub(crate) fn initialize_command(options: &Options, datadir: &Path) -> Command {
+    let mut command = base_command(
+        options,
+        my_cnf::path_for_temporary_server(options).as_deref(),
+    );
     command
         .args(PLUGINS.map(|plugin| format!("--plugin-load-add={plugin}")))
         .arg("--initialize-insecure")
@@ -191,8 +202,8 @@ pub(crate) fn initialise(options: &Options, datadir: &Path) -> Command {
 }
 
 /// Builds the command that validates `my_cnf`.
-pub(crate) fn trial(options: &Options, my_cnf: &Path) -> Command {
-    let mut command = program(options, Some(my_cnf));
+pub(crate) fn validate_config_command(options: &Options, my_cnf: &Path) -> Command {
+    let mut command = base_command(options, Some(my_cnf));
     command
         .arg("--validate-config")
         .arg("--secure-file-priv=NULL")
@@ -201,8 +212,15 @@ pub(crate) fn trial(options: &Options, my_cnf: &Path) -> Command {
 }
 
 /// Builds the command for the temporary clone recipient, which does not listen on TCP.
-pub(crate) fn recipient(options: &Options, socket: &Path, init_file: &Path) -> Command {
-    let mut command = program(options, my_cnf::for_a_while(options).as_deref());
+pub(crate) fn clone_recipient_command(
+    options: &Options,
+    socket: &Path,
+    init_file: &Path,
+) -> Command {
+    let mut command = base_command(
+        options,
+        my_cnf::path_for_temporary_server(options).as_deref(),
+    );
     command
         .args(PLUGINS.map(|plugin| format!("--plugin-load-add={plugin}")))
         .args([
@@ -214,13 +232,16 @@ pub(crate) fn recipient(options: &Options, socket: &Path, init_file: &Path) -> C
         .arg("--secure-file-priv=NULL")
         .arg("--persisted-globals-load=OFF")
         .arg(format!("--server-id={}", options.server_id))
-        .arg(format!("--datadir={}", options.pristine().display()))
+        .arg(format!(
+            "--datadir={}",
+            options.preinitialized_dir().display()
+        ))
         .arg(format!("--socket={}", socket.display()))
         .arg(format!(
             "--pid-file={}",
             options.run_dir.join("recipient.pid").display()
         ))
         .arg(format!("--init-file={}", init_file.display()));
-    tls(&mut command, options, "clone-ssl");
+    add_tls_arguments(&mut command, options, "clone-ssl");
     command
 }

@@ -2,8 +2,8 @@
 //! file in the run directory, which the agent drains without blocking it. Skipped entries are
 //! counted and reported.
 
-mod budget;
 mod entry;
+mod rate_limit;
 mod tail;
 
 use std::{
@@ -14,21 +14,21 @@ use std::{
 };
 
 use crate::options::Options;
-use budget::Budget;
-use entry::{Entry, Parser};
-use tail::Tail;
+use entry::{SlowLogEntry, SlowLogParser};
+use rate_limit::RateLimiter;
+use tail::FileTailer;
 
-const PAUSE: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Idle polls after which an incomplete entry is flushed, assuming that mysqld crashed.
-const PATIENCE_LOOKS: u32 = 4;
+const MAX_IDLE_POLLS: u32 = 4;
 
 /// Starts the reader thread. If that fails, mysqld is started with the slow log disabled.
-pub(crate) fn follow(options: &Options) {
-    let path = options.slow_log();
-    let started = Tail::open(&path).and_then(|tail| {
+pub(crate) fn spawn_reader(options: &Options) {
+    let path = options.slow_log_path();
+    let started = FileTailer::open(&path).and_then(|tail| {
         thread::Builder::new()
             .name("slow-log".to_owned())
-            .spawn(move || Reader::new(tail).run())
+            .spawn(move || SlowLogReader::new(tail).run())
     });
     if let Err(error) = started {
         tracing::warn!(%error, file = %path.display(), "failed to start the slow log reader");
@@ -46,45 +46,45 @@ fn remove(path: &Path) {
     }
 }
 
-struct Reader {
-    tail: Tail,
-    parser: Parser,
-    budget: Budget,
+struct SlowLogReader {
+    tail: FileTailer,
+    parser: SlowLogParser,
+    limiter: RateLimiter,
     /// Polls since data was last read.
-    quiet: u32,
+    idle_polls: u32,
     /// The last read failed, and the error was logged.
     failed: bool,
 }
 
-impl Reader {
-    fn new(tail: Tail) -> Self {
+impl SlowLogReader {
+    fn new(tail: FileTailer) -> Self {
         Self {
             tail,
-            parser: Parser::default(),
-            budget: Budget::new(Instant::now()),
-            quiet: 0,
+            parser: SlowLogParser::default(),
+            limiter: RateLimiter::new(Instant::now()),
+            idle_polls: 0,
             failed: false,
         }
     }
 
     fn run(mut self) {
         loop {
-            let is_quiet = self.look();
-            if let Some(skipped) = self.budget.skipped(Instant::now()) {
+            let is_idle = self.poll();
+            if let Some(skipped) = self.limiter.take_skipped(Instant::now()) {
                 tracing::warn!(target: "mysqld.slow", skipped, "skipped slow log entries over the rate limit");
             }
-            let strange = self.parser.take_strange();
-            if strange > 0 {
-                tracing::warn!(target: "mysqld.slow", lines = strange, "skipped unparsable slow log lines");
+            let unparsed = self.parser.take_unparsed_count();
+            if unparsed > 0 {
+                tracing::warn!(target: "mysqld.slow", lines = unparsed, "skipped unparsable slow log lines");
             }
-            if is_quiet {
-                thread::sleep(PAUSE);
+            if is_idle {
+                thread::sleep(POLL_INTERVAL);
             }
         }
     }
 
     /// Forwards new entries. Returns `true` if no data was read.
-    fn look(&mut self) -> bool {
+    fn poll(&mut self) -> bool {
         let bytes = match self.tail.read() {
             Ok(bytes) => bytes,
             Err(error) => {
@@ -97,32 +97,32 @@ impl Reader {
         };
         self.failed = false;
         if !bytes.is_empty() {
-            self.quiet = 0;
-            for entry in self.parser.take(&bytes) {
-                tell(&mut self.budget, &entry);
+            self.idle_polls = 0;
+            for entry in self.parser.feed(&bytes) {
+                log_entry(&mut self.limiter, &entry);
             }
             return false;
         }
-        self.quiet = self.quiet.saturating_add(1);
+        self.idle_polls = self.idle_polls.saturating_add(1);
         // mysqld writes each entry at once, so the last one is complete after a pause.
-        let entry = match self.quiet {
+        let entry = match self.idle_polls {
             1 => None,
-            looks if looks <= PATIENCE_LOOKS => self.parser.whole(),
-            _ => self.parser.rest(),
+            polls if polls <= MAX_IDLE_POLLS => self.parser.take_complete_entry(),
+            _ => self.parser.flush(),
         };
         if let Some(entry) = entry {
-            tell(&mut self.budget, &entry);
+            log_entry(&mut self.limiter, &entry);
         }
-        self.tail.give_back();
+        self.tail.free_consumed_bytes();
         true
     }
 }
 
-fn tell(budget: &mut Budget, entry: &Entry) {
-    if !budget.admits(Instant::now()) {
+fn log_entry(limiter: &mut RateLimiter, entry: &SlowLogEntry) {
+    if !limiter.try_acquire(Instant::now()) {
         return;
     }
-    let Entry {
+    let SlowLogEntry {
         mysqld_time,
         user,
         host,
@@ -136,7 +136,7 @@ fn tell(budget: &mut Budget, entry: &Entry) {
         statement,
         statement_bytes,
     } = entry;
-    let cut = statement.is_cut();
+    let cut = statement.is_truncated();
     tracing::info!(
         target: "mysqld.slow",
         query_time_seconds,

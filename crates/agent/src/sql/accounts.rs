@@ -5,38 +5,38 @@ use std::{collections::BTreeSet, fmt::Write, time::Duration};
 
 use sha2::{Digest, Sha256};
 
-use super::session::{Session, SqlError, text};
-use crate::certificate::SubjectPattern;
+use super::session::{Session, SqlError, column_text};
+use crate::api::certificate::SubjectPattern;
 
 /// The agent's own account.
-pub(crate) const AGENT: &str = "katazuke_agent@localhost";
+pub(crate) const AGENT_ACCOUNT: &str = "katazuke_agent@localhost";
 pub(crate) const AGENT_USER: &str = "katazuke_agent";
 /// The account for interactive administration.
-pub(crate) const ADMINISTRATOR: &str = "katazuke_admin";
+pub(crate) const ADMIN_USER: &str = "katazuke_admin";
 /// SQL condition that selects replication accounts in `mysql.user`.
-pub(crate) const REPLICATES: &str = "LEFT(user, 3) = 'kz_'";
+pub(crate) const IS_REPLICATION_ACCOUNT: &str = "LEFT(user, 3) = 'kz_'";
 /// MySQL's limit on user name length.
 const USER_LENGTH_MAX: usize = 32;
 
 /// The replication account of one instance.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Account {
+pub(crate) struct ReplicationAccount {
     user: String,
     subject: String,
 }
 
-impl Account {
+impl ReplicationAccount {
     /// The user name depends on the volume generation; the certificate subject does not.
     pub(crate) fn new(peer: &str, subjects: &SubjectPattern) -> Self {
         Self {
-            user: user(peer),
-            subject: subjects.of(wire::instance_of(peer)),
+            user: replication_user_name(peer),
+            subject: subjects.subject_for(wire::instance_of_peer(peer)),
         }
     }
 
     /// Returns statements that allow the instance to replicate and clone, even in `offline_mode`
     /// (fact 10). The empty password is given as a hash, which `validate_password` does not check.
-    pub(crate) fn open(&self) -> [String; 3] {
+    pub(crate) fn enable_statements(&self) -> [String; 3] {
         let Self { user, subject } = self;
         let subject = subject.replace('\\', "\\\\").replace('\'', "''");
         [
@@ -57,12 +57,12 @@ impl Account {
 
 /// Generates a random password. The fixed suffix satisfies strict password policies, using no
 /// characters that are special in a shell or an option file.
-pub(crate) fn password() -> String {
+pub(crate) fn generate_password() -> String {
     format!("{}-QzXvKwJq.QzXvKwJq:7391_7391", uuid::Uuid::new_v4())
 }
 
 /// `kz_<peer>`; long names end in a digest.
-pub(crate) fn user(peer: &str) -> String {
+pub(crate) fn replication_user_name(peer: &str) -> String {
     let plain = format!("kz_{peer}");
     if plain.len() <= USER_LENGTH_MAX {
         return plain;
@@ -78,91 +78,94 @@ pub(crate) fn user(peer: &str) -> String {
 }
 
 /// Whether `user` has the prefix of operator-managed replication accounts.
-pub(crate) fn is_of_an_instance(user: &str) -> bool {
+pub(crate) fn is_replication_user(user: &str) -> bool {
     user.starts_with("kz_")
 }
 
 /// Unlocks the accounts of `peers`. Other replication accounts are locked, or dropped if obsolete,
 /// and disconnected. The session must be able to write. Nothing is binlogged.
-pub(crate) async fn keep_only(
+pub(crate) async fn reconcile_accounts(
     session: &mut Session,
-    peers: &[Account],
-    is_past: impl Fn(&str) -> bool,
+    peers: &[ReplicationAccount],
+    is_obsolete: impl Fn(&str) -> bool,
 ) -> Result<(), SqlError> {
-    session.run("SET SESSION sql_log_bin=0").await?;
-    let done = keep_only_unlogged(session, peers, is_past).await;
-    session.run("SET SESSION sql_log_bin=1").await?;
+    session.execute("SET SESSION sql_log_bin=0").await?;
+    let done = apply_account_changes(session, peers, is_obsolete).await;
+    session.execute("SET SESSION sql_log_bin=1").await?;
     done
 }
 
 /// Whether exactly the accounts of `peers` are unlocked.
-pub(crate) async fn open_to_only(
+pub(crate) async fn unlocked_accounts_match(
     session: &mut Session,
-    peers: &[Account],
+    peers: &[ReplicationAccount],
 ) -> Result<bool, SqlError> {
-    let open = session
-        .rows(&format!(
-            "SELECT user AS user FROM mysql.user WHERE {REPLICATES} AND account_locked='N'"
+    let unlocked = session
+        .query(&format!(
+            "SELECT user AS user FROM mysql.user WHERE {IS_REPLICATION_ACCOUNT} AND account_locked='N'"
         ))
         .await?;
-    let open: BTreeSet<String> = open.iter().filter_map(|row| text(row, "user")).collect();
-    let wanted = peers.iter().map(|peer| peer.user.clone()).collect();
-    Ok(open == wanted)
+    let unlocked: BTreeSet<String> = unlocked
+        .iter()
+        .filter_map(|row| column_text(row, "user"))
+        .collect();
+    let desired = peers.iter().map(|peer| peer.user.clone()).collect();
+    Ok(unlocked == desired)
 }
 
-async fn keep_only_unlogged(
+async fn apply_account_changes(
     session: &mut Session,
-    peers: &[Account],
-    is_past: impl Fn(&str) -> bool,
+    peers: &[ReplicationAccount],
+    is_obsolete: impl Fn(&str) -> bool,
 ) -> Result<(), SqlError> {
-    for statement in peers.iter().flat_map(Account::open) {
-        session.run(&statement).await?;
+    for statement in peers.iter().flat_map(ReplicationAccount::enable_statements) {
+        session.execute(&statement).await?;
     }
     let users = session
-        .rows(&format!(
-            "SELECT user AS user FROM mysql.user WHERE {REPLICATES}"
+        .query(&format!(
+            "SELECT user AS user FROM mysql.user WHERE {IS_REPLICATION_ACCOUNT}"
         ))
         .await?;
     let others: Vec<String> = users
         .iter()
-        .filter_map(|row| text(row, "user"))
+        .filter_map(|row| column_text(row, "user"))
         .filter(|user| peers.iter().all(|peer| peer.user != *user))
         .collect();
     for user in &others {
-        let statement = match is_past(user) {
+        let statement = match is_obsolete(user) {
             true => format!("DROP USER IF EXISTS '{user}'@'%'"),
             false => format!("ALTER USER '{user}'@'%' ACCOUNT LOCK"),
         };
-        session.run(&statement).await?;
+        session.execute(&statement).await?;
     }
-    cut_off(session, &others).await
+    disconnect_users(session, &others).await
 }
 
 /// Polls to wait for locked users to disconnect, and polls before unfinished logins are killed.
 /// Logins take milliseconds, and most come from applications.
-const LOOKS_MAX: u32 = 100;
-const LOOKS_AT_LOGINS: u32 = 25;
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const MAX_POLLS: u32 = 100;
+const LOGIN_GRACE_POLLS: u32 = 25;
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Connections that have not authenticated yet.
-const NAMELESS: &str = "SELECT processlist_id AS id FROM performance_schema.threads \
+const UNAUTHENTICATED_QUERY: &str = "SELECT processlist_id AS id FROM performance_schema.threads \
      WHERE name='thread/sql/one_connection' AND processlist_id IS NOT NULL \
      AND processlist_user IS NULL";
 
 /// Fails if `performance_schema` is disabled or has lost threads. An unlisted connection could
 /// still acknowledge commits.
-async fn sees_everybody(session: &mut Session) -> Result<(), SqlError> {
-    const SIGHT: &str = "SELECT (SELECT COUNT(*) FROM performance_schema.threads \
+async fn require_all_threads_visible(session: &mut Session) -> Result<(), SqlError> {
+    const VISIBILITY_QUERY: &str = "SELECT (SELECT COUNT(*) FROM performance_schema.threads \
          WHERE processlist_id = CONNECTION_ID()) AS own, variable_value AS lost \
          FROM performance_schema.global_status \
          WHERE variable_name = 'Performance_schema_thread_instances_lost'";
-    let rows = session.rows(SIGHT).await?;
-    let number = |column| rows.first().and_then(|row| text(row, column));
+    let rows = session.query(VISIBILITY_QUERY).await?;
+    let number = |column| rows.first().and_then(|row| column_text(row, column));
     match (number("own").as_deref(), number("lost").as_deref()) {
         (Some("1"), Some("0")) => Ok(()),
-        (own, lost) => Err(SqlError::Answer {
-            statement: SIGHT.to_owned(),
-            what: format!(
+        (own, lost) => Err(SqlError::UnexpectedResult {
+            statement: VISIBILITY_QUERY.to_owned(),
+            detail: format!(
                 "performance_schema does not list all connections (rows for this connection: {}, \
                  lost threads: {}). Remove the performance_schema* settings from spec.config",
                 own.unwrap_or("unknown"),
@@ -174,50 +177,56 @@ async fn sees_everybody(session: &mut Session) -> Result<(), SqlError> {
 
 /// Kills the connections of `users` and confirms that they are closed. Also waits for logins in
 /// progress, which may have passed the account lock check already.
-async fn cut_off(session: &mut Session, users: &[String]) -> Result<(), SqlError> {
+async fn disconnect_users(session: &mut Session, users: &[String]) -> Result<(), SqlError> {
     if users.is_empty() {
         return Ok(());
     }
-    sees_everybody(session).await?;
+    require_all_threads_visible(session).await?;
     let list = format!("'{}'", users.join("','"));
-    let named = format!(
+    let query = format!(
         "SELECT processlist_id AS id FROM performance_schema.threads \
          WHERE processlist_user IN ({list})"
     );
-    let mut logging_in = ids(session, NAMELESS).await?;
-    for look in 0..LOOKS_MAX {
+    let mut logging_in = connection_ids(session, UNAUTHENTICATED_QUERY).await?;
+    for attempt in 0..MAX_POLLS {
         // Query this second, to include connections that have just authenticated.
-        let mut to_end = ids(session, &named).await?;
-        if logging_in.is_empty() && to_end.is_empty() {
+        let mut to_kill = connection_ids(session, &query).await?;
+        if logging_in.is_empty() && to_kill.is_empty() {
             return Ok(());
         }
-        if look >= LOOKS_AT_LOGINS {
-            to_end.extend(logging_in.iter().cloned());
+        if attempt >= LOGIN_GRACE_POLLS {
+            to_kill.extend(logging_in.iter().cloned());
         }
-        for id in to_end {
-            kill(session, &id).await?;
+        for id in to_kill {
+            kill_connection(session, &id).await?;
         }
-        tokio::time::sleep(LOOK_EVERY).await;
-        let nameless = ids(session, NAMELESS).await?;
-        logging_in.retain(|id| nameless.contains(id));
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let unauthenticated = connection_ids(session, UNAUTHENTICATED_QUERY).await?;
+        logging_in.retain(|id| unauthenticated.contains(id));
     }
-    Err(SqlError::Answer {
-        statement: named,
-        what: "locked accounts are still connected".to_owned(),
+    Err(SqlError::UnexpectedResult {
+        statement: query,
+        detail: "locked accounts are still connected".to_owned(),
     })
 }
 
-async fn ids(session: &mut Session, statement: &str) -> Result<BTreeSet<String>, SqlError> {
-    let rows = session.rows(statement).await?;
-    Ok(rows.iter().filter_map(|row| text(row, "id")).collect())
+async fn connection_ids(
+    session: &mut Session,
+    statement: &str,
+) -> Result<BTreeSet<String>, SqlError> {
+    let rows = session.query(statement).await?;
+    Ok(rows
+        .iter()
+        .filter_map(|row| column_text(row, "id"))
+        .collect())
 }
 
-pub(crate) async fn kill(session: &mut Session, id: &str) -> Result<(), SqlError> {
-    ignore_gone(session.run(&format!("KILL {id}")).await)
+pub(crate) async fn kill_connection(session: &mut Session, id: &str) -> Result<(), SqlError> {
+    ignore_unknown_thread(session.execute(&format!("KILL {id}")).await)
 }
 
 /// Treats an unknown thread ID as a successful KILL.
-pub(crate) fn ignore_gone(killed: Result<(), SqlError>) -> Result<(), SqlError> {
+pub(crate) fn ignore_unknown_thread(killed: Result<(), SqlError>) -> Result<(), SqlError> {
     const NO_SUCH_THREAD: u16 = 1094;
     match killed {
         Err(error) if error.code() == Some(NO_SUCH_THREAD) => Ok(()),
@@ -227,18 +236,20 @@ pub(crate) fn ignore_gone(killed: Result<(), SqlError>) -> Result<(), SqlError> 
 
 /// Kills all sessions except those of the system, the agent and peers.
 pub(crate) async fn kill_clients(session: &mut Session) -> Result<(), SqlError> {
-    sees_everybody(session).await?;
+    require_all_threads_visible(session).await?;
     let clients = session
-        .rows(&format!("SELECT processlist_id AS id {CLIENTS}"))
+        .query(&format!(
+            "SELECT processlist_id AS id {FROM_CLIENT_SESSIONS}"
+        ))
         .await?;
-    for id in clients.iter().filter_map(|row| text(row, "id")) {
-        kill(session, &id).await?;
+    for id in clients.iter().filter_map(|row| column_text(row, "id")) {
+        kill_connection(session, &id).await?;
     }
     Ok(())
 }
 
 /// FROM and WHERE clauses that select client sessions.
-pub(crate) const CLIENTS: &str = "FROM performance_schema.threads WHERE type='FOREGROUND' \
+pub(crate) const FROM_CLIENT_SESSIONS: &str = "FROM performance_schema.threads WHERE type='FOREGROUND' \
      AND processlist_id IS NOT NULL AND processlist_user IS NOT NULL \
      AND processlist_user NOT IN ('katazuke_agent','event_scheduler','system user') \
      AND LEFT(processlist_user, 3) <> 'kz_'";
@@ -248,11 +259,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_user_name_fits_and_stays_distinct() {
-        assert_eq!(user("shop-0"), "kz_shop-0");
+    fn shortened_user_names_are_unique() {
+        assert_eq!(replication_user_name("shop-0"), "kz_shop-0");
         let long = "a-very-long-cluster-name-of-a-team-1";
-        assert_eq!(user(long).len(), USER_LENGTH_MAX);
-        assert_ne!(user(long), user("a-very-long-cluster-name-of-a-team-2"));
-        assert!(is_of_an_instance(&user(long)) && !is_of_an_instance("repl"));
+        assert_eq!(replication_user_name(long).len(), USER_LENGTH_MAX);
+        assert_ne!(
+            replication_user_name(long),
+            replication_user_name("a-very-long-cluster-name-of-a-team-2")
+        );
+        assert!(is_replication_user(&replication_user_name(long)) && !is_replication_user("repl"));
     }
 }

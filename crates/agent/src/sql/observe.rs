@@ -5,15 +5,18 @@ use std::{collections::BTreeMap, path::Path, time::Duration};
 
 use gtid::GtidSet;
 use mysql_async::Row;
-use wire::{BinlogPosition, Drift, Receiver, RelayLog, Replication, SemiSyncSource, Server, Stamp};
+use wire::{
+    BinlogPosition, ReceiverState, RecordRevision, RelayLogDurability, ReplicationStatus,
+    SemiSyncSource, ServerState, SettingDrift,
+};
 
 use super::{
-    accounts::CLIENTS,
-    session::{Session, SqlError, text},
+    accounts::FROM_CLIENT_SESSIONS,
+    session::{Session, SqlError, column_text},
 };
 use crate::{mysqld::settings::is_dynamic, volume::live_binlog::LiveBinlog};
 
-const VARIABLES: &str = "SELECT @@global.server_uuid AS server_uuid, @@global.version AS version, \
+const VARIABLES_QUERY: &str = "SELECT @@global.server_uuid AS server_uuid, @@global.version AS version, \
      @@global.gtid_executed AS gtid_executed, @@global.offline_mode AS offline_mode, \
      @@global.super_read_only AS super_read_only, @@global.read_only AS read_only, \
      @@global.rpl_semi_sync_source_enabled AS source_enabled, \
@@ -21,27 +24,27 @@ const VARIABLES: &str = "SELECT @@global.server_uuid AS server_uuid, @@global.ve
      @@global.rpl_semi_sync_replica_enabled AS replica_enabled, \
      @@global.sync_relay_log AS sync_relay_log, @@global.sync_binlog AS sync_binlog, \
      @@global.innodb_flush_log_at_trx_commit AS flush_log";
-const STATUS: &str = "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync%'";
-const REPLICA: &str = "SHOW REPLICA STATUS";
-const HEARTBEATS: &str = "SELECT count_received_heartbeats AS heartbeats \
+const STATUS_QUERY: &str = "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync%'";
+const REPLICA_QUERY: &str = "SHOW REPLICA STATUS";
+const HEARTBEATS_QUERY: &str = "SELECT count_received_heartbeats AS heartbeats \
      FROM performance_schema.replication_connection_status WHERE channel_name=''";
 
 /// Replication lag above which the applier's lock waits are queried.
-const LAG_SECONDS: u64 = 10;
-const APPLIER_WAITS: &str = "SELECT processlist_state AS lock_waited_for \
+const LAG_THRESHOLD_SECONDS: u64 = 10;
+const APPLIER_WAITS_QUERY: &str = "SELECT processlist_state AS lock_waited_for \
      FROM performance_schema.threads \
      WHERE name IN ('thread/sql/replica_worker', 'thread/sql/replica_sql') \
      AND processlist_state LIKE 'Waiting for % lock' LIMIT 1";
 
 const BINLOG_RETRIES: u32 = 5;
-const BINLOG_RETRY: Duration = Duration::from_millis(5);
+const BINLOG_RETRY_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The result of one poll.
 #[derive(Debug)]
-pub(crate) struct Observation {
+pub(crate) struct ServerObservation {
     pub(crate) number: u64,
     /// `read_only` is the raw variable. The caller must check that the SET has returned (fact 9).
-    pub(crate) server: Server,
+    pub(crate) server: ServerState,
     /// The current value, which does not cover transactions received earlier.
     pub(crate) sync_relay_log: u32,
     /// `sync_binlog` and `innodb_flush_log_at_trx_commit` are both 1.
@@ -53,61 +56,64 @@ pub(crate) struct Observation {
     /// The first replication filter found, as `name=value`.
     pub(crate) filter: Option<String>,
     /// Changes when the receiver gets an event or heartbeat.
-    pub(crate) source_pulse: Option<Pulse>,
+    pub(crate) source_heartbeat: Option<SourceHeartbeat>,
 }
 
 /// Counters that show whether the replication source is alive.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Pulse {
+pub(crate) struct SourceHeartbeat {
     /// The receiver is connected.
-    pub(crate) attached: bool,
+    pub(crate) connected: bool,
     /// The heartbeat count and the received position.
-    pub(crate) beat: (Option<String>, BinlogPosition),
+    pub(crate) progress: (Option<String>, BinlogPosition),
 }
 
 /// Agent state captured at the start of a poll.
 #[derive(Debug, Clone)]
-pub(crate) struct Begun {
+pub(crate) struct PollStart {
     /// Sequence number within one mysqld process.
     pub(crate) number: u64,
     /// Highest version of any successful command.
-    pub(crate) as_of: Stamp,
+    pub(crate) as_of: RecordRevision,
     /// Peers with unlocked replication accounts, or `None` during a change.
-    pub(crate) open_to: Option<Vec<String>>,
+    pub(crate) unlocked_peers: Option<Vec<String>>,
 }
 
 /// How long to wait for each query.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Patience {
+pub(crate) enum QueryTimeout {
     /// For the polling connection, which must not be dropped.
-    Endless,
+    Unlimited,
     /// The default statement timeout.
-    Bounded,
+    Standard,
 }
 
-pub(crate) async fn rows(
+pub(crate) async fn query_rows(
     session: &mut Session,
     statement: &str,
-    patience: Patience,
+    query_timeout: QueryTimeout,
 ) -> Result<Vec<Row>, SqlError> {
-    match patience {
-        Patience::Endless => session.rows_patiently(statement).await,
-        Patience::Bounded => session.rows(statement).await,
+    match query_timeout {
+        QueryTimeout::Unlimited => session.query_without_timeout(statement).await,
+        QueryTimeout::Standard => session.query(statement).await,
     }
 }
 
 /// Returns the union of retrieved and executed GTIDs. The executed set is read last, because a
 /// concurrent command may reset the retrieved set once it is applied.
-pub(crate) async fn received(
+pub(crate) async fn received_gtids(
     session: &mut Session,
-    patience: Patience,
+    query_timeout: QueryTimeout,
 ) -> Result<GtidSet, SqlError> {
     const EXECUTED: &str = "SELECT @@global.gtid_executed AS executed";
     let mut received = GtidSet::default();
-    for (statement, column) in [(REPLICA, "Retrieved_Gtid_Set"), (EXECUTED, "executed")] {
-        let rows = rows(session, statement, patience).await?;
+    for (statement, column) in [
+        (REPLICA_QUERY, "Retrieved_Gtid_Set"),
+        (EXECUTED, "executed"),
+    ] {
+        let rows = query_rows(session, statement, query_timeout).await?;
         if let Some(row) = rows.first() {
-            received = received.union(&Answer { statement, row }.gtids(column)?);
+            received = received.union(&ResultRow { statement, row }.gtids(column)?);
         }
     }
     Ok(received)
@@ -130,153 +136,170 @@ async fn binlog_end(
             Err(error) => tracing::debug!(%error, "failed to read the current binlog; retrying"),
         }
         attempts += 1;
-        tokio::time::sleep(BINLOG_RETRY).await;
+        tokio::time::sleep(BINLOG_RETRY_INTERVAL).await;
     }
 }
 
 /// Polls the server once.
 pub(crate) async fn observe(
     session: &mut Session,
-    patience: Patience,
-    begun: Begun,
+    query_timeout: QueryTimeout,
+    poll_start: PollStart,
     datadir: &Path,
     binlog: &std::sync::Mutex<LiveBinlog>,
-) -> Result<Observation, SqlError> {
-    let variables = rows(session, VARIABLES, patience).await?;
-    let variables = Answer::first(VARIABLES, &variables)?;
-    let status = status(&rows(session, STATUS, patience).await?);
-    let replica = rows(session, REPLICA, patience).await?;
+) -> Result<ServerObservation, SqlError> {
+    let variables = query_rows(session, VARIABLES_QUERY, query_timeout).await?;
+    let variables = ResultRow::first(VARIABLES_QUERY, &variables)?;
+    let status = parse_status(&query_rows(session, STATUS_QUERY, query_timeout).await?);
+    let replica = query_rows(session, REPLICA_QUERY, query_timeout).await?;
     // Read after `gtid_executed`, so that a waiting commit is in at least one of the sets.
     let (binlog_end, last_binlog_gtids) = binlog_end(datadir, binlog).await?;
-    let count = format!("SELECT COUNT(*) AS clients {CLIENTS}");
-    let clients = rows(session, &count, patience).await?;
-    let (mut pulse, mut filter, mut replication) = (None, None, None);
+    let count = format!("SELECT COUNT(*) AS clients {FROM_CLIENT_SESSIONS}");
+    let clients = query_rows(session, &count, query_timeout).await?;
+    let (mut heartbeat, mut filter, mut replication) = (None, None, None);
     if let Some(row) = replica.first() {
-        let answer = Answer {
-            statement: REPLICA,
+        let result_row = ResultRow {
+            statement: REPLICA_QUERY,
             row,
         };
-        filter = filter_of(&answer);
-        let mut facts = replication_of(&answer, &variables, &status)?;
-        if facts.lag_seconds.is_some_and(|lag| lag > LAG_SECONDS) {
-            let waits = rows(session, APPLIER_WAITS, patience).await?;
-            facts.applier_waits = waits.first().and_then(|row| text(row, "lock_waited_for"));
+        filter = replication_filter(&result_row);
+        let mut replica_status = parse_replica_status(&result_row, &variables, &status)?;
+        if replica_status
+            .lag_seconds
+            .is_some_and(|lag| lag > LAG_THRESHOLD_SECONDS)
+        {
+            let waits = query_rows(session, APPLIER_WAITS_QUERY, query_timeout).await?;
+            replica_status.applier_waits = waits
+                .first()
+                .and_then(|row| column_text(row, "lock_waited_for"));
         }
-        let heartbeats = rows(session, HEARTBEATS, patience).await?;
-        let count = heartbeats.first().and_then(|row| text(row, "heartbeats"));
-        pulse = Some(Pulse {
-            attached: facts.receiver == Receiver::Yes,
-            beat: (count, facts.position.clone()),
+        let heartbeats = query_rows(session, HEARTBEATS_QUERY, query_timeout).await?;
+        let count = heartbeats
+            .first()
+            .and_then(|row| column_text(row, "heartbeats"));
+        heartbeat = Some(SourceHeartbeat {
+            connected: replica_status.receiver == ReceiverState::Yes,
+            progress: (count, replica_status.position.clone()),
         });
-        replication = Some(facts);
+        replication = Some(replica_status);
     }
-    let server = Server {
-        as_of: begun.as_of,
-        uuid: variables.parsed("server_uuid")?,
-        version: variables.required("version")?,
+    let server = ServerState {
+        as_of: poll_start.as_of,
+        uuid: variables.parse_column("server_uuid")?,
+        version: variables.required_column("version")?,
         executed: variables.gtids("gtid_executed")?,
-        read_only: variables.flag("super_read_only")?,
-        offline: variables.flag("offline_mode")?,
+        read_only: variables.bool_column("super_read_only")?,
+        offline: variables.bool_column("offline_mode")?,
         binlog_end,
         last_binlog_gtids,
-        semi_sync: source_of(&variables, &status)?,
-        relay_log: RelayLog::default(),
+        semi_sync: parse_semi_sync_source(&variables, &status)?,
+        relay_log: RelayLogDurability::default(),
         replication,
         drift: Vec::new(),
         filtered: None,
-        outsiders: Vec::new(),
+        external_replica_accounts: Vec::new(),
         clients: clients
             .first()
-            .and_then(|row| text(row, "clients"))
+            .and_then(|row| column_text(row, "clients"))
             .and_then(|n| n.parse().ok())
             .unwrap_or_default(),
         app_ready: false,
-        open_to: begun.open_to,
+        unlocked_peers: poll_start.unlocked_peers,
     };
-    Ok(Observation {
-        number: begun.number,
-        ackers: number(&status, "Rpl_semi_sync_source_clients"),
-        sync_relay_log: variables.parsed("sync_relay_log")?,
-        commits_are_synced: variables.flag("sync_binlog")? && variables.flag("flush_log")?,
-        refuses_writes: variables.flag("read_only")? || variables.flag("super_read_only")?,
+    Ok(ServerObservation {
+        number: poll_start.number,
+        ackers: status_number(&status, "Rpl_semi_sync_source_clients"),
+        sync_relay_log: variables.parse_column("sync_relay_log")?,
+        commits_are_synced: variables.bool_column("sync_binlog")?
+            && variables.bool_column("flush_log")?,
+        refuses_writes: variables.bool_column("read_only")?
+            || variables.bool_column("super_read_only")?,
         server,
         filter,
-        source_pulse: pulse,
+        source_heartbeat: heartbeat,
     })
 }
 
-type Status = BTreeMap<String, String>;
+type StatusVariables = BTreeMap<String, String>;
 
-fn status(rows: &[Row]) -> Status {
+fn parse_status(rows: &[Row]) -> StatusVariables {
     rows.iter()
-        .filter_map(|row| Some((text(row, "Variable_name")?, text(row, "Value")?)))
+        .filter_map(|row| {
+            Some((
+                column_text(row, "Variable_name")?,
+                column_text(row, "Value")?,
+            ))
+        })
         .collect()
 }
 
-fn number<T: std::str::FromStr + Default>(status: &Status, name: &str) -> T {
+fn status_number<T: std::str::FromStr + Default>(status: &StatusVariables, name: &str) -> T {
     status
         .get(name)
         .and_then(|value| value.parse().ok())
         .unwrap_or_default()
 }
 
-fn source_of(variables: &Answer<'_>, status: &Status) -> Result<SemiSyncSource, SqlError> {
+fn parse_semi_sync_source(
+    variables: &ResultRow<'_>,
+    status: &StatusVariables,
+) -> Result<SemiSyncSource, SqlError> {
     Ok(SemiSyncSource {
-        enabled: variables.flag("source_enabled")?,
-        k: variables.parsed("k")?,
-        waiting: number(status, "Rpl_semi_sync_source_wait_sessions"),
-        no_tx: number(status, "Rpl_semi_sync_source_no_tx"),
+        enabled: variables.bool_column("source_enabled")?,
+        k: variables.parse_column("k")?,
+        waiting: status_number(status, "Rpl_semi_sync_source_wait_sessions"),
+        no_tx: status_number(status, "Rpl_semi_sync_source_no_tx"),
         stalled: false,
     })
 }
 
-fn replication_of(
-    row: &Answer<'_>,
-    variables: &Answer<'_>,
-    status: &Status,
-) -> Result<Replication, SqlError> {
-    let receiver = match row.required("Replica_IO_Running")?.as_str() {
-        "Yes" => Receiver::Yes,
-        "No" => Receiver::No,
+fn parse_replica_status(
+    row: &ResultRow<'_>,
+    variables: &ResultRow<'_>,
+    status: &StatusVariables,
+) -> Result<ReplicationStatus, SqlError> {
+    let receiver = match row.required_column("Replica_IO_Running")?.as_str() {
+        "Yes" => ReceiverState::Yes,
+        "No" => ReceiverState::No,
         // Treat unknown states as not stopped.
-        _ => Receiver::Connecting,
+        _ => ReceiverState::Connecting,
     };
     let error = |number: &str, message: &str| {
-        let code = row.optional(number).filter(|code| code != "0")?;
+        let code = row.optional_column(number).filter(|code| code != "0")?;
         Some(format!(
             "{code} {}",
-            row.optional(message).unwrap_or_default()
+            row.optional_column(message).unwrap_or_default()
         ))
     };
-    Ok(Replication {
+    Ok(ReplicationStatus {
         source: row
-            .optional("Source_UUID")
+            .optional_column("Source_UUID")
             .and_then(|uuid| uuid.parse().ok()),
-        host: row.optional("Source_Host").unwrap_or_default(),
+        host: row.optional_column("Source_Host").unwrap_or_default(),
         receiver,
-        applier: row.required("Replica_SQL_Running")? == "Yes",
+        applier: row.required_column("Replica_SQL_Running")? == "Yes",
         retrieved: row.gtids("Retrieved_Gtid_Set")?,
         position: BinlogPosition {
             file: row
-                .optional("Source_Log_File")
+                .optional_column("Source_Log_File")
                 .and_then(|file| file.rsplit_once('.')?.1.parse().ok())
                 .unwrap_or_default(),
-            offset: row.parsed("Read_Source_Log_Pos")?,
+            offset: row.parse_column("Read_Source_Log_Pos")?,
         },
-        semi_sync_enabled: variables.flag("replica_enabled")?,
+        semi_sync_enabled: variables.bool_column("replica_enabled")?,
         semi_sync_active: status
             .get("Rpl_semi_sync_replica_status")
             .is_some_and(|value| value == "ON"),
         lag_seconds: row
-            .optional("Seconds_Behind_Source")
+            .optional_column("Seconds_Behind_Source")
             .and_then(|seconds| seconds.parse().ok()),
         applier_waits: None,
-        receiver_error: error("Last_IO_Errno", "Last_IO_Error").map(without_count),
+        receiver_error: error("Last_IO_Errno", "Last_IO_Error").map(strip_attempt_count),
         applier_error: error("Last_SQL_Errno", "Last_SQL_Error"),
     })
 }
 
-fn filter_of(row: &Answer<'_>) -> Option<String> {
+fn replication_filter(row: &ResultRow<'_>) -> Option<String> {
     const FILTERS: [&str; 7] = [
         "Replicate_Do_DB",
         "Replicate_Ignore_DB",
@@ -287,7 +310,9 @@ fn filter_of(row: &Answer<'_>) -> Option<String> {
         "Replicate_Rewrite_DB",
     ];
     let set = |name| {
-        let value = row.optional(name).filter(|value| !value.is_empty())?;
+        let value = row
+            .optional_column(name)
+            .filter(|value| !value.is_empty())?;
         Some(format!("{name}={value}"))
     };
     FILTERS.into_iter().find_map(set)
@@ -295,7 +320,7 @@ fn filter_of(row: &Answer<'_>) -> Option<String> {
 
 /// Removes "This was attempt 7/0, …" from a receiver error. The changing counter would trigger a
 /// reconciliation on every retry.
-fn without_count(error: String) -> String {
+fn strip_attempt_count(error: String) -> String {
     let counted = error.split_once(" This was attempt ");
     let parts = counted.and_then(|(before, rest)| {
         let (_, after) = rest.split_once(" between attempts.")?;
@@ -305,63 +330,63 @@ fn without_count(error: String) -> String {
 }
 
 /// A result row, with its statement for error messages.
-struct Answer<'a> {
+struct ResultRow<'a> {
     statement: &'static str,
     row: &'a Row,
 }
 
-impl<'a> Answer<'a> {
+impl<'a> ResultRow<'a> {
     fn first(statement: &'static str, rows: &'a [Row]) -> Result<Self, SqlError> {
         match rows.first() {
             Some(row) => Ok(Self { statement, row }),
-            None => Err(SqlError::Answer {
+            None => Err(SqlError::UnexpectedResult {
                 statement: statement.to_owned(),
-                what: "no rows returned".to_owned(),
+                detail: "no rows returned".to_owned(),
             }),
         }
     }
 
-    fn optional(&self, column: &str) -> Option<String> {
-        text(self.row, column)
+    fn optional_column(&self, column: &str) -> Option<String> {
+        column_text(self.row, column)
     }
 
-    fn required(&self, column: &str) -> Result<String, SqlError> {
-        self.optional(column)
-            .ok_or_else(|| self.unexpected(column, "missing"))
+    fn required_column(&self, column: &str) -> Result<String, SqlError> {
+        self.optional_column(column)
+            .ok_or_else(|| self.column_error(column, "missing"))
     }
 
-    fn unexpected(&self, column: &str, what: &str) -> SqlError {
-        SqlError::Answer {
+    fn column_error(&self, column: &str, detail: &str) -> SqlError {
+        SqlError::UnexpectedResult {
             statement: self.statement.to_owned(),
-            what: format!("{column}: {what}"),
+            detail: format!("{column}: {detail}"),
         }
     }
 
-    fn parsed<T: std::str::FromStr>(&self, column: &str) -> Result<T, SqlError> {
-        let value = self.required(column)?;
-        value.parse().map_err(|_| self.unexpected(column, &value))
+    fn parse_column<T: std::str::FromStr>(&self, column: &str) -> Result<T, SqlError> {
+        let value = self.required_column(column)?;
+        value.parse().map_err(|_| self.column_error(column, &value))
     }
 
     fn gtids(&self, column: &str) -> Result<GtidSet, SqlError> {
-        self.parsed(column)
+        self.parse_column(column)
     }
 
-    fn flag(&self, column: &str) -> Result<bool, SqlError> {
-        Ok(matches!(self.required(column)?.as_str(), "1" | "ON"))
+    fn bool_column(&self, column: &str) -> Result<bool, SqlError> {
+        Ok(matches!(self.required_column(column)?.as_str(), "1" | "ON"))
     }
 }
 
 /// Returns the forced variables that differ from their required values.
-pub(crate) async fn drift(
+pub(crate) async fn find_drift(
     session: &mut Session,
     forced: &[(&'static str, String)],
-) -> Result<Vec<Drift>, SqlError> {
+) -> Result<Vec<SettingDrift>, SqlError> {
     let columns: Vec<String> = forced
         .iter()
         .map(|(name, _)| format!("@@global.{name} AS {name}"))
         .collect();
     let statement = format!("SELECT {}", columns.join(", "));
-    let rows = session.rows(&statement).await?;
+    let rows = session.query(&statement).await?;
     let Some(row) = rows.first() else {
         return Ok(Vec::new());
     };
@@ -371,11 +396,11 @@ pub(crate) async fn drift(
             (
                 name,
                 want,
-                text(row, name).unwrap_or_else(|| "NULL".to_owned()),
+                column_text(row, name).unwrap_or_else(|| "NULL".to_owned()),
             )
         })
         .filter(|(_, want, have)| *want != have)
-        .map(|(name, want, have)| Drift {
+        .map(|(name, want, have)| SettingDrift {
             name: (*name).to_owned(),
             want: want.clone(),
             have,
@@ -389,9 +414,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_error_of_a_receiver_that_knocks_again_and_again_stays_the_same() {
+    fn receiver_error_is_stable_across_retries() {
         let error = |attempt: u32| {
-            without_count(format!(
+            strip_attempt_count(format!(
                 "2003 Error reconnecting to source 'kz_shop-1@shop-0:3306'. This was attempt {attempt}/0, \
                  with a delay of 1 seconds between attempts. Message: Can't connect"
             ))
@@ -402,6 +427,6 @@ mod tests {
         );
         assert_eq!(error(7), error(8));
         let purged = "13114 Got fatal error 1236 from source";
-        assert_eq!(without_count(purged.to_owned()), purged);
+        assert_eq!(strip_attempt_count(purged.to_owned()), purged);
     }
 }

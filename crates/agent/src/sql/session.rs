@@ -10,38 +10,38 @@ use tokio::time::timeout;
 use crate::volume::live_binlog::LiveBinlogError;
 
 /// Default statement timeout.
-pub(crate) const BOUND: Duration = Duration::from_secs(5);
+pub(crate) const STATEMENT_TIMEOUT: Duration = Duration::from_secs(5);
 /// A slower login indicates that mysqld is running but blocked (fact 7).
-const LOGIN_BOUND: Duration = Duration::from_secs(2);
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(2);
 /// Overrides user-configurable defaults that would break the agent's statements. For example,
 /// NO_BACKSLASH_ESCAPES changes patterns, disabled autocommit would block `super_read_only`, and a
 /// select limit would hide accounts that must be locked.
-pub(crate) const OWN_SETTINGS: &str = "SET SESSION \
+pub(crate) const SESSION_SETTINGS: &str = "SET SESSION \
      sql_mode='ONLY_FULL_GROUP_BY,STRICT_TRANS_TABLES,NO_ENGINE_SUBSTITUTION', \
      SESSION autocommit=1, SESSION completion_type=0, SESSION transaction_read_only=0, \
      SESSION transaction_isolation='REPEATABLE-READ', SESSION sql_safe_updates=0, \
      SESSION sql_select_limit=18446744073709551615, SESSION sql_big_selects=1, \
      SESSION max_execution_time=0, SESSION sql_require_primary_key=0";
 /// Effectively unlimited.
-const ENDLESS: Duration = Duration::from_hours(8760);
+const NO_TIMEOUT: Duration = Duration::from_hours(8760);
 
 /// A login or query failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SqlError {
-    #[error("login to mysqld timed out after {} ms", LOGIN_BOUND.as_millis())]
-    LoginUnanswered,
+    #[error("login to mysqld timed out after {} ms", LOGIN_TIMEOUT.as_millis())]
+    LoginTimeout,
     #[error("failed to log in to mysqld: {0}")]
     Login(mysql_async::Error),
     #[error("`{statement}` timed out after {} ms", .bound.as_millis())]
-    Unanswered { statement: String, bound: Duration },
+    Timeout { statement: String, bound: Duration },
     /// A server or connection error.
     #[error("`{statement}` failed: {source}")]
     Statement {
         statement: String,
         source: mysql_async::Error,
     },
-    #[error("unexpected result from `{statement}`: {what}")]
-    Answer { statement: String, what: String },
+    #[error("unexpected result from `{statement}`: {detail}")]
+    UnexpectedResult { statement: String, detail: String },
     /// The binlog position could not be read from disk.
     #[error(transparent)]
     Binlog(LiveBinlogError),
@@ -56,10 +56,10 @@ impl SqlError {
                 ..
             } => Some(error.code),
             Self::Statement { .. }
-            | Self::LoginUnanswered
+            | Self::LoginTimeout
             | Self::Login(_)
-            | Self::Unanswered { .. }
-            | Self::Answer { .. }
+            | Self::Timeout { .. }
+            | Self::UnexpectedResult { .. }
             | Self::Binlog(_) => None,
         }
     }
@@ -82,23 +82,23 @@ pub(crate) struct Session {
 
 impl Session {
     /// Creates a session that connects on first use.
-    pub(crate) const fn closed(login: Login) -> Self {
+    pub(crate) const fn lazy(login: Login) -> Self {
         Self { login, conn: None }
     }
 
     /// Connects immediately.
     pub(crate) async fn open(login: Login) -> Result<Self, SqlError> {
-        Self::open_within(login, LOGIN_BOUND).await
+        Self::open_with_timeout(login, LOGIN_TIMEOUT).await
     }
 
     /// Connects without a timeout. An abandoned login would occupy a server connection until it is
     /// unblocked.
-    pub(crate) async fn open_patiently(login: Login) -> Result<Self, SqlError> {
-        Self::open_within(login, ENDLESS).await
+    pub(crate) async fn open_without_timeout(login: Login) -> Result<Self, SqlError> {
+        Self::open_with_timeout(login, NO_TIMEOUT).await
     }
 
-    async fn open_within(login: Login, bound: Duration) -> Result<Self, SqlError> {
-        let mut session = Self::closed(login);
+    async fn open_with_timeout(login: Login, bound: Duration) -> Result<Self, SqlError> {
+        let mut session = Self::lazy(login);
         session.conn = Some(session.connect(bound).await?);
         Ok(session)
     }
@@ -114,26 +114,27 @@ impl Session {
             .prefer_socket(false);
         let mut conn = match timeout(bound, Conn::new(options)).await {
             Ok(conn) => conn.map_err(SqlError::Login)?,
-            Err(_) => return Err(SqlError::LoginUnanswered),
+            Err(_) => return Err(SqlError::LoginTimeout),
         };
-        let settings =
-            format!("{OWN_SETTINGS}, SESSION wait_timeout=31536000, SESSION lock_wait_timeout=5");
+        let settings = format!(
+            "{SESSION_SETTINGS}, SESSION wait_timeout=31536000, SESSION lock_wait_timeout=5"
+        );
         match timeout(bound, conn.query_drop(settings)).await {
             Ok(done) => done.map_err(SqlError::Login)?,
-            Err(_) => return Err(SqlError::LoginUnanswered),
+            Err(_) => return Err(SqlError::LoginTimeout),
         }
         Ok(conn)
     }
 
     /// Runs a query with the given timeout.
-    pub(crate) async fn rows_within(
+    pub(crate) async fn query_with_timeout(
         &mut self,
         statement: &str,
         bound: Duration,
     ) -> Result<Vec<Row>, SqlError> {
         let mut conn = match self.conn.take() {
             Some(conn) => conn,
-            None => self.connect(LOGIN_BOUND).await?,
+            None => self.connect(LOGIN_TIMEOUT).await?,
         };
         match timeout(bound, conn.query::<Row, _>(statement)).await {
             Ok(Ok(rows)) => {
@@ -145,59 +146,64 @@ impl Session {
                     self.conn = Some(conn);
                 }
                 Err(SqlError::Statement {
-                    statement: redacted(statement),
+                    statement: redact_password(statement),
                     source,
                 })
             }
-            Err(_) => Err(SqlError::Unanswered {
-                statement: redacted(statement),
+            Err(_) => Err(SqlError::Timeout {
+                statement: redact_password(statement),
                 bound,
             }),
         }
     }
 
     /// Runs a query without a timeout, to keep the connection while mysqld is blocked.
-    pub(crate) async fn rows_patiently(&mut self, statement: &str) -> Result<Vec<Row>, SqlError> {
-        self.rows_within(statement, ENDLESS).await
+    pub(crate) async fn query_without_timeout(
+        &mut self,
+        statement: &str,
+    ) -> Result<Vec<Row>, SqlError> {
+        self.query_with_timeout(statement, NO_TIMEOUT).await
     }
 
     /// Runs a query with the default timeout.
-    pub(crate) async fn rows(&mut self, statement: &str) -> Result<Vec<Row>, SqlError> {
-        self.rows_within(statement, BOUND).await
+    pub(crate) async fn query(&mut self, statement: &str) -> Result<Vec<Row>, SqlError> {
+        self.query_with_timeout(statement, STATEMENT_TIMEOUT).await
     }
 
     /// Parses a GTID set from the first row. Returns `None` if there is no row or value.
-    pub(crate) async fn gtids(
+    pub(crate) async fn query_gtids(
         &mut self,
         statement: &str,
         column: &str,
     ) -> Result<Option<GtidSet>, SqlError> {
-        let rows = self.rows(statement).await?;
-        let value = rows.first().and_then(|row| text(row, column));
+        let rows = self.query(statement).await?;
+        let value = rows.first().and_then(|row| column_text(row, column));
         let set = value.map(|value| value.parse()).transpose();
-        set.map_err(|error: gtid::ParseError| SqlError::Answer {
+        set.map_err(|error: gtid::ParseError| SqlError::UnexpectedResult {
             statement: statement.to_owned(),
-            what: error.to_string(),
+            detail: error.to_string(),
         })
     }
 
     /// Executes a statement with the default timeout.
-    pub(crate) async fn run(&mut self, statement: &str) -> Result<(), SqlError> {
-        self.rows_within(statement, BOUND).await.map(drop)
+    pub(crate) async fn execute(&mut self, statement: &str) -> Result<(), SqlError> {
+        self.query_with_timeout(statement, STATEMENT_TIMEOUT)
+            .await
+            .map(drop)
     }
 
     /// Executes a statement with the given timeout.
-    pub(crate) async fn run_within(
+    pub(crate) async fn execute_with_timeout(
         &mut self,
         statement: &str,
         bound: Duration,
     ) -> Result<(), SqlError> {
-        self.rows_within(statement, bound).await.map(drop)
+        self.query_with_timeout(statement, bound).await.map(drop)
     }
 }
 
 /// Removes the password from a statement for use in error messages.
-fn redacted(statement: &str) -> String {
+fn redact_password(statement: &str) -> String {
     let upper = statement.to_uppercase();
     match upper.find(" BY '") {
         Some(at) => format!("{} BY …", &statement[..at]),
@@ -206,7 +212,7 @@ fn redacted(statement: &str) -> String {
 }
 
 /// A column by name; NULL and absent are both `None`.
-pub(crate) fn text(row: &Row, column: &str) -> Option<String> {
+pub(crate) fn column_text(row: &Row, column: &str) -> Option<String> {
     row.get_opt::<Option<String>, _>(column)
         .and_then(Result::ok)
         .flatten()

@@ -15,50 +15,48 @@ use std::{
 };
 
 use gtid::{GtidSet, Uuid};
-use wire::{Archive, ArchiveReason, OnDisk, layout};
+use wire::{DataDirState, RollbackArchive, RollbackArchiveReason, layout};
 
-pub(crate) use manifest::{list, listings};
+pub(crate) use manifest::{list, list_with_files};
 
-use super::{
-    binlog::cut::Cut,
-    durable,
-    on_disk::{OnDiskError, index},
-};
-use manifest::{Lock, MANIFEST, describe};
+use super::binlog::truncation_range::TruncationRange;
+use super::durable;
+use super::on_disk::{VolumeScanError, read_log_index};
+use manifest::{ArchiveLock, MANIFEST_FILE, write_manifest};
 
 /// A rollback archive could not be written.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ArchiveError {
     #[error(transparent)]
-    Index(#[from] OnDiskError),
+    Index(#[from] VolumeScanError),
     #[error("failed to archive {path}: {source}")]
-    Keep { path: PathBuf, source: io::Error },
+    Io { path: PathBuf, source: io::Error },
     #[error("failed to encode the archive manifest: {0}")]
     Encode(#[from] serde_json::Error),
 }
 
 /// The server, retained GTIDs and method of a rollback.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Undone<'a> {
+pub(crate) struct RollbackMetadata<'a> {
     pub(crate) uuid: Uuid,
     pub(crate) epoch: u64,
     pub(crate) kept: &'a GtidSet,
-    pub(crate) reason: ArchiveReason,
+    pub(crate) reason: RollbackArchiveReason,
 }
 
-impl Undone<'_> {
-    fn manifest(&self, name: String, tail: &GtidSet, bytes: u64) -> Archive {
+impl RollbackMetadata<'_> {
+    fn manifest(&self, name: String, rolled_back: &GtidSet, bytes: u64) -> RollbackArchive {
         let Self {
             uuid,
             epoch,
             kept,
             reason,
         } = *self;
-        Archive {
+        RollbackArchive {
             name,
             uuid,
             epoch,
-            gtids: tail.clone(),
+            gtids: rolled_back.clone(),
             bytes,
             at_seconds: None,
             kept: kept.clone(),
@@ -66,14 +64,14 @@ impl Undone<'_> {
         }
     }
 
-    fn name(&self) -> String {
+    fn archive_name(&self) -> String {
         format!("{}-{}", self.uuid, self.epoch)
     }
 }
 
 /// The logs to include in an archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Logs {
+pub(crate) enum LogSelection {
     /// Binlogs and relay logs.
     All,
     /// Relay logs.
@@ -81,26 +79,29 @@ pub(crate) enum Logs {
 }
 
 /// Hard-links and fsyncs the logs that hold the transactions to roll back. Idempotent.
-pub(crate) fn keep(
+pub(crate) fn archive_logs(
     datadir: &Path,
     archive_dir: &Path,
-    on_disk: &OnDisk,
-    (undone, tail): (Undone<'_>, &GtidSet),
-    logs: Logs,
+    on_disk: &DataDirState,
+    (metadata, rolled_back): (RollbackMetadata<'_>, &GtidSet),
+    logs: LogSelection,
 ) -> Result<(), ArchiveError> {
-    let _lock = Lock::take(archive_dir)?;
+    let _lock = ArchiveLock::acquire(archive_dir)?;
     let failed = |path: &Path| {
         let path = path.to_owned();
-        move |source| ArchiveError::Keep { path, source }
+        move |source| ArchiveError::Io { path, source }
     };
-    let files = files(datadir, on_disk, tail, logs)?;
-    let (name, directory) = place(archive_dir, &undone.name(), tail, |directory| {
-        are_absent_or_linked(directory, &files)
-    })?;
+    let files = logs_to_archive(datadir, on_disk, rolled_back, logs)?;
+    let (name, directory) = choose_directory(
+        archive_dir,
+        &metadata.archive_name(),
+        rolled_back,
+        |directory| are_absent_or_linked(directory, &files),
+    )?;
     fs::create_dir_all(&directory).map_err(failed(&directory))?;
     let mut bytes = 0;
     for path in files {
-        let target = within(&directory, &path);
+        let target = destination_path(&directory, &path);
         match fs::hard_link(&path, &target) {
             Ok(()) => {}
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
@@ -108,75 +109,82 @@ pub(crate) fn keep(
         }
         bytes += fs::metadata(&target).map_err(failed(&target))?.size();
     }
-    describe(archive_dir, undone.manifest(name, tail, bytes))
+    write_manifest(archive_dir, metadata.manifest(name, rolled_back, bytes))
 }
 
 /// Copies the binlog header and the range to truncate into a new, fsynced binlog. Idempotent.
-pub(crate) fn keep_cut(
+pub(crate) fn archive_binlog_range(
     binlog: &Path,
     archive_dir: &Path,
-    (undone, cut): (Undone<'_>, &Cut),
+    (metadata, range): (RollbackMetadata<'_>, &TruncationRange),
 ) -> Result<(), ArchiveError> {
-    let _lock = Lock::take(archive_dir)?;
+    let _lock = ArchiveLock::acquire(archive_dir)?;
     let failed = |path: &Path| {
         let path = path.to_owned();
-        move |source| ArchiveError::Keep { path, source }
+        move |source| ArchiveError::Io { path, source }
     };
-    let (name, directory) = place(archive_dir, &undone.name(), &cut.gtids, |directory| {
-        is_absent_or_a_copy(binlog, cut, &within(directory, binlog))
-    })?;
+    let (name, directory) = choose_directory(
+        archive_dir,
+        &metadata.archive_name(),
+        &range.gtids,
+        |directory| is_absent_or_a_copy(binlog, range, &destination_path(directory, binlog)),
+    )?;
     fs::create_dir_all(&directory).map_err(failed(&directory))?;
-    let target = within(&directory, binlog);
+    let target = destination_path(&directory, binlog);
     if !target.exists() {
-        let copy = tail(binlog, cut).map_err(failed(binlog))?;
+        let copy = read_binlog_range(binlog, range).map_err(failed(binlog))?;
         durable::write_from(&target, copy).map_err(failed(&target))?;
     }
     let bytes = fs::metadata(&target).map_err(failed(&target))?.size();
-    describe(archive_dir, undone.manifest(name, &cut.gtids, bytes))
+    write_manifest(archive_dir, metadata.manifest(name, &range.gtids, bytes))
 }
 
 /// Reads the binlog header followed by the range to truncate.
-fn tail(binlog: &Path, cut: &Cut) -> io::Result<impl Read + use<>> {
-    let head = File::open(binlog)?.take(cut.head);
-    let mut tail = File::open(binlog)?;
-    tail.seek(SeekFrom::Start(cut.at))?;
-    Ok(head.chain(tail.take(cut.end - cut.at)))
+fn read_binlog_range(binlog: &Path, range: &TruncationRange) -> io::Result<impl Read + use<>> {
+    let head = File::open(binlog)?.take(range.header_end);
+    let mut body = File::open(binlog)?;
+    body.seek(SeekFrom::Start(range.start))?;
+    Ok(head.chain(body.take(range.end - range.start)))
 }
 
-fn is_absent_or_a_copy(binlog: &Path, cut: &Cut, target: &Path) -> Result<bool, ArchiveError> {
-    let failed = |source| ArchiveError::Keep {
+fn is_absent_or_a_copy(
+    binlog: &Path,
+    range: &TruncationRange,
+    target: &Path,
+) -> Result<bool, ArchiveError> {
+    let failed = |source| ArchiveError::Io {
         path: target.to_owned(),
         source,
     };
-    let there = match File::open(target) {
-        Ok(there) => there,
+    let existing = match File::open(target) {
+        Ok(existing) => existing,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(true),
         Err(source) => return Err(failed(source)),
     };
-    let wanted = tail(binlog, cut).map_err(failed)?;
-    let (mut there, mut wanted) = (
-        BufReader::new(there).bytes(),
-        BufReader::new(wanted).bytes(),
+    let expected = read_binlog_range(binlog, range).map_err(failed)?;
+    let (mut existing, mut expected) = (
+        BufReader::new(existing).bytes(),
+        BufReader::new(expected).bytes(),
     );
     loop {
-        let (one, other) = (there.next().transpose(), wanted.next().transpose());
-        match (one.map_err(failed)?, other.map_err(failed)?) {
+        let (left, right) = (existing.next().transpose(), expected.next().transpose());
+        match (left.map_err(failed)?, right.map_err(failed)?) {
             (None, None) => return Ok(true),
-            (one, other) if one != other => return Ok(false),
+            (left, right) if left != right => return Ok(false),
             (_, _) => {}
         }
     }
 }
 
-fn within(directory: &Path, path: &Path) -> PathBuf {
+fn destination_path(directory: &Path, path: &Path) -> PathBuf {
     directory.join(path.file_name().unwrap_or(path.as_os_str()))
 }
 
 /// Picks the first directory `name`, `name-2`, … without a conflicting manifest or file.
-fn place(
+fn choose_directory(
     archive_dir: &Path,
     name: &str,
-    tail: &GtidSet,
+    rolled_back: &GtidSet,
     fits: impl Fn(&Path) -> Result<bool, ArchiveError>,
 ) -> Result<(String, PathBuf), ArchiveError> {
     let mut suffix = 1_u64;
@@ -186,7 +194,7 @@ fn place(
             _ => format!("{name}-{suffix}"),
         };
         let directory = archive_dir.join(&name);
-        if is_of(&directory, tail)? && fits(&directory)? {
+        if has_compatible_manifest(&directory, rolled_back)? && fits(&directory)? {
             return Ok((name, directory));
         }
         suffix += 1;
@@ -194,16 +202,14 @@ fn place(
 }
 
 /// Whether the directory has no manifest, or one for the same GTIDs.
-fn is_of(directory: &Path, tail: &GtidSet) -> Result<bool, ArchiveError> {
-    let manifest = directory.join(MANIFEST);
+fn has_compatible_manifest(directory: &Path, rolled_back: &GtidSet) -> Result<bool, ArchiveError> {
+    let manifest = directory.join(MANIFEST_FILE);
     match fs::read(&manifest) {
         // Treat an unparsable manifest as belonging to another archive.
-        Ok(content) => {
-            Ok(serde_json::from_slice::<Archive>(&content)
-                .is_ok_and(|archive| archive.gtids == *tail))
-        }
+        Ok(content) => Ok(serde_json::from_slice::<RollbackArchive>(&content)
+            .is_ok_and(|archive| archive.gtids == *rolled_back)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(true),
-        Err(source) => Err(ArchiveError::Keep {
+        Err(source) => Err(ArchiveError::Io {
             path: manifest,
             source,
         }),
@@ -211,21 +217,21 @@ fn is_of(directory: &Path, tail: &GtidSet) -> Result<bool, ArchiveError> {
 }
 
 fn are_absent_or_linked(directory: &Path, files: &[PathBuf]) -> Result<bool, ArchiveError> {
-    let keep = |path: &Path, source| ArchiveError::Keep {
+    let io_error = |path: &Path, source| ArchiveError::Io {
         path: path.to_owned(),
         source,
     };
     for path in files {
-        let target = within(directory, path);
+        let target = destination_path(directory, path);
         match fs::symlink_metadata(&target) {
-            Ok(there) => {
-                let here = fs::metadata(path).map_err(|source| keep(path, source))?;
-                if (there.dev(), there.ino()) != (here.dev(), here.ino()) {
+            Ok(existing) => {
+                let original = fs::metadata(path).map_err(|source| io_error(path, source))?;
+                if (existing.dev(), existing.ino()) != (original.dev(), original.ino()) {
                     return Ok(false);
                 }
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(source) => return Err(keep(&target, source)),
+            Err(source) => return Err(io_error(&target, source)),
         }
     }
     Ok(true)
@@ -233,22 +239,22 @@ fn are_absent_or_linked(directory: &Path, files: &[PathBuf]) -> Result<bool, Arc
 
 /// Returns all relay logs and, if requested, the last two binlogs. Includes all binlogs if the
 /// transactions to roll back are older.
-fn files(
+fn logs_to_archive(
     datadir: &Path,
-    on_disk: &OnDisk,
-    tail: &GtidSet,
-    logs: Logs,
-) -> Result<Vec<PathBuf>, OnDiskError> {
-    let mut files = index(datadir, layout::RELAY_LOG_BASENAME)?;
+    on_disk: &DataDirState,
+    rolled_back: &GtidSet,
+    logs: LogSelection,
+) -> Result<Vec<PathBuf>, VolumeScanError> {
+    let mut files = read_log_index(datadir, layout::RELAY_LOG_BASENAME)?;
     match logs {
-        Logs::Relay => {}
-        Logs::All => {
-            let binlogs = index(datadir, layout::BINLOG_BASENAME)?;
+        LogSelection::Relay => {}
+        LogSelection::All => {
+            let binlogs = read_log_index(datadir, layout::BINLOG_BASENAME)?;
             let held = on_disk
-                .tail
+                .last_binlogs
                 .iter()
                 .fold(on_disk.relay.clone(), |held, file| held.union(&file.gtids));
-            let old = if held.contains(tail) {
+            let old = if held.contains(rolled_back) {
                 binlogs.len().saturating_sub(2)
             } else {
                 0

@@ -10,16 +10,16 @@ use gtid::{Gtid, GtidSet, Interval, Uuid};
 
 const MAGIC: [u8; 4] = [0xfe, b'b', b'i', b'n'];
 const MAGIC_ENCRYPTED: [u8; 4] = [0xfd, b'b', b'i', b'n'];
-const HEADER: usize = 19;
+const HEADER_BYTES: usize = 19;
 /// Offset of the flags in the event header.
-const FLAGS: usize = 17;
+const FLAGS_OFFSET: usize = 17;
 /// Enough of a Query event to see whether it is BEGIN, for every database name.
 const QUERY_PREFIX: u64 = 4 * 1024;
 /// Maximum bytes read from a Previous_gtids event.
 const GTID_EVENT_BYTES_MAX: u64 = 256 * 1024 * 1024;
 const IN_USE: u8 = 1;
 /// The order is not reported for files with more GTID intervals than this.
-const ORDER_MAX: usize = 64;
+const MAX_INTERVALS: usize = 64;
 
 /// Event types, as numbered in the file format.
 mod kind {
@@ -53,13 +53,13 @@ pub(crate) enum BinlogError {
 
 /// The resumable state of a scan of one file.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Scan {
+pub(crate) struct BinlogScan {
     /// The Previous_gtids event: transactions in earlier files.
     pub(crate) previous: GtidSet,
     /// Transactions that are complete in this file.
     pub(crate) gtids: GtidSet,
     /// The same transactions in file order.
-    pub(crate) order: FileOrder,
+    pub(crate) order: GtidSequence,
     /// The in-use flag of the format description event, which stays set after a crash (fact 4).
     pub(crate) in_use: bool,
     /// There is a Stop event: a clean shutdown.
@@ -68,74 +68,74 @@ pub(crate) struct Scan {
     pub(crate) complete: u64,
     /// Offset of the next event.
     next: u64,
-    open: Option<Open>,
+    open: Option<OpenTransaction>,
 }
 
 /// A transaction whose end was not seen yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Open {
+struct OpenTransaction {
     gtid: Option<Gtid>,
     began: bool,
 }
 
 /// GTID intervals in file order.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct FileOrder {
+pub(crate) struct GtidSequence {
     intervals: Vec<GtidSet>,
     last: Option<Gtid>,
 }
 
-impl FileOrder {
+impl GtidSequence {
     /// Returns one set per interval, or nothing if there are too many.
     pub(crate) fn intervals(self) -> Vec<GtidSet> {
-        match self.intervals.len() > ORDER_MAX {
+        match self.intervals.len() > MAX_INTERVALS {
             true => Vec::new(),
             false => self.intervals,
         }
     }
 
     fn push(&mut self, gtid: &Gtid) {
-        let goes_on = self.last.as_ref().is_some_and(|last| {
+        let is_consecutive = self.last.as_ref().is_some_and(|last| {
             last.uuid() == gtid.uuid()
                 && last.tag() == gtid.tag()
                 && last.number() + 1 == gtid.number()
         });
         self.last = Some(gtid.clone());
-        let room = self.intervals.len() <= ORDER_MAX;
-        match self.intervals.last_mut().filter(|_| goes_on) {
+        let has_capacity = self.intervals.len() <= MAX_INTERVALS;
+        match self.intervals.last_mut().filter(|_| is_consecutive) {
             Some(interval) => interval.insert(gtid.clone()),
-            None if room => self.intervals.push([gtid.clone()].into_iter().collect()),
+            None if has_capacity => self.intervals.push([gtid.clone()].into_iter().collect()),
             None => {}
         }
     }
 }
 
-struct Event {
+struct EventHeader {
     kind: u8,
     at: u64,
     size: u64,
     flags: u8,
 }
 
-impl Scan {
+impl BinlogScan {
     /// Scans a whole file.
     #[cfg(test)]
-    pub(crate) fn of(file: impl Read + Seek) -> Result<Self, BinlogError> {
+    pub(crate) fn from_file(file: impl Read + Seek) -> Result<Self, BinlogError> {
         let mut scan = Self::default();
-        scan.go_on(file)?;
+        scan.resume(file)?;
         Ok(scan)
     }
 
     /// Scans newly appended events. A partial event at the end is left for the next call.
-    pub(crate) fn go_on(&mut self, file: impl Read + Seek) -> Result<(), BinlogError> {
-        self.go_on_watched(file, |_, _| {})
+    pub(crate) fn resume(&mut self, file: impl Read + Seek) -> Result<(), BinlogError> {
+        self.resume_with_callback(file, |_, _| {})
     }
 
     /// Resumes the scan, passing each event and the open transaction's GTID to the callback.
-    fn go_on_watched(
+    fn resume_with_callback(
         &mut self,
         mut file: impl Read + Seek,
-        mut watch: impl FnMut(&Event, Option<&Gtid>),
+        mut on_event: impl FnMut(&EventHeader, Option<&Gtid>),
     ) -> Result<(), BinlogError> {
         let length = file.seek(SeekFrom::End(0))?;
         if length < self.next {
@@ -143,10 +143,10 @@ impl Scan {
         }
         if self.next > MAGIC.len() as u64 {
             // Reread the in-use flag, which mysqld clears when it closes the file.
-            let mut header = [0; HEADER];
+            let mut header = [0; HEADER_BYTES];
             file.seek(SeekFrom::Start(MAGIC.len() as u64))?;
             file.read_exact(&mut header)?;
-            self.in_use = header[FLAGS] & IN_USE != 0;
+            self.in_use = header[FLAGS_OFFSET] & IN_USE != 0;
         }
         file.seek(SeekFrom::Start(self.next))?;
         let mut file = BufReader::with_capacity(64 * 1024, file);
@@ -165,8 +165,8 @@ impl Scan {
             self.complete = 4;
         }
         while let Some(event) = next_event(&mut file, self.next, length)? {
-            let left = self.take(&event, &mut file)?;
-            watch(
+            let left = self.process_event(&event, &mut file)?;
+            on_event(
                 &event,
                 self.open.as_ref().and_then(|open| open.gtid.as_ref()),
             );
@@ -180,8 +180,12 @@ impl Scan {
     }
 
     /// Processes an event and returns the number of its bytes left unread.
-    fn take(&mut self, event: &Event, file: &mut impl Read) -> Result<u64, BinlogError> {
-        let body_bytes = event.size - HEADER as u64;
+    fn process_event(
+        &mut self,
+        event: &EventHeader,
+        file: &mut impl Read,
+    ) -> Result<u64, BinlogError> {
+        let body_bytes = event.size - HEADER_BYTES as u64;
         let damaged = || BinlogError::Damaged {
             kind: event.kind,
             at: event.at,
@@ -195,29 +199,29 @@ impl Scan {
                 self.open = None;
             }
             kind::PREVIOUS_GTIDS => {
-                let body = read(file, body_bytes, GTID_EVENT_BYTES_MAX)?;
-                self.previous = previous_gtids(&body).ok_or_else(damaged)?;
+                let body = read_event_body(file, body_bytes, GTID_EVENT_BYTES_MAX)?;
+                self.previous = parse_previous_gtids(&body).ok_or_else(damaged)?;
                 return Ok(body_bytes - body.len() as u64);
             }
             kind::GTID | kind::GTID_TAGGED | kind::ANONYMOUS_GTID => {
-                self.close();
-                let body = read(file, body_bytes, QUERY_PREFIX)?;
+                self.finish_transaction();
+                let body = read_event_body(file, body_bytes, QUERY_PREFIX)?;
                 let gtid = match event.kind {
-                    kind::GTID => Some(plain_gtid(&body).ok_or_else(damaged)?),
-                    kind::GTID_TAGGED => Some(tagged_gtid(&body).ok_or_else(damaged)?),
+                    kind::GTID => Some(parse_untagged_gtid(&body).ok_or_else(damaged)?),
+                    kind::GTID_TAGGED => Some(parse_tagged_gtid(&body).ok_or_else(damaged)?),
                     _ => None,
                 };
-                self.open = Some(Open { gtid, began: false });
+                self.open = Some(OpenTransaction { gtid, began: false });
                 return Ok(body_bytes - body.len() as u64);
             }
             kind::QUERY => {
-                let body = read(file, body_bytes, QUERY_PREFIX)?;
-                self.query(&body);
+                let body = read_event_body(file, body_bytes, QUERY_PREFIX)?;
+                self.process_query_event(&body);
                 return Ok(body_bytes - body.len() as u64);
             }
-            kind::XID | kind::XA_PREPARE | kind::TRANSACTION_PAYLOAD => self.close(),
+            kind::XID | kind::XA_PREPARE | kind::TRANSACTION_PAYLOAD => self.finish_transaction(),
             kind::STOP => {
-                self.close();
+                self.finish_transaction();
                 self.stopped = true;
             }
             kind::ROTATE => {
@@ -230,22 +234,22 @@ impl Scan {
         Ok(body_bytes)
     }
 
-    fn query(&mut self, body: &[u8]) {
+    fn process_query_event(&mut self, body: &[u8]) {
         let text = query_text(body).unwrap_or_default();
         let Some(open) = &mut self.open else { return };
-        if is(text, b"BEGIN") || text.starts_with(b"XA START") {
+        if matches_keyword(text, b"BEGIN") || text.starts_with(b"XA START") {
             open.began = true;
         } else if !open.began
-            || is(text, b"COMMIT")
-            || is(text, b"ROLLBACK")
+            || matches_keyword(text, b"COMMIT")
+            || matches_keyword(text, b"ROLLBACK")
             || text.starts_with(b"XA ROLLBACK")
         {
             // A single-statement transaction, or the end of a transaction.
-            self.close();
+            self.finish_transaction();
         }
     }
 
-    fn close(&mut self) {
+    fn finish_transaction(&mut self) {
         if let Some(gtid) = self.open.take().and_then(|open| open.gtid) {
             self.order.push(&gtid);
             self.gtids.insert(gtid);
@@ -254,34 +258,38 @@ impl Scan {
 }
 
 /// Returns `None` at end of file or at a partial event.
-fn next_event(file: &mut impl Read, at: u64, length: u64) -> Result<Option<Event>, BinlogError> {
-    if at + HEADER as u64 > length {
+fn next_event(
+    file: &mut impl Read,
+    at: u64,
+    length: u64,
+) -> Result<Option<EventHeader>, BinlogError> {
+    if at + HEADER_BYTES as u64 > length {
         return Ok(None);
     }
-    let mut header = [0; HEADER];
+    let mut header = [0; HEADER_BYTES];
     file.read_exact(&mut header)?;
     let size = u64::from(u32::from_le_bytes([
         header[9], header[10], header[11], header[12],
     ]));
-    if size < HEADER as u64 || at + size > length {
+    if size < HEADER_BYTES as u64 || at + size > length {
         return Ok(None);
     }
-    Ok(Some(Event {
+    Ok(Some(EventHeader {
         kind: header[4],
         at,
         size,
-        flags: header[FLAGS],
+        flags: header[FLAGS_OFFSET],
     }))
 }
 
-fn read(file: &mut impl Read, bytes: u64, bytes_max: u64) -> io::Result<Vec<u8>> {
+fn read_event_body(file: &mut impl Read, bytes: u64, bytes_max: u64) -> io::Result<Vec<u8>> {
     let mut body = Vec::new();
     file.take(bytes.min(bytes_max)).read_to_end(&mut body)?;
     Ok(body)
 }
 
 /// Compares query text, allowing for a trailing four-byte checksum.
-fn is(text: &[u8], word: &[u8]) -> bool {
+fn matches_keyword(text: &[u8], word: &[u8]) -> bool {
     text.starts_with(word) && text.len() <= word.len() + 4
 }
 
@@ -291,7 +299,7 @@ fn query_text(body: &[u8]) -> Option<&[u8]> {
     body.get(13 + status + database + 1..)
 }
 
-fn plain_gtid(body: &[u8]) -> Option<Gtid> {
+fn parse_untagged_gtid(body: &[u8]) -> Option<Gtid> {
     let uuid: [u8; 16] = body.get(1..17)?.try_into().ok()?;
     let number: [u8; 8] = body.get(17..25)?.try_into().ok()?;
     Gtid::new(Uuid::from_bytes(uuid), None, u64::from_le_bytes(number))
@@ -299,8 +307,8 @@ fn plain_gtid(body: &[u8]) -> Option<Gtid> {
 
 /// MySQL's serialization library: version, size, last required field, then
 /// pairs of field id and value. The fields that matter come first.
-fn tagged_gtid(body: &[u8]) -> Option<Gtid> {
-    let mut bytes = Bytes(body);
+fn parse_tagged_gtid(body: &[u8]) -> Option<Gtid> {
+    let mut bytes = ByteReader(body);
     for _envelope in 0..3 {
         bytes.varlen()?;
     }
@@ -326,8 +334,8 @@ fn tagged_gtid(body: &[u8]) -> Option<Gtid> {
     Gtid::new(Uuid::from_bytes(uuid), tag, number)
 }
 
-fn previous_gtids(body: &[u8]) -> Option<GtidSet> {
-    let mut bytes = Bytes(body);
+fn parse_previous_gtids(body: &[u8]) -> Option<GtidSet> {
+    let mut bytes = ByteReader(body);
     let head = bytes.u64()?;
     let tagged = head >> 56 != 0;
     let sources = if tagged {
@@ -348,9 +356,9 @@ fn previous_gtids(body: &[u8]) -> Option<GtidSet> {
     Some(set)
 }
 
-struct Bytes<'a>(&'a [u8]);
+struct ByteReader<'a>(&'a [u8]);
 
-impl<'a> Bytes<'a> {
+impl<'a> ByteReader<'a> {
     fn take(&mut self, count: usize) -> Option<&'a [u8]> {
         let (taken, rest) = self.0.split_at_checked(count)?;
         self.0 = rest;
@@ -387,6 +395,6 @@ impl<'a> Bytes<'a> {
     }
 }
 
-pub(crate) mod cut;
 #[cfg(test)]
 pub(crate) mod tests;
+pub(crate) mod truncation_range;

@@ -19,7 +19,7 @@ pub(crate) fn write(path: &Path, content: &[u8]) -> io::Result<()> {
 /// must ignore trailing `padding`. Copy-on-write file systems still need free space.
 pub(crate) fn replace(path: &Path, content: &[u8], padding: u8) -> io::Result<()> {
     let (spare, former) = (path.with_extension("spare"), path.with_extension("former"));
-    take_up(&spare, &former)?;
+    recover_interrupted_replace(&spare, &former)?;
     let mut padded = content.to_vec();
     let taken = fs::metadata(&spare).map_or(0, |meta| meta.len());
     let size = (padded.len().next_multiple_of(SPARE_BYTES) as u64).max(taken);
@@ -45,7 +45,7 @@ pub(crate) fn replace(path: &Path, content: &[u8], padding: u8) -> io::Result<()
 }
 
 /// Cleans up after an interrupted replacement.
-fn take_up(spare: &Path, former: &Path) -> io::Result<()> {
+fn recover_interrupted_replace(spare: &Path, former: &Path) -> io::Result<()> {
     match (spare.exists(), former.exists()) {
         (_, false) => Ok(()),
         // A leftover hard link to the current file.
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replacement_takes_no_new_file_and_no_new_size() {
+    fn replace_allocates_no_space() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("record.json");
         for number in 0..3 {
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shorter_content_leaves_nothing_of_a_longer_one() {
+    fn shorter_content_fully_replaces_longer() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("record.json");
         let long = "x".repeat(SPARE_BYTES + 1);
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crash_between_any_two_steps_leaves_the_old_or_the_new() {
+    fn replace_is_atomic_across_crashes() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("record.json");
         let [spare, former] = ["spare", "former"].map(|kind| path.with_extension(kind));

@@ -6,14 +6,16 @@
 
 use std::{fs, io, path::Path};
 
-const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
-const TOKEN: &str = "incarnation";
+const BOOT_ID_PATH: &str = "/proc/sys/kernel/random/boot_id";
+const TOKEN_FILE: &str = "incarnation";
 
 /// Returns the current incarnation, creating the token if needed.
 pub(crate) fn read(run_dir: &Path) -> io::Result<String> {
-    let path = run_dir.join(TOKEN);
+    let path = run_dir.join(TOKEN_FILE);
     match fs::read_to_string(&path) {
-        Ok(token) if !token.trim().is_empty() => Ok(join(&boot_id()?, token.trim())),
+        Ok(token) if !token.trim().is_empty() => {
+            Ok(join_boot_id_and_token(&boot_id()?, token.trim()))
+        }
         Ok(_) => renew(run_dir),
         Err(error) if error.kind() == io::ErrorKind::NotFound => renew(run_dir),
         Err(error) => Err(error),
@@ -25,23 +27,23 @@ pub(crate) fn renew(run_dir: &Path) -> io::Result<String> {
     let token = uuid::Uuid::new_v4().to_string();
     let temporary = run_dir.join("incarnation.tmp");
     fs::write(&temporary, &token)?;
-    fs::rename(&temporary, run_dir.join(TOKEN))?;
-    Ok(join(&boot_id()?, &token))
+    fs::rename(&temporary, run_dir.join(TOKEN_FILE))?;
+    Ok(join_boot_id_and_token(&boot_id()?, &token))
 }
 
 fn boot_id() -> io::Result<String> {
-    Ok(fs::read_to_string(BOOT_ID)?.trim().to_owned())
+    Ok(fs::read_to_string(BOOT_ID_PATH)?.trim().to_owned())
 }
 
 /// Replaces the loss counter of an incarnation.
-pub(crate) fn after(incarnation: &str, losses: u64) -> String {
-    let life = incarnation.split('+').next().unwrap_or_default();
+pub(crate) fn with_loss_count(incarnation: &str, losses: u64) -> String {
+    let base = incarnation.split('+').next().unwrap_or_default();
     match losses {
-        0 => life.to_owned(),
-        _ => format!("{life}+{losses}"),
+        0 => base.to_owned(),
+        _ => format!("{base}+{losses}"),
     }
 }
 
-fn join(boot_id: &str, token: &str) -> String {
+fn join_boot_id_and_token(boot_id: &str, token: &str) -> String {
     format!("{boot_id}:{token}")
 }

@@ -12,15 +12,15 @@ use gtid::GtidSet;
 use wire::{BinlogPosition, layout};
 
 use super::{
-    binlog::{BinlogError, Scan},
-    on_disk::{OnDiskError, index},
+    binlog::{BinlogError, BinlogScan},
+    on_disk::{VolumeScanError, read_log_index},
 };
 
 /// The current binlog could not be read.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LiveBinlogError {
     #[error(transparent)]
-    Index(#[from] OnDiskError),
+    Index(#[from] VolumeScanError),
     #[error("the binlog index is empty")]
     NoFile,
     #[error("failed to read {path}: {source}")]
@@ -31,12 +31,12 @@ pub(crate) enum LiveBinlogError {
 /// regardless of file size.
 #[derive(Debug, Default)]
 pub(crate) struct LiveBinlog {
-    scans: BTreeMap<PathBuf, Scan>,
+    scans: BTreeMap<PathBuf, BinlogScan>,
 }
 
 impl LiveBinlog {
     /// Returns the cached scan of a file, or an empty one.
-    pub(crate) fn scan(&self, path: &Path) -> Scan {
+    pub(crate) fn cached_scan(&self, path: &Path) -> BinlogScan {
         self.scans.get(path).cloned().unwrap_or_default()
     }
 
@@ -45,7 +45,7 @@ impl LiveBinlog {
         &mut self,
         datadir: &Path,
     ) -> Result<(BinlogPosition, GtidSet), LiveBinlogError> {
-        let files = index(datadir, layout::BINLOG_BASENAME)?;
+        let files = read_log_index(datadir, layout::BINLOG_BASENAME)?;
         let last_two = &files[files.len().saturating_sub(2)..];
         self.scans.retain(|path, _| last_two.contains(path));
         let mut found = None;
@@ -56,12 +56,12 @@ impl LiveBinlog {
             };
             let file = File::open(path).map_err(|error| failed(BinlogError::Io(error)))?;
             let scan = self.scans.entry(path.clone()).or_default();
-            if let Err(source) = scan.go_on(file) {
+            if let Err(source) = scan.resume(file) {
                 self.scans.remove(path);
                 return Err(failed(source));
             }
             let position = BinlogPosition {
-                file: number(path),
+                file: file_number(path),
                 offset: scan.complete,
             };
             found = Some((position, scan.gtids.clone()));
@@ -71,7 +71,7 @@ impl LiveBinlog {
 }
 
 /// `binlog.000012` is 12.
-fn number(path: &Path) -> u64 {
+fn file_number(path: &Path) -> u64 {
     path.extension()
         .and_then(|extension| extension.to_str())
         .and_then(|extension| extension.parse().ok())

@@ -17,7 +17,7 @@ pub(crate) struct VolumeLock {
 
 impl VolumeLock {
     /// Returns `None` if another process holds the lock.
-    pub(crate) fn take(agent_dir: &Path) -> io::Result<Option<Self>> {
+    pub(crate) fn try_acquire(agent_dir: &Path) -> io::Result<Option<Self>> {
         fs::create_dir_all(agent_dir)?;
         let file = OpenOptions::new()
             .create(true)

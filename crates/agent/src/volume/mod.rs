@@ -2,11 +2,12 @@
 
 pub(crate) mod archive;
 pub(crate) mod binlog;
+pub(crate) mod disk_space;
 pub(crate) mod durable;
+pub(crate) mod fsync_latency;
 pub(crate) mod incarnation;
 pub(crate) mod live_binlog;
 pub(crate) mod lock;
 pub(crate) mod on_disk;
 pub(crate) mod record;
-pub(crate) mod room;
-pub(crate) mod trim;
+pub(crate) mod truncation;

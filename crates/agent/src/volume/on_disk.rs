@@ -8,17 +8,17 @@ use std::{
 };
 
 use gtid::{GtidSet, Uuid};
-use wire::{OnDisk, Tail, Volume, layout};
+use wire::{BinlogFileSummary, DataDirState, VolumeState, layout};
 
 use super::{
-    binlog::{BinlogError, Scan},
+    binlog::{BinlogError, BinlogScan},
     live_binlog::LiveBinlog,
-    record::{RecordError, read_undo},
+    record::{AgentRecordError, read_rollback_marker},
 };
 
 /// The data directory could not be scanned.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum OnDiskError {
+pub(crate) enum VolumeScanError {
     #[error("failed to read {path}: {source}")]
     Read { path: PathBuf, source: io::Error },
     #[error("index file {path} is missing although log file {file} exists")]
@@ -29,39 +29,39 @@ pub(crate) enum OnDiskError {
     #[error("failed to read relay log {path}: {source}")]
     RelayLog { path: PathBuf, source: BinlogError },
     #[error(transparent)]
-    Undo(#[from] RecordError),
+    RollbackMarker(#[from] AgentRecordError),
 }
 
 /// The result of a volume scan.
 #[derive(Debug)]
-pub(crate) struct Found {
-    pub(crate) volume: Volume,
+pub(crate) struct VolumeScan {
+    pub(crate) volume: VolumeState,
     /// The first relay log corruption. Transactions after it are not counted.
-    pub(crate) damage: Option<OnDiskError>,
+    pub(crate) damage: Option<VolumeScanError>,
 }
 
 /// Scans the volume, resuming from the cached binlog scans. `unlogged` lists transactions that are
 /// in the data but in no binlog.
-pub(crate) fn volume(
+pub(crate) fn scan_volume(
     datadir: &Path,
     agent_dir: &Path,
     known: &LiveBinlog,
     unlogged: &GtidSet,
-) -> Found {
-    let undamaged = |volume| Found {
+) -> VolumeScan {
+    let undamaged = |volume| VolumeScan {
         volume,
         damage: None,
     };
-    match read(datadir, agent_dir, known) {
+    match scan_datadir(datadir, agent_dir, known) {
         Ok(Some((mut on_disk, damage))) => {
             on_disk.binlog = on_disk.binlog.union(unlogged);
-            Found {
-                volume: Volume::Data { on_disk },
+            VolumeScan {
+                volume: VolumeState::Data { on_disk },
                 damage,
             }
         }
-        Ok(None) => undamaged(Volume::Empty),
-        Err(error) => undamaged(Volume::Unreadable {
+        Ok(None) => undamaged(VolumeState::Empty),
+        Err(error) => undamaged(VolumeState::Unreadable {
             message: error.to_string(),
         }),
     }
@@ -69,12 +69,12 @@ pub(crate) fn volume(
 
 /// Returns `None` if there is no data. Data directories are created by an atomic rename, so an
 /// existing one is complete.
-fn read(
+fn scan_datadir(
     datadir: &Path,
     agent_dir: &Path,
     known: &LiveBinlog,
-) -> Result<Option<(OnDisk, Option<OnDiskError>)>, OnDiskError> {
-    let failed = |source| OnDiskError::Read {
+) -> Result<Option<(DataDirState, Option<VolumeScanError>)>, VolumeScanError> {
+    let failed = |source| VolumeScanError::Read {
         path: datadir.to_owned(),
         source,
     };
@@ -86,49 +86,52 @@ fn read(
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(source) => return Err(failed(source)),
     }
-    let files = index(datadir, layout::BINLOG_BASENAME)?;
+    let files = read_log_index(datadir, layout::BINLOG_BASENAME)?;
     let mut binlog = GtidSet::default();
-    let mut tail = Vec::new();
+    let mut last_binlogs = Vec::new();
     for path in files.iter().rev().take(2).rev() {
-        let (previous, facts) = tail_of(path, known.scan(path))?;
-        if tail.is_empty() {
+        let (previous, summary) = scan_binlog(path, known.cached_scan(path))?;
+        if last_binlogs.is_empty() {
             binlog = previous;
         }
-        binlog = binlog.union(&facts.gtids);
-        tail.push(facts);
+        binlog = binlog.union(&summary.gtids);
+        last_binlogs.push(summary);
     }
-    let (relay, damage) = relay(datadir)?;
-    let on_disk = OnDisk {
-        uuid: uuid(datadir)?,
+    let (relay, damage) = scan_relay_logs(datadir)?;
+    let on_disk = DataDirState {
+        uuid: read_server_uuid(datadir)?,
         binlog,
         relay,
-        tail,
-        undo: read_undo(agent_dir)?,
+        last_binlogs,
+        rollback: read_rollback_marker(agent_dir)?,
     };
     Ok(Some((on_disk, damage)))
 }
 
-fn open(path: &Path) -> Result<File, OnDiskError> {
-    File::open(path).map_err(|source| OnDiskError::Read {
+fn open(path: &Path) -> Result<File, VolumeScanError> {
+    File::open(path).map_err(|source| VolumeScanError::Read {
         path: path.to_owned(),
         source,
     })
 }
 
-fn tail_of(path: &Path, mut scan: Scan) -> Result<(GtidSet, Tail), OnDiskError> {
-    let (scan, unparsable) = match scan.go_on(open(path)?) {
+fn scan_binlog(
+    path: &Path,
+    mut scan: BinlogScan,
+) -> Result<(GtidSet, BinlogFileSummary), VolumeScanError> {
+    let (scan, unparsable) = match scan.resume(open(path)?) {
         Ok(()) => (scan, false),
         Err(BinlogError::Encrypted | BinlogError::NotABinlog | BinlogError::Damaged { .. }) => {
-            (Scan::default(), true)
+            (BinlogScan::default(), true)
         }
         Err(BinlogError::Io(source)) => {
-            return Err(OnDiskError::Read {
+            return Err(VolumeScanError::Read {
                 path: path.to_owned(),
                 source,
             });
         }
     };
-    let facts = Tail {
+    let summary = BinlogFileSummary {
         file: path
             .file_name()
             .map(|name| name.to_string_lossy().into_owned())
@@ -139,23 +142,23 @@ fn tail_of(path: &Path, mut scan: Scan) -> Result<(GtidSet, Tail), OnDiskError> 
         stopped: scan.stopped,
         unparsable,
     };
-    Ok((scan.previous, facts))
+    Ok((scan.previous, summary))
 }
 
 /// Reads relay logs up to the first corruption, where mysqld truncates them at startup (fact 25).
-fn relay(datadir: &Path) -> Result<(GtidSet, Option<OnDiskError>), OnDiskError> {
+fn scan_relay_logs(datadir: &Path) -> Result<(GtidSet, Option<VolumeScanError>), VolumeScanError> {
     let mut gtids = GtidSet::default();
-    for path in index(datadir, layout::RELAY_LOG_BASENAME)? {
-        let mut scan = Scan::default();
-        let result = scan.go_on(open(&path)?);
+    for path in read_log_index(datadir, layout::RELAY_LOG_BASENAME)? {
+        let mut scan = BinlogScan::default();
+        let result = scan.resume(open(&path)?);
         gtids = gtids.union(&scan.gtids);
         match result {
             Ok(()) => {}
             Err(source @ (BinlogError::Damaged { .. } | BinlogError::NotABinlog)) => {
-                return Ok((gtids, Some(OnDiskError::RelayLog { path, source })));
+                return Ok((gtids, Some(VolumeScanError::RelayLog { path, source })));
             }
             Err(source @ (BinlogError::Encrypted | BinlogError::Io(_))) => {
-                return Err(OnDiskError::RelayLog { path, source });
+                return Err(VolumeScanError::RelayLog { path, source });
             }
         }
     }
@@ -165,7 +168,10 @@ fn relay(datadir: &Path) -> Result<(GtidSet, Option<OnDiskError>), OnDiskError> 
 /// Returns the files in `<basename>.index`, oldest first. A missing index is an error only if log
 /// files exist. Falls back to the `_crash_safe` copy, because mysqld updates the index by deleting
 /// it and renaming that copy.
-pub(crate) fn index(datadir: &Path, basename: &str) -> Result<Vec<PathBuf>, OnDiskError> {
+pub(crate) fn read_log_index(
+    datadir: &Path,
+    basename: &str,
+) -> Result<Vec<PathBuf>, VolumeScanError> {
     let name = format!("{basename}.index");
     // Try the index again last, in case the rename happened in between.
     for name in [&name, &format!("{name}_crash_safe"), &name] {
@@ -179,12 +185,12 @@ pub(crate) fn index(datadir: &Path, basename: &str) -> Result<Vec<PathBuf>, OnDi
                     .collect());
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(source) => return Err(OnDiskError::Read { path, source }),
+            Err(source) => return Err(VolumeScanError::Read { path, source }),
         }
     }
-    match numbered(datadir, basename)? {
+    match find_numbered_log(datadir, basename)? {
         None => Ok(Vec::new()),
-        Some(file) => Err(OnDiskError::NoIndex {
+        Some(file) => Err(VolumeScanError::NoIndex {
             path: datadir.join(name),
             file,
         }),
@@ -192,8 +198,8 @@ pub(crate) fn index(datadir: &Path, basename: &str) -> Result<Vec<PathBuf>, OnDi
 }
 
 /// Finds any file named `<basename>.<digits>`.
-fn numbered(datadir: &Path, basename: &str) -> Result<Option<PathBuf>, OnDiskError> {
-    let failed = |source| OnDiskError::Read {
+fn find_numbered_log(datadir: &Path, basename: &str) -> Result<Option<PathBuf>, VolumeScanError> {
+    let failed = |source| VolumeScanError::Read {
         path: datadir.to_owned(),
         source,
     };
@@ -213,23 +219,23 @@ fn numbered(datadir: &Path, basename: &str) -> Result<Option<PathBuf>, OnDiskErr
 }
 
 /// Reads the server UUID from auto.cnf, if that file exists.
-pub(crate) fn uuid(datadir: &Path) -> Result<Option<Uuid>, OnDiskError> {
+pub(crate) fn read_server_uuid(datadir: &Path) -> Result<Option<Uuid>, VolumeScanError> {
     let path = datadir.join("auto.cnf");
     let text = match fs::read_to_string(&path) {
         Ok(text) => text,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(source) => return Err(OnDiskError::Read { path, source }),
+        Err(source) => return Err(VolumeScanError::Read { path, source }),
     };
     let uuid = text
         .lines()
         .filter_map(|line| line.split_once('='))
         .find(|(key, _)| matches!(key.trim(), "server-uuid" | "server_uuid"))
         .and_then(|(_, value)| value.trim().to_lowercase().parse().ok());
-    uuid.map(Some).ok_or(OnDiskError::NoUuid { path })
+    uuid.map(Some).ok_or(VolumeScanError::NoUuid { path })
 }
 
 /// Writes a new server UUID to auto.cnf.
-pub(crate) fn write_uuid(datadir: &Path) -> io::Result<()> {
+pub(crate) fn write_new_server_uuid(datadir: &Path) -> io::Result<()> {
     let uuid = uuid::Uuid::new_v4();
     super::durable::write(
         &datadir.join("auto.cnf"),
@@ -242,16 +248,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_index_that_is_being_replaced_is_read_and_a_lost_one_is_an_error() {
+    fn reads_crash_safe_index_and_rejects_missing_index() {
         let directory = tempfile::tempdir().unwrap();
         let at = |name: &str| directory.path().join(name);
-        let read = || index(directory.path(), "binlog");
+        let read = || read_log_index(directory.path(), "binlog");
         assert_eq!(read().unwrap(), Vec::<PathBuf>::new());
         fs::write(at("binlog.index_crash_safe"), "./binlog.000001\n").unwrap();
         assert_eq!(read().unwrap(), [at("binlog.000001")]);
         fs::remove_file(at("binlog.index_crash_safe")).unwrap();
         fs::write(at("binlog.000001"), "").unwrap();
-        assert!(matches!(read(), Err(OnDiskError::NoIndex { .. })));
+        assert!(matches!(read(), Err(VolumeScanError::NoIndex { .. })));
         fs::write(at("binlog.index"), "./binlog.000001\n./binlog.000002\n").unwrap();
         assert_eq!(read().unwrap(), [at("binlog.000001"), at("binlog.000002")]);
     }

@@ -8,18 +8,18 @@ use std::{
 
 use gtid::GtidSet;
 use serde::{Deserialize, Serialize};
-use wire::{Acknowledge, Stamp, Topology, Undo};
+use wire::{DurabilityLevel, RecordRevision, RollbackMarker, Topology};
 
 use super::durable;
 
 /// The contents of `record.json`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Record {
+pub(crate) struct AgentRecord {
     /// Highest HA record version seen. Older commands are rejected (R2).
-    pub(crate) seen: Stamp,
+    pub(crate) seen: RecordRevision,
     /// The server must not resume or accept writes at or below this version.
     #[serde(default)]
-    pub(crate) self_fenced: Option<Stamp>,
+    pub(crate) self_fenced: Option<RecordRevision>,
     /// Epochs in which a commit may have succeeded without the required acknowledgements.
     #[serde(default)]
     pub(crate) not_strict: Vec<u64>,
@@ -28,7 +28,7 @@ pub(crate) struct Record {
     pub(crate) peers: Vec<String>,
     /// The durability level applied at each start. Defaults to the strongest.
     #[serde(default)]
-    pub(crate) acknowledge: Acknowledge,
+    pub(crate) acknowledge: DurabilityLevel,
     /// The data was cloned and still has the donor's replication settings, which must be reset
     /// before the server state is published.
     #[serde(default)]
@@ -46,33 +46,33 @@ pub(crate) struct Record {
     pub(crate) losses: u64,
     /// The topology from the newest command, for autonomous recovery.
     #[serde(default, rename = "told")]
-    pub(crate) told: Option<Told>,
+    pub(crate) last_topology: Option<PersistedTopology>,
     /// A command stopped mysqld, and no command has restarted it.
     #[serde(default)]
     pub(crate) stopped: bool,
     /// Set if the primary resumed autonomously under this version.
     #[serde(default)]
-    pub(crate) resumed: Option<Resumed>,
+    pub(crate) resumed: Option<AutonomousResume>,
 }
 
 /// A topology and its cluster UID, since a volume may come from another cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Told {
+pub(crate) struct PersistedTopology {
     pub(crate) cluster_uid: String,
     pub(crate) topology: Topology,
 }
 
 /// When a primary resumed writes without an operator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Resumed {
-    pub(crate) stamp: Stamp,
+pub(crate) struct AutonomousResume {
+    pub(crate) stamp: RecordRevision,
     /// Unix timestamp.
     pub(crate) at_seconds: u64,
 }
 
 /// Could not read or write the agent's own files.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum RecordError {
+pub(crate) enum AgentRecordError {
     #[error("failed to read {path}: {source}")]
     Read { path: PathBuf, source: io::Error },
     #[error("{path} is corrupt: {source}")]
@@ -89,43 +89,43 @@ pub(crate) enum RecordError {
     },
 }
 
-fn read<T: for<'a> Deserialize<'a>>(path: PathBuf) -> Result<Option<T>, RecordError> {
+fn read<T: for<'a> Deserialize<'a>>(path: PathBuf) -> Result<Option<T>, AgentRecordError> {
     let content = match fs::read(&path) {
         Ok(content) => content,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(source) => return Err(RecordError::Read { path, source }),
+        Err(source) => return Err(AgentRecordError::Read { path, source }),
     };
     match serde_json::from_slice(&content) {
         Ok(value) => Ok(Some(value)),
-        Err(source) => Err(RecordError::Damaged { path, source }),
+        Err(source) => Err(AgentRecordError::Damaged { path, source }),
     }
 }
 
-fn encode<T: Serialize>(path: &Path, value: &T) -> Result<Vec<u8>, RecordError> {
-    serde_json::to_vec_pretty(value).map_err(|source| RecordError::Encode {
+fn encode<T: Serialize>(path: &Path, value: &T) -> Result<Vec<u8>, AgentRecordError> {
+    serde_json::to_vec_pretty(value).map_err(|source| AgentRecordError::Encode {
         path: path.to_owned(),
         source,
     })
 }
 
-fn write<T: Serialize>(path: PathBuf, value: &T) -> Result<(), RecordError> {
+fn write<T: Serialize>(path: PathBuf, value: &T) -> Result<(), AgentRecordError> {
     let content = encode(&path, value)?;
-    durable::write(&path, &content).map_err(|source| RecordError::Write { path, source })
+    durable::write(&path, &content).map_err(|source| AgentRecordError::Write { path, source })
 }
 
-impl Record {
+impl AgentRecord {
     /// Reads the record, or returns the default on a new volume.
-    pub(crate) fn read(agent_dir: &Path) -> Result<Self, RecordError> {
+    pub(crate) fn read(agent_dir: &Path) -> Result<Self, AgentRecordError> {
         Ok(read(agent_dir.join("record.json"))?.unwrap_or_default())
     }
 
     /// Returns the stored topology in wire format.
-    pub(crate) fn told(&self) -> Option<Box<wire::Told>> {
-        let Told {
+    pub(crate) fn last_topology(&self) -> Option<Box<wire::PersistedTopology>> {
+        let PersistedTopology {
             cluster_uid,
             topology,
-        } = self.told.clone()?;
-        Some(Box::new(wire::Told {
+        } = self.last_topology.clone()?;
+        Some(Box::new(wire::PersistedTopology {
             cluster_uid,
             acknowledge: self.acknowledge,
             topology,
@@ -133,25 +133,30 @@ impl Record {
     }
 
     /// Writes and fsyncs the record.
-    pub(crate) fn write(&self, agent_dir: &Path) -> Result<(), RecordError> {
+    pub(crate) fn write(&self, agent_dir: &Path) -> Result<(), AgentRecordError> {
         let path = agent_dir.join("record.json");
         let content = encode(&path, self)?;
         // Fencing must work even when the volume is full.
         durable::replace(&path, &content, b' ')
-            .map_err(|source| RecordError::Write { path, source })
+            .map_err(|source| AgentRecordError::Write { path, source })
     }
 }
 
 /// Reads the marker that exists while a rollback is in progress.
-pub(crate) fn read_undo(agent_dir: &Path) -> Result<Option<Undo>, RecordError> {
+pub(crate) fn read_rollback_marker(
+    agent_dir: &Path,
+) -> Result<Option<RollbackMarker>, AgentRecordError> {
     read(agent_dir.join("undo.json"))
 }
 
-pub(crate) fn write_undo(agent_dir: &Path, undo: &Undo) -> Result<(), RecordError> {
+pub(crate) fn write_rollback_marker(
+    agent_dir: &Path,
+    undo: &RollbackMarker,
+) -> Result<(), AgentRecordError> {
     write(agent_dir.join("undo.json"), undo)
 }
 
-pub(crate) fn remove_undo(agent_dir: &Path) -> Result<(), RecordError> {
+pub(crate) fn remove_rollback_marker(agent_dir: &Path) -> Result<(), AgentRecordError> {
     let path = agent_dir.join("undo.json");
-    durable::remove_file(&path).map_err(|source| RecordError::Write { path, source })
+    durable::remove_file(&path).map_err(|source| AgentRecordError::Write { path, source })
 }

@@ -7,36 +7,36 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::tier::{Cluster, PATIENCE, pki::Authority};
+use crate::tier::{Cluster, WAIT_TIMEOUT, pki::TestCa};
 use mysql_async::{Conn, OptsBuilder, SslOpts};
 use rustls::ClientConfig;
-use wire::{Acknowledge, Act, Order, layout};
+use wire::{Command, CommandRequest, DurabilityLevel, layout};
 
 /// Whether the agent takes an order from this client.
-async fn takes_orders(cluster: &Cluster, client: &Arc<ClientConfig>) -> Result<(), String> {
-    let order = Order {
+async fn try_command(cluster: &Cluster, client: &Arc<ClientConfig>) -> Result<(), String> {
+    let order = CommandRequest {
         cluster_uid: crate::tier::CLUSTER_UID.to_owned(),
         uuid: None,
-        stamp: cluster.stamp(),
+        revision: cluster.record_version(),
         peers: Vec::new(),
         topology: None,
-        acknowledge: Acknowledge::Received,
-        act: Act::Peers,
+        acknowledge: DurabilityLevel::Received,
+        command: Command::Peers,
     };
-    let answer = cluster.instances[0].try_order_as(client, &order).await;
+    let answer = cluster.instances[0].try_send_as(client, &order).await;
     answer.map(drop)
 }
 
-async fn until_it_takes_orders(cluster: &Cluster, client: &Arc<ClientConfig>) {
+async fn wait_until_commands_accepted(cluster: &Cluster, client: &Arc<ClientConfig>) {
     let begun = Instant::now();
-    while let Err(error) = takes_orders(cluster, client).await {
-        assert!(begun.elapsed() < PATIENCE, "{error}");
+    while let Err(error) = try_command(cluster, client).await {
+        assert!(begun.elapsed() < WAIT_TIMEOUT, "{error}");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
 
 /// Whether mysqld shows a certificate that this authority signed.
-async fn mysqld_shows(cluster: &Cluster, authority: &Authority) -> Result<(), String> {
+async fn verify_mysqld_certificate(cluster: &Cluster, authority: &TestCa) -> Result<(), String> {
     let instance = &cluster.instances[0];
     let trusted = instance.path("trusted.pem");
     fs::write(&trusted, authority.pem()).unwrap();
@@ -57,41 +57,44 @@ async fn mysqld_shows(cluster: &Cluster, authority: &Authority) -> Result<(), St
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn agent_and_mysqld_take_new_certificates_and_a_new_authority_without_a_restart() {
-    let cluster = Cluster::of(1).await;
+async fn rotates_ca_and_certificates_without_restart() {
+    let cluster = Cluster::start_empty(1).await;
     cluster.bootstrap().await;
-    cluster.done(0, Act::Open { k: 0 }).await;
-    cluster.done(0, Act::EnsureApp).await;
-    let (old, new) = (cluster.authority(), Authority::new());
+    cluster.execute(0, Command::Open { k: 0 }).await;
+    cluster.execute(0, Command::EnsureApp).await;
+    let (old, new) = (cluster.ca(), TestCa::new());
     let mysqld = cluster.instances[0].mysqld_pid();
     let operator = layout::OPERATOR_COMMON_NAME;
     let tls = cluster.instances[0].path("tls");
-    mysqld_shows(&cluster, old).await.unwrap();
+    verify_mysqld_certificate(&cluster, old).await.unwrap();
     // Who it is and whom it trusts are told apart: the leaf is the old one's still.
     let signed_by_new = new.client_trusting(&old.pem(), operator);
-    assert!(takes_orders(&cluster, &signed_by_new).await.is_err());
+    assert!(try_command(&cluster, &signed_by_new).await.is_err());
 
     let both = format!("{}{}", old.pem(), new.pem());
     fs::write(tls.join(layout::TLS_CA), &both).unwrap();
-    until_it_takes_orders(&cluster, &signed_by_new).await;
-    takes_orders(&cluster, &cluster.stranger(operator))
+    wait_until_commands_accepted(&cluster, &signed_by_new).await;
+    try_command(&cluster, &cluster.tls_client(operator))
         .await
         .expect("the old one is trusted as well");
 
-    new.mount(&tls, &cluster.instances[0].name);
+    new.write_tls_files(&tls, &cluster.instances[0].name);
     fs::write(tls.join(layout::TLS_CA), &both).unwrap();
-    until_it_takes_orders(&cluster, &new.client(operator)).await;
+    wait_until_commands_accepted(&cluster, &new.client(operator)).await;
     let begun = Instant::now();
-    while let Err(error) = mysqld_shows(&cluster, &new).await {
-        assert!(begun.elapsed() < PATIENCE, "{error}");
+    while let Err(error) = verify_mysqld_certificate(&cluster, &new).await {
+        assert!(begun.elapsed() < WAIT_TIMEOUT, "{error}");
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
 
     fs::write(tls.join(layout::TLS_CA), new.pem()).unwrap();
     let signed_by_old = old.client_trusting(&new.pem(), operator);
     let begun = Instant::now();
-    while takes_orders(&cluster, &signed_by_old).await.is_ok() {
-        assert!(begun.elapsed() < PATIENCE, "the old one is still trusted");
+    while try_command(&cluster, &signed_by_old).await.is_ok() {
+        assert!(
+            begun.elapsed() < WAIT_TIMEOUT,
+            "the old one is still trusted"
+        );
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     assert_eq!(

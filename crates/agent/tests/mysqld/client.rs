@@ -10,7 +10,7 @@ use crate::tier::Cluster;
 const PASSWORD: &str = "p\"a#s\\s w'ord";
 
 /// Prints its arguments, its environment and the file that it is to read.
-const SPY: &str = r#"#!/bin/sh
+const STUB_CLIENT_SCRIPT: &str = r#"#!/bin/sh
 for argument in "$@"; do echo "argument: $argument"; done
 env | sed 's/^/environment: /'
 stat --dereference --format 'mode: %a' "${1#--defaults-file=}"
@@ -18,13 +18,13 @@ cat "${1#--defaults-file=}"
 exit 7
 "#;
 
-fn executable(file: &Path, text: &str) {
+fn write_executable(file: &Path, text: &str) {
     std::fs::write(file, text).unwrap();
     std::fs::set_permissions(file, std::fs::Permissions::from_mode(0o755)).unwrap();
 }
 
 #[test]
-fn the_password_is_in_a_file_without_a_name_and_nowhere_else() {
+fn passes_password_only_in_anonymous_file() {
     let folder = tempfile::tempdir().unwrap();
     for (file, text) in [
         ("user", "shop"),
@@ -34,7 +34,7 @@ fn the_password_is_in_a_file_without_a_name_and_nowhere_else() {
         std::fs::write(folder.path().join(file), text).unwrap();
     }
     let spy = folder.path().join("spy");
-    executable(&spy, SPY);
+    write_executable(&spy, STUB_CLIENT_SCRIPT);
     let told = Command::new(env!("CARGO_BIN_EXE_katazuke-agent"))
         .args(["mysql", "--run-dir", "/run/here", "--app-dir"])
         .arg(folder.path())
@@ -60,7 +60,7 @@ fn the_password_is_in_a_file_without_a_name_and_nowhere_else() {
 }
 
 #[test]
-fn an_image_without_a_client_is_told_by_its_own_exit_code() {
+fn missing_client_has_distinct_exit_code() {
     let folder = tempfile::tempdir().unwrap();
     for file in ["user", "password", "database"] {
         std::fs::write(folder.path().join(file), "x").unwrap();
@@ -70,21 +70,24 @@ fn an_image_without_a_client_is_told_by_its_own_exit_code() {
         .arg(folder.path())
         .output()
         .unwrap();
-    assert_eq!(told.status.code(), Some(i32::from(wire::NO_CLIENT)));
+    assert_eq!(
+        told.status.code(),
+        Some(i32::from(wire::EXIT_NO_MYSQL_CLIENT))
+    );
     let said = String::from_utf8(told.stderr).unwrap();
     assert_eq!(said, "the MySQL image has no no-such-client\n");
 }
 
 /// The password of the tier has a quote and a backslash in it.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_real_client_is_the_application_on_its_database() {
-    let cluster = Cluster::open(1).await;
-    let ready = |server: &wire::Server| server.app_ready;
-    cluster.until_server(0, "the account", ready).await;
+async fn real_client_uses_selected_account_and_database() {
+    let cluster = Cluster::start_writable(1).await;
+    let ready = |server: &wire::ServerState| server.app_ready;
+    cluster.wait_for_server(0, "the account", ready).await;
     let instance = &cluster.instances[0];
     let root = std::env::var("KATAZUKE_MYSQL_ROOT").unwrap();
     let client = instance.path("mysql");
-    executable(
+    write_executable(
         &client,
         &format!(
             "#!/bin/sh\nexec {root}/lib64/ld-linux-x86-64.so.2 --library-path \
@@ -96,7 +99,8 @@ async fn the_real_client_is_the_application_on_its_database() {
         (&["--admin"], "katazuke_admin@localhost\tNULL\n"),
     ] {
         let (client, app, run) = (client.clone(), instance.path("app"), instance.path("run"));
-        let asked = tokio::task::spawn_blocking(move || ask(&client, &app, &run, more));
+        let asked =
+            tokio::task::spawn_blocking(move || query_current_user(&client, &app, &run, more));
         let told = asked.await.unwrap();
         assert!(told.status.success(), "{told:?}");
         let rows = String::from_utf8(told.stdout).unwrap();
@@ -104,7 +108,7 @@ async fn the_real_client_is_the_application_on_its_database() {
     }
 }
 
-fn ask(client: &Path, app: &Path, run: &Path, more: &[&str]) -> Output {
+fn query_current_user(client: &Path, app: &Path, run: &Path, more: &[&str]) -> Output {
     let mut process = Command::new(env!("CARGO_BIN_EXE_katazuke-agent"))
         .arg("mysql")
         .args(more)

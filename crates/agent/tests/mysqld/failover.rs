@@ -3,50 +3,50 @@
 use std::time::{Duration, Instant};
 
 use crate::tier::{
-    Cluster, PATIENCE, received,
-    writers::{are_there, until_written, writers},
+    Cluster, WAIT_TIMEOUT, received_gtids,
+    writers::{assert_rows_present, start_writers, wait_for_writes},
 };
 use gtid::GtidSet;
 use mysql_async::prelude::Queryable;
 use nix::sys::signal::Signal;
-use wire::{Act, Mysqld, Outcome, Receiver, Refusal, Volume};
+use wire::{Command, CommandOutcome, MysqldState, ReceiverState, RejectionReason, VolumeState};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_acknowledged_write_is_lost_when_the_primary_is_killed_under_load() {
-    let cluster = Cluster::open(3).await;
-    let writers = writers(&cluster, 8).await;
-    until_written(&writers, 200).await;
+async fn failover_under_load_loses_no_acknowledged_write() {
+    let cluster = Cluster::start_writable(3).await;
+    let writers = start_writers(&cluster, 8).await;
+    wait_for_writes(&writers, 200).await;
     cluster.instances[0].signal_mysqld(Signal::SIGKILL);
     let killed = Instant::now();
     cluster
-        .until(0, "exit", |state| {
-            matches!(state.mysqld, Mysqld::Gated { .. })
+        .wait_for_state(0, "exit", |state| {
+            matches!(state.mysqld, MysqldState::Gated { .. })
         })
         .await;
     eprintln!("exit seen after {:?}", killed.elapsed());
-    cluster.raise_epoch();
+    cluster.increment_epoch();
 
     // fo-1 on both, then the one with the larger R.
     let mut r = Vec::new();
     for ordinal in [1, 2] {
-        let state = cluster.done(ordinal, Act::Fence).await;
-        let Mysqld::Running { server } = state.mysqld else {
+        let state = cluster.execute(ordinal, Command::Fence).await;
+        let MysqldState::Running { server } = state.mysqld else {
             panic!("{ordinal} does not run")
         };
-        r.push(received(&server));
+        r.push(received_gtids(&server));
     }
     let (new, other) = if r[0].contains(&r[1]) { (1, 2) } else { (2, 1) };
     let promoting = cluster.promote(new, 1).await;
     cluster.attach(other, new).await;
-    let opening = cluster.open_writes(new, 1).await;
+    let opening = cluster.enable_writes(new, 1).await;
     eprintln!(
         "fence to promoted {promoting:?}, open {opening:?}, killed to open {:?}",
         killed.elapsed()
     );
 
-    let acknowledged = writers.end().await;
+    let acknowledged = writers.finish().await;
     let mut client = cluster.instances[new].client().await.unwrap();
-    are_there(&acknowledged, &mut client).await;
+    assert_rows_present(&acknowledged, &mut client).await;
     client
         .query_drop("INSERT INTO w VALUES (1000000)")
         .await
@@ -55,8 +55,8 @@ async fn no_acknowledged_write_is_lost_when_the_primary_is_killed_under_load() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_deposed_primary_reports_its_tail_and_returns_by_clone_as_another_server() {
-    let mut cluster = Cluster::open(2).await;
+async fn former_primary_reports_errant_transactions_and_rejoins_by_clone() {
+    let mut cluster = Cluster::start_writable(2).await;
     let deposed = cluster.uuid(0).await;
     // A commit that nobody can acknowledge.
     let mut client = cluster.instances[0].client().await.unwrap();
@@ -64,15 +64,15 @@ async fn a_deposed_primary_reports_its_tail_and_returns_by_clone_as_another_serv
         .query_drop("CREATE TABLE w (id BIGINT PRIMARY KEY)")
         .await
         .unwrap();
-    cluster.raise_epoch();
-    cluster.done(1, Act::Fence).await;
+    cluster.increment_epoch();
+    cluster.execute(1, Command::Fence).await;
     let waiting = tokio::spawn(async move { client.query_drop("INSERT INTO w VALUES (7)").await });
     cluster
-        .until_server(0, "a waiter", |server| server.semi_sync.waiting > 0)
+        .wait_for_server(0, "a waiter", |server| server.semi_sync.waiting > 0)
         .await;
     cluster.instances[0].signal_mysqld(Signal::SIGKILL);
     cluster.promote(1, 0).await;
-    cluster.open_writes(1, 0).await;
+    cluster.enable_writes(1, 0).await;
     assert!(
         waiting.await.unwrap().is_err(),
         "a write without a copy was answered OK"
@@ -80,24 +80,24 @@ async fn a_deposed_primary_reports_its_tail_and_returns_by_clone_as_another_serv
 
     let kept = cluster.server(1).await.executed;
     let state = cluster
-        .until(0, "gate", |state| {
-            matches!(state.mysqld, Mysqld::Gated { .. })
+        .wait_for_state(0, "gate", |state| {
+            matches!(state.mysqld, MysqldState::Gated { .. })
         })
         .await;
-    let Volume::Data { on_disk } = state.volume else {
+    let VolumeState::Data { on_disk } = state.volume else {
         panic!("{:?}", state.volume)
     };
     let tail = on_disk.binlog.subtract(&kept);
     assert_eq!(tail.count(), 1, "the waiter's transaction: {tail}");
-    let last = on_disk.tail.last().unwrap();
+    let last = on_disk.last_binlogs.last().unwrap();
     assert!(last.in_use && !last.stopped && !last.unparsable, "{last:?}");
-    cluster.done(0, Act::FenceSelf).await;
-    let resumed = cluster.order(0, Act::Resume).await.outcome;
+    cluster.execute(0, Command::FenceSelf).await;
+    let resumed = cluster.send(0, Command::Resume).await.outcome;
     assert!(
         matches!(
             resumed,
-            Outcome::Refused {
-                refusal: Refusal::WrongState,
+            CommandOutcome::Refused {
+                refusal: RejectionReason::WrongState,
                 ..
             }
         ),
@@ -108,52 +108,55 @@ async fn a_deposed_primary_reports_its_tail_and_returns_by_clone_as_another_serv
     cluster.instances[0].kill_agent();
     cluster.instances[0].start();
     let state = cluster
-        .until(0, "data", |state| {
-            matches!(state.volume, Volume::Data { .. })
+        .wait_for_state(0, "data", |state| {
+            matches!(state.volume, VolumeState::Data { .. })
         })
         .await;
     assert!(state.self_fenced.is_some());
-    let resumed = cluster.order(0, Act::Resume).await.outcome;
+    let resumed = cluster.send(0, Command::Resume).await.outcome;
     assert!(
         matches!(
             resumed,
-            Outcome::Refused {
-                refusal: Refusal::WrongState,
+            CommandOutcome::Refused {
+                refusal: RejectionReason::WrongState,
                 ..
             }
         ),
         "{resumed:?}"
     );
 
-    rejoin(&cluster, &state.incarnation, &kept, &tail).await;
+    rejoin_by_clone(&cluster, &state.incarnation, &kept, &tail).await;
     assert_ne!(cluster.uuid(0).await, deposed);
 }
 
 /// The tail of instance 0 is proved unacknowledged: kept aside, and cloned over.
-async fn rejoin(cluster: &Cluster, incarnation: &str, kept: &GtidSet, tail: &GtidSet) {
+async fn rejoin_by_clone(cluster: &Cluster, incarnation: &str, kept: &GtidSet, tail: &GtidSet) {
     let state = cluster
-        .done(
+        .execute(
             0,
-            Act::Discard {
+            Command::Discard {
                 epoch: 1,
                 kept: kept.clone(),
             },
         )
         .await;
-    assert_eq!(state.volume, Volume::Empty);
+    assert_eq!(state.volume, VolumeState::Empty);
     assert_ne!(
         state.incarnation, incarnation,
         "relay logs and data are gone"
     );
     assert_eq!(state.archives.len(), 1);
     assert_eq!(state.archives[0].gtids, *tail);
-    assert_eq!(state.archives[0].reason, wire::ArchiveReason::Reclone);
+    assert_eq!(
+        state.archives[0].reason,
+        wire::RollbackArchiveReason::Reclone
+    );
     assert_eq!(state.archives[0].kept, *kept);
     let cloning = Instant::now();
     let donor = cluster.endpoint(1).await;
     assert_eq!(
-        cluster.order(0, Act::Clone { donor }).await.outcome,
-        Outcome::Started
+        cluster.send(0, Command::Clone { donor }).await.outcome,
+        CommandOutcome::Started
     );
     cluster.join(0, 1).await;
     eprintln!("cloned and attached in {:?}", cloning.elapsed());
@@ -163,59 +166,61 @@ async fn rejoin(cluster: &Cluster, incarnation: &str, kept: &GtidSet, tail: &Gti
 /// A failover that was aborted, and a record that was rebuilt from what the agents know,
 /// name it all the same, maybe in the epoch in which it was fenced.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_primary_that_fenced_itself_goes_on_under_a_later_version_of_the_same_epoch() {
-    let cluster = Cluster::open(1).await;
-    cluster.raise_version();
-    cluster.done(0, Act::FenceSelf).await;
-    let resumed = cluster.order(0, Act::Resume).await.outcome;
+async fn self_fenced_primary_resumes_at_later_version_of_same_epoch() {
+    let cluster = Cluster::start_writable(1).await;
+    cluster.increment_version();
+    cluster.execute(0, Command::FenceSelf).await;
+    let resumed = cluster.send(0, Command::Resume).await.outcome;
     assert!(
         matches!(
             resumed,
-            Outcome::Refused {
-                refusal: Refusal::WrongState,
+            CommandOutcome::Refused {
+                refusal: RejectionReason::WrongState,
                 ..
             }
         ),
         "{resumed:?}"
     );
-    cluster.raise_version();
-    cluster.done(0, Act::Resume).await;
-    cluster.until_server(0, "an answer", |_| true).await;
-    cluster.open_writes(0, 0).await;
+    cluster.increment_version();
+    cluster.execute(0, Command::Resume).await;
+    cluster.wait_for_server(0, "an answer", |_| true).await;
+    cluster.enable_writes(0, 0).await;
     let state = cluster.state(0).await;
     assert_eq!(state.not_strict, vec![1], "what it noted still counts");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_order_below_the_highest_version_seen_is_refused_also_after_a_restart() {
-    let mut cluster = Cluster::of(1).await;
-    let old = cluster.stamp();
-    cluster.raise_version();
-    cluster.raise_version();
-    cluster.initialise().await;
-    let stale = |outcome: &Outcome| {
+async fn rejects_stale_command_even_after_restart() {
+    let mut cluster = Cluster::start_empty(1).await;
+    let old = cluster.record_version();
+    cluster.increment_version();
+    cluster.increment_version();
+    cluster.initialize().await;
+    let stale = |outcome: &CommandOutcome| {
         matches!(
             outcome,
-            Outcome::Refused {
-                refusal: Refusal::Stale,
+            CommandOutcome::Refused {
+                refusal: RejectionReason::Stale,
                 ..
             }
         )
     };
     let uuid = Some(cluster.uuid(0).await);
-    let reply = cluster.order_as(0, uuid, old, Act::Boot).await;
+    let reply = cluster
+        .send_with_preconditions(0, uuid, old, Command::Boot)
+        .await;
     assert!(stale(&reply.outcome), "{:?}", reply.outcome);
     cluster.instances[0].kill_agent();
     cluster.instances[0].start();
     cluster
-        .until(0, "data", |state| {
-            matches!(state.volume, Volume::Data { .. })
+        .wait_for_state(0, "data", |state| {
+            matches!(state.volume, VolumeState::Data { .. })
         })
         .await;
-    for act in [Act::Boot, Act::Peers, Act::FenceSelf] {
-        let reply = cluster.order_as(0, uuid, old, act).await;
+    for act in [Command::Boot, Command::Peers, Command::FenceSelf] {
+        let reply = cluster.send_with_preconditions(0, uuid, old, act).await;
         assert!(stale(&reply.outcome), "{:?}", reply.outcome);
-        assert_eq!(reply.state.seen, cluster.stamp());
+        assert_eq!(reply.state.highest_revision, cluster.record_version());
         assert_eq!(
             reply.state.self_fenced, None,
             "refused, and nothing changed"
@@ -223,29 +228,29 @@ async fn an_order_below_the_highest_version_seen_is_refused_also_after_a_restart
     }
     let stranger = "00000000-0000-0000-0000-000000000001".parse().unwrap();
     let reply = cluster
-        .order_as(0, Some(stranger), cluster.stamp(), Act::Boot)
+        .send_with_preconditions(0, Some(stranger), cluster.record_version(), Command::Boot)
         .await;
-    let Outcome::Refused { refusal, .. } = reply.outcome else {
+    let CommandOutcome::Refused { refusal, .. } = reply.outcome else {
         panic!("{:?}", reply.outcome)
     };
-    assert_eq!(refusal, Refusal::NotMe);
-    assert!(matches!(reply.state.mysqld, Mysqld::Gated { .. }));
-    only_the_operator_orders(&cluster, uuid).await;
+    assert_eq!(refusal, RejectionReason::NotMe);
+    assert!(matches!(reply.state.mysqld, MysqldState::Gated { .. }));
+    assert_only_operator_can_send_commands(&cluster, uuid).await;
 }
 
-async fn only_the_operator_orders(cluster: &Cluster, uuid: Option<gtid::Uuid>) {
+async fn assert_only_operator_can_send_commands(cluster: &Cluster, uuid: Option<gtid::Uuid>) {
     for name in ["shop-1", "anybody"] {
-        let order = wire::Order {
+        let order = wire::CommandRequest {
             cluster_uid: crate::tier::CLUSTER_UID.to_owned(),
             uuid,
-            stamp: cluster.stamp(),
+            revision: cluster.record_version(),
             peers: Vec::new(),
             topology: None,
-            acknowledge: wire::Acknowledge::Received,
-            act: Act::Boot,
+            acknowledge: wire::DurabilityLevel::Received,
+            command: Command::Boot,
         };
         let answer = cluster.instances[0]
-            .try_order_as(&cluster.stranger(name), &order)
+            .try_send_as(&cluster.tls_client(name), &order)
             .await;
         assert!(answer.is_err(), "an order of {name} was taken: {answer:?}");
     }
@@ -253,19 +258,21 @@ async fn only_the_operator_orders(cluster: &Cluster, uuid: Option<gtid::Uuid>) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_orphaned_mysqld_keeps_the_volume_locked() {
-    let mut cluster = Cluster::of(1).await;
+    let mut cluster = Cluster::start_empty(1).await;
     cluster.bootstrap().await;
     let orphan = cluster.instances[0].mysqld_pid();
     cluster.instances[0].kill_agent();
     cluster.instances[0].start();
-    let state = cluster.until(0, "answer", |_| true).await;
-    assert_eq!(state.volume, Volume::Locked);
-    let reply = cluster.order_as(0, None, cluster.stamp(), Act::Boot).await;
+    let state = cluster.wait_for_state(0, "answer", |_| true).await;
+    assert_eq!(state.volume, VolumeState::Locked);
+    let reply = cluster
+        .send_with_preconditions(0, None, cluster.record_version(), Command::Boot)
+        .await;
     assert!(
         matches!(
             reply.outcome,
-            Outcome::Refused {
-                refusal: Refusal::WrongState,
+            CommandOutcome::Refused {
+                refusal: RejectionReason::WrongState,
                 ..
             }
         ),
@@ -274,23 +281,23 @@ async fn an_orphaned_mysqld_keeps_the_volume_locked() {
     );
     nix::sys::signal::kill(orphan, Signal::SIGKILL).unwrap();
     let state = cluster
-        .until(0, "volume", |state| {
-            matches!(state.volume, Volume::Data { .. })
+        .wait_for_state(0, "volume", |state| {
+            matches!(state.volume, VolumeState::Data { .. })
         })
         .await;
     assert!(
-        matches!(state.mysqld, Mysqld::Gated { .. }),
+        matches!(state.mysqld, MysqldState::Gated { .. }),
         "boots only on order"
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_frozen_primary_is_seen_by_its_agent_and_by_its_acker_and_can_be_ended() {
-    let cluster = Cluster::open(2).await;
-    let silent = |frame: &wire::Frame| frame.source_silent_milliseconds.unwrap_or_default();
+async fn hung_primary_is_detected_and_fenced() {
+    let cluster = Cluster::start_writable(2).await;
+    let silent = |frame: &wire::WatchFrame| frame.source_silent_milliseconds.unwrap_or_default();
     assert!(silent(&cluster.instances[1].frame().await.unwrap()) < 1500);
     cluster.instances[0].signal_mysqld(Signal::SIGSTOP);
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + WAIT_TIMEOUT;
     loop {
         let primary = cluster.instances[0].frame().await.unwrap();
         let acker = cluster.instances[1].frame().await.unwrap();
@@ -303,22 +310,22 @@ async fn a_frozen_primary_is_seen_by_its_agent_and_by_its_acker_and_can_be_ended
     }
     let state = cluster.state(0).await;
     assert!(
-        matches!(state.mysqld, Mysqld::Running { .. }),
+        matches!(state.mysqld, MysqldState::Running { .. }),
         "frozen is not gone"
     );
-    cluster.raise_epoch();
+    cluster.increment_epoch();
     let begun = Instant::now();
-    let state = cluster.done(1, Act::Fence).await;
+    let state = cluster.execute(1, Command::Fence).await;
     eprintln!("fence of a knocking receiver took {:?}", begun.elapsed());
-    let Mysqld::Running { server } = state.mysqld else {
+    let MysqldState::Running { server } = state.mysqld else {
         panic!("killed by its fence")
     };
     let replication = server.replication.unwrap();
-    assert!(replication.receiver == Receiver::No && !replication.semi_sync_enabled);
+    assert!(replication.receiver == ReceiverState::No && !replication.semi_sync_enabled);
     let begun = Instant::now();
-    let state = cluster.done(0, Act::FenceSelf).await;
+    let state = cluster.execute(0, Command::FenceSelf).await;
     eprintln!("the fence of a frozen server took {:?}", begun.elapsed());
-    let Mysqld::Gated {
+    let MysqldState::Gated {
         last_exit: Some(exit),
     } = state.mysqld
     else {
@@ -328,26 +335,26 @@ async fn a_frozen_primary_is_seen_by_its_agent_and_by_its_acker_and_can_be_ended
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn commits_that_an_acker_received_before_it_acknowledged_do_not_wait_for_ever() {
-    let cluster = Cluster::open(2).await;
-    let (waiting, primary) = cluster.commit_that_waits().await;
-    cluster.raise_version();
+async fn enabling_acks_unblocks_already_received_commits() {
+    let cluster = Cluster::start_writable(2).await;
+    let (waiting, primary) = cluster.start_blocked_commit().await;
+    cluster.increment_version();
     // Without acknowledgements it receives what the client waits for.
-    cluster.follow(1, 0).await;
+    cluster.start_replication(1, 0).await;
     cluster
-        .until_server(1, "the waiter's transaction", |server| {
-            received(server).contains(&primary.last_binlog_gtids)
+        .wait_for_server(1, "the waiter's transaction", |server| {
+            received_gtids(server).contains(&primary.last_binlog_gtids)
         })
         .await;
     cluster
-        .done(
+        .execute(
             1,
-            Act::Admit {
+            Command::Admit {
                 source: cluster.uuid(0).await,
             },
         )
         .await;
-    let answered = tokio::time::timeout(PATIENCE, waiting).await;
+    let answered = tokio::time::timeout(WAIT_TIMEOUT, waiting).await;
     answered.expect("the client is answered").unwrap().unwrap();
     assert_eq!(cluster.server(0).await.semi_sync.no_tx, 0);
     assert_eq!(cluster.state(0).await.not_strict, Vec::<u64>::new());
@@ -355,14 +362,14 @@ async fn commits_that_an_acker_received_before_it_acknowledged_do_not_wait_for_e
 
 /// The OK of a shutdown comes at its beginning, its Stop event at its end.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_shutdown_that_is_killed_in_the_middle_makes_the_epoch_not_strict() {
-    let cluster = Cluster::open(2).await;
-    let (waiting, _primary) = cluster.commit_that_waits().await;
+async fn interrupted_shutdown_marks_epoch_not_strict() {
+    let cluster = Cluster::start_writable(2).await;
+    let (waiting, _primary) = cluster.start_blocked_commit().await;
     cluster.instances[0].signal_mysqld(Signal::SIGTERM);
-    let told = tokio::time::timeout(PATIENCE, waiting).await;
+    let told = tokio::time::timeout(WAIT_TIMEOUT, waiting).await;
     told.expect("the client is answered").unwrap().unwrap();
     let state = cluster.kill_mysqld(0).await;
-    let Mysqld::Gated {
+    let MysqldState::Gated {
         last_exit: Some(exit),
     } = state.mysqld
     else {
@@ -373,24 +380,24 @@ async fn a_shutdown_that_is_killed_in_the_middle_makes_the_epoch_not_strict() {
         Some(9),
         "the shutdown ended before it was killed"
     );
-    let Volume::Data { on_disk } = state.volume else {
+    let VolumeState::Data { on_disk } = state.volume else {
         panic!("{:?}", state.volume)
     };
-    assert!(!on_disk.tail.last().unwrap().stopped);
+    assert!(!on_disk.last_binlogs.last().unwrap().stopped);
     assert_eq!(state.not_strict, vec![1]);
 }
 
 /// Clients that give up and try again leave their sessions waiting in the server.
 #[tokio::test(flavor = "multi_thread")]
-async fn clients_that_take_every_connection_do_not_keep_an_acker_out() {
-    let cluster = Cluster::open(2).await;
+async fn client_connection_exhaustion_does_not_block_acker() {
+    let cluster = Cluster::start_writable(2).await;
     let mut client = cluster.instances[0].client().await.unwrap();
     client
         .query_drop("CREATE TABLE w (id BIGINT PRIMARY KEY)")
         .await
         .unwrap();
-    cluster.done(1, Act::Fence).await;
-    cluster.raise_version();
+    cluster.execute(1, Command::Fence).await;
+    cluster.increment_version();
     let mut waiting = tokio::task::JoinSet::new();
     let refused = loop {
         match cluster.instances[0].client().await {
@@ -403,24 +410,24 @@ async fn clients_that_take_every_connection_do_not_keep_an_acker_out() {
         }
     };
     assert_eq!(refused.code, 1203, "{refused}");
-    cluster.follow(1, 0).await;
+    cluster.start_replication(1, 0).await;
     cluster
-        .until_server(1, "attached", |server| {
+        .wait_for_server(1, "attached", |server| {
             server
                 .replication
                 .as_ref()
-                .is_some_and(|replication| replication.receiver == Receiver::Yes)
+                .is_some_and(|replication| replication.receiver == ReceiverState::Yes)
         })
         .await;
     cluster
-        .done(
+        .execute(
             1,
-            Act::Admit {
+            Command::Admit {
                 source: cluster.uuid(0).await,
             },
         )
         .await;
-    let answered = tokio::time::timeout(PATIENCE, waiting.join_all()).await;
+    let answered = tokio::time::timeout(WAIT_TIMEOUT, waiting.join_all()).await;
     for told in answered.expect("all are answered") {
         told.unwrap();
     }
@@ -429,27 +436,27 @@ async fn clients_that_take_every_connection_do_not_keep_an_acker_out() {
 /// Its connection looks alive for minutes. What the agent writes to end waits then waits as
 /// well, and would take the connections that an acker needs to come back.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_acker_that_is_gone_without_a_word_costs_few_connections() {
-    const KEPT_AND_ONE_THAT_WAITS: u64 = 4;
-    let cluster = Cluster::open(2).await;
+async fn hung_acker_does_not_leak_agent_connections() {
+    const MAX_AGENT_CONNECTIONS: u64 = 4;
+    let cluster = Cluster::start_writable(2).await;
     let mut client = cluster.instances[0].client().await.unwrap();
     let create = "CREATE TABLE w (id BIGINT PRIMARY KEY)";
     client.query_drop(create).await.unwrap();
-    let mut admin = cluster.instances[0].hand().await.unwrap();
+    let mut admin = cluster.instances[0].admin_client().await.unwrap();
     cluster.instances[1].signal_mysqld(Signal::SIGSTOP);
     let waiting = tokio::spawn(async move { client.query_drop("INSERT INTO w VALUES (1)").await });
     cluster
-        .until_server(0, "hopeless commit", |server| server.semi_sync.stalled)
+        .wait_for_server(0, "hopeless commit", |server| server.semi_sync.stalled)
         .await;
     let ours = "SELECT COUNT(*) FROM performance_schema.threads \
          WHERE processlist_user = 'katazuke_agent'";
     let ours: u64 = admin.query_first(ours).await.unwrap().unwrap();
-    assert!(ours <= KEPT_AND_ONE_THAT_WAITS, "{ours} connections");
+    assert!(ours <= MAX_AGENT_CONNECTIONS, "{ours} connections");
     assert!(!waiting.is_finished());
     cluster.instances[1].signal_mysqld(Signal::SIGCONT);
-    let answered = tokio::time::timeout(PATIENCE, waiting).await;
+    let answered = tokio::time::timeout(WAIT_TIMEOUT, waiting).await;
     answered.expect("the client is answered").unwrap().unwrap();
     cluster
-        .until_server(0, "commit", |server| !server.semi_sync.stalled)
+        .wait_for_server(0, "commit", |server| !server.semi_sync.stalled)
         .await;
 }

@@ -6,12 +6,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::tier::{Cluster, PATIENCE};
+use crate::tier::{Cluster, WAIT_TIMEOUT};
 use mysql_async::{Conn, prelude::Queryable};
 use serde_json::Value;
-use wire::Act;
+use wire::Command;
 
-fn lines(cluster: &Cluster) -> Vec<Value> {
+fn log_lines(cluster: &Cluster) -> Vec<Value> {
     let log = cluster.instances[0].log();
     log.lines()
         .filter_map(|line| serde_json::from_str(line).ok())
@@ -19,16 +19,20 @@ fn lines(cluster: &Cluster) -> Vec<Value> {
 }
 
 /// The lines of a target that have this, once there are so many.
-async fn until(cluster: &Cluster, count: usize, wanted: impl Fn(&Value) -> bool) -> Vec<Value> {
+async fn wait_for_log_lines(
+    cluster: &Cluster,
+    count: usize,
+    wanted: impl Fn(&Value) -> bool,
+) -> Vec<Value> {
     let begun = Instant::now();
     loop {
-        let mut lines = lines(cluster);
+        let mut lines = log_lines(cluster);
         lines.retain(&wanted);
         if lines.len() >= count {
             return lines;
         }
         assert!(
-            begun.elapsed() < PATIENCE,
+            begun.elapsed() < WAIT_TIMEOUT,
             "{} of {count}: {}",
             lines.len(),
             cluster.instances[0].log_tail()
@@ -37,31 +41,31 @@ async fn until(cluster: &Cluster, count: usize, wanted: impl Fn(&Value) -> bool)
     }
 }
 
-fn is_slow(line: &Value, part: &str) -> bool {
+fn is_slow_query(line: &Value, part: &str) -> bool {
     let statement = line["statement"].as_str().unwrap_or_default();
     line["target"] == "mysqld.slow" && statement.contains(part)
 }
 
-async fn open() -> (Cluster, Conn) {
-    let cluster = Cluster::of(1).await;
+async fn cluster_with_slow_log() -> (Cluster, Conn) {
+    let cluster = Cluster::start_empty(1).await;
     for line in ["slow_query_log=ON", "long_query_time=0.5"] {
         cluster.instances[0].append_to_my_cnf(line);
     }
     cluster.bootstrap().await;
-    cluster.done(0, Act::SemiSync { k: 0 }).await;
-    cluster.done(0, Act::Open { k: 0 }).await;
-    cluster.done(0, Act::EnsureApp).await;
-    let hand = cluster.instances[0].hand().await.unwrap();
+    cluster.execute(0, Command::SemiSync { k: 0 }).await;
+    cluster.execute(0, Command::Open { k: 0 }).await;
+    cluster.execute(0, Command::EnsureApp).await;
+    let hand = cluster.instances[0].admin_client().await.unwrap();
     (cluster, hand)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_slow_statement_is_a_line_and_leaves_no_file_behind() {
-    let (cluster, mut hand) = open().await;
+async fn forwards_slow_query_and_reclaims_disk_space() {
+    let (cluster, mut hand) = cluster_with_slow_log().await;
     let statement = "SELECT SLEEP(0.6), 'a\n\\'b'";
     hand.query_drop("USE shop").await.unwrap();
     hand.query_drop(statement).await.unwrap();
-    let line = until(&cluster, 1, |line| is_slow(line, "SLEEP(0.6)"))
+    let line = wait_for_log_lines(&cluster, 1, |line| is_slow_query(line, "SLEEP(0.6)"))
         .await
         .remove(0);
     assert_eq!(line["statement"], statement);
@@ -88,7 +92,7 @@ async fn a_slow_statement_is_a_line_and_leaves_no_file_behind() {
     ] {
         hand.query_drop(statement).await.unwrap();
     }
-    let made = until(&cluster, 2, |line| is_slow(line, "<secret>")).await;
+    let made = wait_for_log_lines(&cluster, 2, |line| is_slow_query(line, "<secret>")).await;
     assert_eq!(made.len(), 2, "{made:?}");
     let log = cluster.instances[0].log();
     assert!(!log.contains("not-for-the-log") && !log.contains("nor-this"));
@@ -104,13 +108,13 @@ async fn a_slow_statement_is_a_line_and_leaves_no_file_behind() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn more_than_can_be_told_is_counted_and_holds_mysqld_up_for_no_moment() {
-    const MANY: u64 = 1000;
-    let (cluster, mut hand) = open().await;
+async fn counts_slow_queries_over_rate_limit() {
+    const QUERY_COUNT: u64 = 1000;
+    let (cluster, mut hand) = cluster_with_slow_log().await;
     hand.query_drop("SET SESSION long_query_time=0")
         .await
         .unwrap();
-    for number in 0..MANY {
+    for number in 0..QUERY_COUNT {
         hand.query_drop(format!("SELECT {number} AS counted"))
             .await
             .unwrap();
@@ -119,16 +123,16 @@ async fn more_than_can_be_told_is_counted_and_holds_mysqld_up_for_no_moment() {
         .await
         .unwrap();
     let skipped = |line: &Value| line["target"] == "mysqld.slow" && line["skipped"].is_u64();
-    until(&cluster, 1, skipped).await;
+    wait_for_log_lines(&cluster, 1, skipped).await;
     let begun = Instant::now();
     loop {
         let (mut told, mut left_out) = (0, 0);
-        for line in lines(&cluster) {
+        for line in log_lines(&cluster) {
             told += u64::from(line["message"] == "slow query");
             left_out += line["skipped"].as_u64().unwrap_or_default();
         }
         // SET long_query_time=0 itself is the first of them.
-        if told + left_out > MANY {
+        if told + left_out > QUERY_COUNT {
             assert!(
                 left_out > 0 && told >= 200,
                 "{told} told, {left_out} left out"
@@ -136,7 +140,7 @@ async fn more_than_can_be_told_is_counted_and_holds_mysqld_up_for_no_moment() {
             return;
         }
         assert!(
-            begun.elapsed() < PATIENCE,
+            begun.elapsed() < WAIT_TIMEOUT,
             "{told} told, {left_out} left out"
         );
         tokio::time::sleep(Duration::from_millis(50)).await;
@@ -144,20 +148,20 @@ async fn more_than_can_be_told_is_counted_and_holds_mysqld_up_for_no_moment() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn slow_statements_of_the_next_mysqld_are_read_as_well() {
-    let (cluster, hand) = open().await;
+async fn forwards_slow_queries_after_restart() {
+    let (cluster, hand) = cluster_with_slow_log().await;
     drop(hand);
     cluster.kill_mysqld(0).await;
     cluster.boot(0).await;
-    let mut hand = cluster.instances[0].hand().await.unwrap();
+    let mut hand = cluster.instances[0].admin_client().await.unwrap();
     hand.query_drop("SELECT SLEEP(0.7)").await.unwrap();
-    until(&cluster, 1, |line| is_slow(line, "SLEEP(0.7)")).await;
+    wait_for_log_lines(&cluster, 1, |line| is_slow_query(line, "SLEEP(0.7)")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_error_log_is_passed_on_with_code_and_time_of_mysqld() {
-    let (cluster, _hand) = open().await;
-    let ready = until(&cluster, 1, |line| line["code"] == "MY-010931")
+async fn forwards_error_log_with_code_and_timestamp() {
+    let (cluster, _hand) = cluster_with_slow_log().await;
+    let ready = wait_for_log_lines(&cluster, 1, |line| line["code"] == "MY-010931")
         .await
         .remove(0);
     assert_eq!(ready["target"], "mysqld");
@@ -172,8 +176,8 @@ async fn the_error_log_is_passed_on_with_code_and_time_of_mysqld() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_filter_is_changed_at_a_socket_of_the_agent_alone() {
-    let cluster = Cluster::of(1).await;
+async fn changes_log_filter_over_private_socket() {
+    let cluster = Cluster::start_empty(1).await;
     let socket = cluster.instances[0].path("run").join("log.sock");
     assert_eq!(std::fs::metadata(&socket).unwrap().mode() & 0o777, 0o600);
     let ask = |request: &str, body: &str| {
@@ -194,10 +198,10 @@ async fn the_filter_is_changed_at_a_socket_of_the_agent_alone() {
     // Asked from its first moment on, mysqld takes a while to answer: that is told at this level.
     cluster.bootstrap().await;
     let is_debug = |line: &Value| line["message"] == "mysqld is not accepting connections yet";
-    until(&cluster, 1, is_debug).await;
+    wait_for_log_lines(&cluster, 1, is_debug).await;
     let body = r#"{"filter":"debug","seconds":1}"#;
     assert!(ask("PUT", body).contains("debug, for another"));
-    until(&cluster, 1, |line| {
+    wait_for_log_lines(&cluster, 1, |line| {
         line["message"] == "restored the log filter"
     })
     .await;

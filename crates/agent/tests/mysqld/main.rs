@@ -7,23 +7,23 @@
     reason = "a failed step ends the test"
 )]
 
-mod alone;
+mod autonomous;
+mod binlog_truncation;
 mod bootstrap;
 mod certificates;
 mod client;
-mod estranged;
+mod durability;
 mod failover;
 mod faults;
 mod fence_at_source;
-mod flush;
-mod gate;
-mod levels;
+mod fsync_latency;
 mod logs;
 mod metrics;
 mod migration;
 mod replica;
 mod settings;
+mod startup;
 mod strictness;
 mod switchover;
 mod tier;
-mod trim;
+mod unusual_settings;

@@ -2,15 +2,15 @@
 
 use std::time::{Duration, Instant};
 
-use crate::tier::{Cluster, PATIENCE, instance::Instance};
+use crate::tier::{Cluster, WAIT_TIMEOUT, instance::Instance};
 use futures::future::join_all;
 use mysql_async::{Conn, prelude::Queryable};
 use nix::sys::signal::Signal;
-use wire::Act;
+use wire::Command;
 
 /// What the usual dashboards and alerts ask for, those of mysqld_exporter's own
 /// mixin among them, as far as MySQL still has it.
-const ASKED_FOR: &str = "
+const DASHBOARD_METRICS: &str = "
     mysql_global_status_aborted_clients mysql_global_status_aborted_connects
     mysql_global_status_buffer_pool_dirty_pages
     mysql_global_status_buffer_pool_page_changes_total{operation=\"flushed\"}
@@ -51,7 +51,7 @@ const ASKED_FOR: &str = "
     mysql_global_variables_thread_cache_size";
 
 /// After a login that was given up the next one would be tried within this time.
-const LONGER_THAN_A_PAUSE: Duration = Duration::from_secs(9);
+const LOGIN_RETRY_WINDOW: Duration = Duration::from_secs(9);
 
 async fn scrape(instance: &Instance) -> String {
     let (status, text) = instance.probe("/metrics").await;
@@ -60,28 +60,31 @@ async fn scrape(instance: &Instance) -> String {
 }
 
 /// Of a sample, named with its labels.
-fn value(text: &str, sample: &str) -> Option<f64> {
+fn sample_value(text: &str, sample: &str) -> Option<f64> {
     let mut lines = text.lines();
     let value = lines.find_map(|line| line.strip_prefix(sample)?.strip_prefix(' '))?;
     Some(value.parse().unwrap())
 }
 
 /// What was asked a moment ago is told again for a while.
-async fn until_scraped(instance: &Instance, sample: &str, wanted: f64) -> String {
+async fn wait_for_sample(instance: &Instance, sample: &str, wanted: f64) -> String {
     let begun = Instant::now();
     loop {
         let text = scrape(instance).await;
-        if value(&text, sample) == Some(wanted) {
+        if sample_value(&text, sample) == Some(wanted) {
             return text;
         }
-        assert!(begun.elapsed() < PATIENCE, "no {sample} {wanted}\n{text}");
+        assert!(
+            begun.elapsed() < WAIT_TIMEOUT,
+            "no {sample} {wanted}\n{text}"
+        );
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn dashboards_made_for_mysqld_exporter_find_what_they_ask_for() {
-    let cluster = Cluster::open(2).await;
+async fn exports_metrics_used_by_mysqld_exporter_dashboards() {
+    let cluster = Cluster::start_writable(2).await;
     let [primary, replica] = cluster.instances.as_slice() else {
         panic!("two instances")
     };
@@ -91,12 +94,12 @@ async fn dashboards_made_for_mysqld_exporter_find_what_they_ask_for() {
         client.query_drop("INSERT INTO t VALUES (1)").await.unwrap();
     }
     let text = scrape(primary).await;
-    let missing: Vec<&str> = ASKED_FOR
+    let missing: Vec<&str> = DASHBOARD_METRICS
         .split_whitespace()
-        .filter(|sample| value(&text, sample).is_none())
+        .filter(|sample| sample_value(&text, sample).is_none())
         .collect();
     assert_eq!(missing, [""; 0], "{text}");
-    let of = |sample| value(&text, sample);
+    let of = |sample| sample_value(&text, sample);
     assert_eq!(of("mysql_up"), Some(1.0));
     assert_eq!(of("mysql_global_variables_super_read_only"), Some(0.0));
     let inserts = of(r#"mysql_global_status_commands_total{command="insert"}"#);
@@ -124,31 +127,31 @@ async fn dashboards_made_for_mysqld_exporter_find_what_they_ask_for() {
         "replica_sql_running",
     ] {
         let sample = format!("mysql_slave_status_{column}{labels}");
-        assert_eq!(value(&text, &sample), Some(1.0), "{sample}\n{text}");
+        assert_eq!(sample_value(&text, &sample), Some(1.0), "{sample}\n{text}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_scrape_is_answered_while_commits_wait_and_while_mysqld_does_nothing_at_all() {
-    let cluster = Cluster::open(2).await;
-    let (waiting, _) = cluster.commit_that_waits().await;
+async fn scrape_succeeds_while_commits_block_or_mysqld_hangs() {
+    let cluster = Cluster::start_writable(2).await;
+    let (waiting, _) = cluster.start_blocked_commit().await;
     let text = scrape(&cluster.instances[0]).await;
-    assert_eq!(value(&text, "mysql_up"), Some(1.0), "{text}");
+    assert_eq!(sample_value(&text, "mysql_up"), Some(1.0), "{text}");
     let waits = "mysql_global_status_rpl_semi_sync_source_wait_sessions";
-    assert_eq!(value(&text, waits), Some(1.0), "{text}");
+    assert_eq!(sample_value(&text, waits), Some(1.0), "{text}");
     assert!(!waiting.is_finished());
 
     cluster.instances[0].signal_mysqld(Signal::SIGSTOP);
-    let text = until_scraped(&cluster.instances[0], "mysql_up", 0.0).await;
+    let text = wait_for_sample(&cluster.instances[0], "mysql_up", 0.0).await;
     assert!(!text.contains("mysql_global"), "{text}");
-    assert_eq!(value(&text, "katazuke_agent_mysqld_up"), Some(1.0));
+    assert_eq!(sample_value(&text, "katazuke_agent_mysqld_up"), Some(1.0));
     cluster.instances[0].signal_mysqld(Signal::SIGCONT);
-    until_scraped(&cluster.instances[0], "mysql_up", 1.0).await;
+    wait_for_sample(&cluster.instances[0], "mysql_up", 1.0).await;
 }
 
 /// Waits until no semi-sync replica is connected. Before that, the agent may open extra connections
 /// to unblock waiting commits.
-pub(crate) async fn until_no_acker_is_attached(hand: &mut Conn) {
+pub(crate) async fn wait_until_ackers_disconnect(hand: &mut Conn) {
     let begun = Instant::now();
     let statement = "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_clients'";
     loop {
@@ -156,13 +159,16 @@ pub(crate) async fn until_no_acker_is_attached(hand: &mut Conn) {
         if attached.unwrap().1 == 0 {
             return;
         }
-        assert!(begun.elapsed() < PATIENCE, "the replica is attached still");
+        assert!(
+            begun.elapsed() < WAIT_TIMEOUT,
+            "the replica is attached still"
+        );
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
 
 /// Connections that have not got through their login.
-async fn knocking(hand: &mut Conn) -> u64 {
+async fn pending_login_count(hand: &mut Conn) -> u64 {
     let statement = "SELECT COUNT(*) FROM performance_schema.threads \
          WHERE name='thread/sql/one_connection' AND processlist_user IS NULL";
     hand.query_first(statement).await.unwrap().unwrap()
@@ -171,25 +177,25 @@ async fn knocking(hand: &mut Conn) -> u64 {
 /// Whoever changes an account waits for an acknowledgement, and every login for
 /// them (fact 7).
 #[tokio::test(flavor = "multi_thread")]
-async fn however_many_scrape_while_logins_hang_one_connection_is_taken() {
-    let cluster = Cluster::open(2).await;
+async fn concurrent_scrapes_use_one_connection_while_logins_hang() {
+    let cluster = Cluster::start_writable(2).await;
     let primary = &cluster.instances[0];
-    let mut hand = primary.hand().await.unwrap();
-    let mut other = primary.hand().await.unwrap();
-    cluster.done(1, Act::Fence).await;
-    until_no_acker_is_attached(&mut hand).await;
+    let mut hand = primary.admin_client().await.unwrap();
+    let mut other = primary.admin_client().await.unwrap();
+    cluster.execute(1, Command::Fence).await;
+    wait_until_ackers_disconnect(&mut hand).await;
     let create = async move { other.query_drop("CREATE USER x").await };
     let waiting = tokio::spawn(create);
     cluster
-        .until_server(0, "a waiter", |server| server.semi_sync.waiting > 0)
+        .wait_for_server(0, "a waiter", |server| server.semi_sync.waiting > 0)
         .await;
-    assert_eq!(knocking(&mut hand).await, 0);
+    assert_eq!(pending_login_count(&mut hand).await, 0);
     let begun = Instant::now();
-    while begun.elapsed() < LONGER_THAN_A_PAUSE {
+    while begun.elapsed() < LOGIN_RETRY_WINDOW {
         for text in join_all((0..8).map(|_| scrape(primary))).await {
-            assert_eq!(value(&text, "mysql_up"), Some(0.0), "{text}");
+            assert_eq!(sample_value(&text, "mysql_up"), Some(0.0), "{text}");
         }
-        assert_eq!(knocking(&mut hand).await, 1);
+        assert_eq!(pending_login_count(&mut hand).await, 1);
     }
     assert!(!waiting.is_finished());
 }

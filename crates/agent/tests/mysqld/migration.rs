@@ -2,24 +2,24 @@
 
 use std::time::Duration;
 
-use crate::tier::{Cluster, received};
+use crate::tier::{Cluster, received_gtids};
 use mysql_async::{Conn, prelude::Queryable};
 use tokio::time::timeout;
-use wire::{Act, Mysqld, Server};
+use wire::{Command, MysqldState, ServerState};
 
-async fn run(session: &mut Conn, statements: &[&str]) {
+async fn execute_all(session: &mut Conn, statements: &[&str]) {
     for statement in statements {
         session.query_drop(*statement).await.unwrap();
     }
 }
 
 /// Received, and to be applied in an hour.
-fn has_more_to_apply(server: &Server) -> bool {
+fn has_unapplied_transactions(server: &ServerState) -> bool {
     let replication = server.replication.as_ref();
     replication.is_some_and(|replication| !server.executed.contains(&replication.retrieved))
 }
 
-fn from_outside(cluster: &Cluster) -> String {
+fn external_source_statement(cluster: &Cluster) -> String {
     format!(
         "CHANGE REPLICATION SOURCE TO SOURCE_HOST='127.0.0.1', SOURCE_PORT={}, \
          SOURCE_USER='repl', SOURCE_PASSWORD='repl', SOURCE_AUTO_POSITION=1",
@@ -28,19 +28,19 @@ fn from_outside(cluster: &Cluster) -> String {
 }
 
 /// Instance 2 is none any more, and writes what the open primary receives.
-async fn migrating() -> Cluster {
-    let cluster = Cluster::open(3).await;
-    let mut primary = cluster.instances[0].hand().await.unwrap();
+async fn cluster_with_external_source() -> Cluster {
+    let cluster = Cluster::start_writable(3).await;
+    let mut primary = cluster.instances[0].admin_client().await.unwrap();
     let account = [
         "CREATE USER repl@'%' IDENTIFIED BY 'repl'",
         "GRANT REPLICATION SLAVE ON *.* TO repl@'%'",
     ];
-    run(&mut primary, &account).await;
-    let written = cluster.asked(0).await.executed;
-    let has_it = |server: &Server| server.executed.contains(&written);
-    cluster.until_server(2, "the account", has_it).await;
-    cluster.done(2, Act::Fence).await;
-    let mut source = cluster.instances[2].hand().await.unwrap();
+    execute_all(&mut primary, &account).await;
+    let written = cluster.query_server(0).await.executed;
+    let has_it = |server: &ServerState| server.executed.contains(&written);
+    cluster.wait_for_server(2, "the account", has_it).await;
+    cluster.execute(2, Command::Fence).await;
+    let mut source = cluster.instances[2].admin_client().await.unwrap();
     let begin = [
         "STOP REPLICA",
         "RESET REPLICA ALL",
@@ -48,19 +48,19 @@ async fn migrating() -> Cluster {
         "SET GLOBAL offline_mode=OFF",
         "CREATE TABLE shop.old (id BIGINT PRIMARY KEY)",
     ];
-    run(&mut source, &begin).await;
-    let follow = format!("{}, SOURCE_DELAY=3600", from_outside(&cluster));
-    run(&mut primary, &[&follow, "START REPLICA"]).await;
+    execute_all(&mut source, &begin).await;
+    let follow = format!("{}, SOURCE_DELAY=3600", external_source_statement(&cluster));
+    execute_all(&mut primary, &[&follow, "START REPLICA"]).await;
     cluster
-        .until_server(0, "what it follows", has_more_to_apply)
+        .wait_for_server(0, "what it follows", has_unapplied_transactions)
         .await;
     cluster
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_open_primary_that_follows_by_hand_goes_on_to_wait_for_acknowledgements() {
-    let cluster = migrating().await;
-    let (mut waiting, _primary) = cluster.commit_that_waits().await;
+async fn primary_with_external_source_still_waits_for_acks() {
+    let cluster = cluster_with_external_source().await;
+    let (mut waiting, _primary) = cluster.start_blocked_commit().await;
     let answer = timeout(Duration::from_secs(4), &mut waiting).await;
     assert!(answer.is_err(), "an OK that no instance knows of");
     cluster.attach(1, 0).await;
@@ -69,19 +69,19 @@ async fn an_open_primary_that_follows_by_hand_goes_on_to_wait_for_acknowledgemen
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_primary_that_followed_by_hand_is_opened_again_after_a_restart() {
-    let cluster = migrating().await;
+async fn primary_with_external_source_is_writable_after_restart() {
+    let cluster = cluster_with_external_source().await;
     cluster.kill_mysqld(0).await;
-    cluster.done(0, Act::Resume).await;
+    cluster.execute(0, Command::Resume).await;
     let primary = cluster
-        .until_server(0, "what it followed", has_more_to_apply)
+        .wait_for_server(0, "what it followed", has_unapplied_transactions)
         .await;
-    let promote = Act::Promote {
+    let promote = Command::Promote {
         until: primary.executed,
         k: 1,
     };
-    cluster.done(0, promote).await;
-    cluster.open_writes(0, 1).await;
+    cluster.execute(0, promote).await;
+    cluster.enable_writes(0, 1).await;
     let mut client = cluster.instances[0].client().await.unwrap();
     let create = "CREATE TABLE w (id BIGINT PRIMARY KEY)";
     client.query_drop(create).await.unwrap();
@@ -89,14 +89,14 @@ async fn a_primary_that_followed_by_hand_is_opened_again_after_a_restart() {
 
 /// Its applier would write on, and nobody else would have that.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_primary_that_follows_by_hand_follows_nobody_when_it_is_frozen() {
-    let cluster = migrating().await;
-    cluster.raise_epoch();
-    let freeze = Act::Freeze {
+async fn freeze_removes_external_source() {
+    let cluster = cluster_with_external_source().await;
+    cluster.increment_epoch();
+    let freeze = Command::Freeze {
         id: "s1".to_owned(),
         wait_milliseconds: 3000,
     };
-    let Mysqld::Running { server } = cluster.done(0, freeze).await.mysqld else {
+    let MysqldState::Running { server } = cluster.execute(0, freeze).await.mysqld else {
         panic!("frozen, not ended")
     };
     assert!(server.read_only && server.replication.is_none());
@@ -105,30 +105,34 @@ async fn a_primary_that_follows_by_hand_follows_nobody_when_it_is_frozen() {
 /// The delay was for that source, and beside a channel with a name nothing is changed
 /// without one.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_former_primary_that_followed_by_hand_follows_the_next_one_like_any_other() {
-    let cluster = migrating().await;
-    let received = received(&cluster.asked(0).await);
+async fn former_primary_with_external_source_rejoins_as_replica() {
+    let cluster = cluster_with_external_source().await;
+    let received = received_gtids(&cluster.query_server(0).await);
     cluster.kill_mysqld(0).await;
-    cluster.raise_epoch();
+    cluster.increment_epoch();
     cluster.promote(1, 0).await;
-    cluster.open_writes(1, 0).await;
-    let mut primary = cluster.instances[1].hand().await.unwrap();
-    run(&mut primary, &[&from_outside(&cluster), "START REPLICA"]).await;
-    let has_it = |server: &Server| server.executed.contains(&received);
-    cluster.until_server(1, "what is migrated", has_it).await;
+    cluster.enable_writes(1, 0).await;
+    let mut primary = cluster.instances[1].admin_client().await.unwrap();
+    execute_all(
+        &mut primary,
+        &[&external_source_statement(&cluster), "START REPLICA"],
+    )
+    .await;
+    let has_it = |server: &ServerState| server.executed.contains(&received);
+    cluster.wait_for_server(1, "what is migrated", has_it).await;
     cluster.boot(0).await;
-    let mut former = cluster.instances[0].hand().await.unwrap();
+    let mut former = cluster.instances[0].admin_client().await.unwrap();
     for table in ["shop.a", "shop.b"] {
-        cluster.follow(0, 1).await;
+        cluster.start_replication(0, 1).await;
         let create = format!("CREATE TABLE {table} (id BIGINT PRIMARY KEY)");
-        run(&mut primary, &[&create]).await;
-        let written = cluster.asked(1).await.executed;
-        let has_it = |server: &Server| server.executed.contains(&written);
-        cluster.until_server(0, table, has_it).await;
+        execute_all(&mut primary, &[&create]).await;
+        let written = cluster.query_server(1).await.executed;
+        let has_it = |server: &ServerState| server.executed.contains(&written);
+        cluster.wait_for_server(0, table, has_it).await;
         let named = format!(
             "{}, SOURCE_DELAY=3600 FOR CHANNEL 'old'",
-            from_outside(&cluster)
+            external_source_statement(&cluster)
         );
-        run(&mut former, &["STOP REPLICA", "RESET REPLICA ALL", &named]).await;
+        execute_all(&mut former, &["STOP REPLICA", "RESET REPLICA ALL", &named]).await;
     }
 }

@@ -9,33 +9,33 @@ use std::{
 };
 
 use crate::{
-    metrics::until_no_acker_is_attached,
-    tier::{Cluster, received},
+    metrics::wait_until_ackers_disconnect,
+    tier::{Cluster, received_gtids},
 };
-use katazuke_core::standing::is_login_that_hangs;
+use katazuke_core::replication::replica_state::is_handshake_timeout;
 use mysql_async::{Conn, prelude::Queryable};
 use nix::sys::signal::Signal;
-use wire::{Act, Mysqld, Outcome, Receiver, Server};
+use wire::{Command, CommandOutcome, MysqldState, ReceiverState, ServerState};
 
 /// A client that reads on the replica and holds a lock that stops its applier.
 async fn applier_blocked_by_a_client() -> (Cluster, Conn) {
-    let cluster = Cluster::open(2).await;
+    let cluster = Cluster::start_writable(2).await;
     let mut writer = cluster.instances[0].client().await.unwrap();
     writer
         .query_drop("CREATE TABLE w (id BIGINT PRIMARY KEY)")
         .await
         .unwrap();
-    let executed = cluster.done(0, Act::Peers).await;
-    let Mysqld::Running { server } = executed.mysqld else {
+    let executed = cluster.execute(0, Command::Peers).await;
+    let MysqldState::Running { server } = executed.mysqld else {
         panic!("runs")
     };
     cluster
-        .until_server(1, "the table", |replica| {
+        .wait_for_server(1, "the table", |replica| {
             replica.executed.contains(&server.executed)
         })
         .await;
     assert_eq!(cluster.instances[1].probe("/readyz").await.0, 503);
-    cluster.done(1, Act::ServeReads).await;
+    cluster.execute(1, Command::ServeReads).await;
     assert_eq!(cluster.instances[1].probe("/readyz").await.0, 200);
     let mut reader = cluster.instances[1].client().await.unwrap();
     reader.query_drop("LOCK TABLES w READ").await.unwrap();
@@ -45,44 +45,44 @@ async fn applier_blocked_by_a_client() -> (Cluster, Conn) {
             .await
             .unwrap();
     }
-    let state = cluster.done(1, Act::Peers).await;
-    let Mysqld::Running { server } = state.mysqld else {
+    let state = cluster.execute(1, Command::Peers).await;
+    let MysqldState::Running { server } = state.mysqld else {
         panic!("runs")
     };
     assert!(
-        !server.executed.contains(&received(&server)),
+        !server.executed.contains(&received_gtids(&server)),
         "acknowledged, received, not applied"
     );
     (cluster, reader)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_applier_that_a_client_blocks_is_freed_when_the_replica_must_catch_up() {
+async fn catch_up_kills_client_that_blocks_applier() {
     let (cluster, mut reader) = applier_blocked_by_a_client().await;
     cluster.instances[0].signal_mysqld(Signal::SIGKILL);
-    cluster.raise_epoch();
-    cluster.done(1, Act::Fence).await;
+    cluster.increment_epoch();
+    cluster.execute(1, Command::Fence).await;
     let early = cluster
-        .order(
+        .send(
             1,
-            Act::Promote {
-                until: received(&cluster.server(1).await),
+            Command::Promote {
+                until: received_gtids(&cluster.server(1).await),
                 k: 0,
             },
         )
         .await;
     assert!(
-        matches!(early.outcome, Outcome::Refused { .. }),
+        matches!(early.outcome, CommandOutcome::Refused { .. }),
         "{:?}",
         early.outcome
     );
     let begun = Instant::now();
     assert_eq!(
-        cluster.order(1, Act::CatchUp).await.outcome,
-        Outcome::Started
+        cluster.send(1, Command::CatchUp).await.outcome,
+        CommandOutcome::Started
     );
     let state = cluster
-        .until(1, "everything applied", |state| state.job.is_none())
+        .wait_for_state(1, "everything applied", |state| state.job.is_none())
         .await;
     assert_eq!(state.job_failure, None);
     assert!(
@@ -95,28 +95,28 @@ async fn an_applier_that_a_client_blocks_is_freed_when_the_replica_must_catch_up
     );
     let unknown = "00000000-0000-0000-0000-000000000001:1".parse().unwrap();
     let beyond = cluster
-        .order(
+        .send(
             1,
-            Act::Promote {
+            Command::Promote {
                 until: unknown,
                 k: 0,
             },
         )
         .await;
     assert!(
-        matches!(beyond.outcome, Outcome::Refused { .. }),
+        matches!(beyond.outcome, CommandOutcome::Refused { .. }),
         "{:?}",
         beyond.outcome
     );
     cluster.promote(1, 0).await;
-    cluster.open_writes(1, 0).await;
+    cluster.enable_writes(1, 0).await;
     let mut client = cluster.instances[1].client().await.unwrap();
     let rows: Option<u32> = client.query_first("SELECT COUNT(*) FROM w").await.unwrap();
     assert_eq!(rows, Some(20));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_tail_that_is_only_in_relay_logs_is_archived_and_forgotten() {
+async fn saves_and_discards_errant_relay_log_transactions() {
     let (cluster, _reader) = applier_blocked_by_a_client().await;
     let kept = cluster.server(1).await.executed;
     cluster.instances[0].signal_mysqld(Signal::SIGKILL);
@@ -124,32 +124,35 @@ async fn a_tail_that_is_only_in_relay_logs_is_archived_and_forgotten() {
     // the applier's workers would get their lock before the SIGKILL.
     cluster.kill_mysqld(1).await;
     let state = cluster.boot(1).await;
-    let Mysqld::Running { server } = &state.mysqld else {
+    let MysqldState::Running { server } = &state.mysqld else {
         panic!("runs")
     };
-    let tail = received(server).subtract(&kept);
+    let tail = received_gtids(server).subtract(&kept);
     assert_eq!(tail.count(), 20, "relay logs outlive a kill");
     let replication = server.replication.as_ref().unwrap();
     assert!(
-        replication.receiver == Receiver::No && !replication.applier,
+        replication.receiver == ReceiverState::No && !replication.applier,
         "stopped after a boot"
     );
-    cluster.raise_epoch();
+    cluster.increment_epoch();
     let after = cluster
-        .done(1, Act::DiscardRelayLogs { kept: kept.clone() })
+        .execute(1, Command::DiscardRelayLogs { kept: kept.clone() })
         .await;
     assert_ne!(after.incarnation, state.incarnation);
-    let Mysqld::Running { server } = after.mysqld else {
+    let MysqldState::Running { server } = after.mysqld else {
         panic!("runs")
     };
     assert_eq!(server.replication, None);
-    assert_eq!(received(&server), kept);
-    cluster.done(1, Act::Kill).await;
+    assert_eq!(received_gtids(&server), kept);
+    cluster.execute(1, Command::Kill).await;
     let state = cluster.state(1).await;
     assert_eq!(state.archives.len(), 1);
     assert_eq!(state.archives[0].gtids, tail);
     assert!(state.archives[0].bytes > 0);
-    assert_eq!(state.archives[0].reason, wire::ArchiveReason::Discard);
+    assert_eq!(
+        state.archives[0].reason,
+        wire::RollbackArchiveReason::Discard
+    );
     assert_eq!(state.archives[0].kept, kept);
 }
 
@@ -166,7 +169,7 @@ fn relay_logs(data: &Path) -> Vec<PathBuf> {
 }
 
 /// So many bytes in the last relay log but one are not what was written.
-fn damage_relay_logs(data: &Path, before_the_end: u64, bytes: usize) {
+fn corrupt_relay_log(data: &Path, before_the_end: u64, bytes: usize) {
     let logs = relay_logs(data);
     let log = &logs[logs.len() - 2];
     let at = std::fs::metadata(log).unwrap().len() - before_the_end;
@@ -175,43 +178,43 @@ fn damage_relay_logs(data: &Path, before_the_end: u64, bytes: usize) {
 }
 
 /// What is wrong at the end of the last file a boot mends by itself (fact 12).
-async fn begin_another_relay_log(cluster: &Cluster) {
-    let mut hand = cluster.instances[1].hand().await.unwrap();
+async fn rotate_relay_log(cluster: &Cluster) {
+    let mut hand = cluster.instances[1].admin_client().await.unwrap();
     hand.query_drop("FLUSH LOCAL RELAY LOGS").await.unwrap();
 }
 
 /// What alone ends a proof where acknowledgements are fsynced.
-fn losses_in(incarnation: &str) -> &str {
+fn data_loss_suffix(incarnation: &str) -> &str {
     incarnation.split_once('+').map_or("", |(_, losses)| losses)
 }
 
 /// In the body of an event, over several, or at the beginning of the file.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_boot_cuts_off_damaged_relay_logs_ends_the_incarnation() {
+async fn relay_log_truncation_at_startup_renews_incarnation() {
     for (before_the_end, bytes) in [(900, 8), (2000, 700), (5000, 1500)] {
         let (cluster, _reader) = applier_blocked_by_a_client().await;
-        let everything = received(&cluster.asked(1).await);
-        begin_another_relay_log(&cluster).await;
+        let everything = received_gtids(&cluster.query_server(1).await);
+        rotate_relay_log(&cluster).await;
         let before = cluster.state(1).await.incarnation;
         cluster.instances[1].signal_mysqld(Signal::SIGSTOP);
         let data = cluster.instances[1].path("volume/data");
-        damage_relay_logs(&data, before_the_end, bytes);
+        corrupt_relay_log(&data, before_the_end, bytes);
         cluster.kill_mysqld(1).await;
         let booted = cluster.boot(1).await;
-        let Mysqld::Running { server } = &booted.mysqld else {
+        let MysqldState::Running { server } = &booted.mysqld else {
             panic!("runs")
         };
-        let lost = everything.subtract(&received(server));
+        let lost = everything.subtract(&received_gtids(server));
         assert!(!lost.is_empty(), "{bytes} bytes did no damage");
         assert_ne!(booted.incarnation, before, "it lost {lost}");
         assert_ne!(
-            losses_in(&booted.incarnation),
-            losses_in(&before),
+            data_loss_suffix(&booted.incarnation),
+            data_loss_suffix(&before),
             "also where ACKs are fsynced"
         );
-        cluster.follow(1, 0).await;
+        cluster.start_replication(1, 0).await;
         cluster
-            .until_server(1, "what it received anew", |server| {
+            .wait_for_server(1, "what it received anew", |server| {
                 server.executed.contains(&everything)
             })
             .await;
@@ -219,9 +222,9 @@ async fn what_a_boot_cuts_off_damaged_relay_logs_ends_the_incarnation() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn damaged_relay_logs_are_named_and_received_anew() {
-    let cluster = Cluster::open(2).await;
-    let mut hand = cluster.instances[1].hand().await.unwrap();
+async fn corrupt_relay_logs_are_reported_and_refetched() {
+    let cluster = Cluster::start_writable(2).await;
+    let mut hand = cluster.instances[1].admin_client().await.unwrap();
     // An applier that runs has read what it has not applied.
     hand.query_drop("STOP REPLICA SQL_THREAD").await.unwrap();
     let mut writer = cluster.instances[0].client().await.unwrap();
@@ -235,33 +238,33 @@ async fn damaged_relay_logs_are_named_and_received_anew() {
             .await
             .unwrap();
     }
-    let everything = cluster.asked(0).await.executed;
-    begin_another_relay_log(&cluster).await;
-    damage_relay_logs(&cluster.instances[1].path("volume/data"), 900, 8);
+    let everything = cluster.query_server(0).await.executed;
+    rotate_relay_log(&cluster).await;
+    corrupt_relay_log(&cluster.instances[1].path("volume/data"), 900, 8);
     hand.query_drop("START REPLICA SQL_THREAD").await.unwrap();
-    let damaged = |server: &Server| {
+    let damaged = |server: &ServerState| {
         let replication = server.replication.as_ref();
         let error = replication.and_then(|replication| replication.applier_error.clone());
         error.is_some_and(|error| error.starts_with("13121 "))
     };
-    let server = cluster.until_server(1, "the damage", damaged).await;
+    let server = cluster.wait_for_server(1, "the damage", damaged).await;
     assert!(!server.executed.contains(&everything));
     let before = cluster.state(1).await.incarnation;
     let kept = everything.clone();
-    let after = cluster.done(1, Act::DiscardRelayLogs { kept }).await;
+    let after = cluster.execute(1, Command::DiscardRelayLogs { kept }).await;
     assert_ne!(after.incarnation, before, "it proves nothing any more");
     assert!(after.archives.is_empty(), "the source has all of it");
-    cluster.follow(1, 0).await;
+    cluster.start_replication(1, 0).await;
     cluster
-        .until_server(1, "what it received anew", |server| {
+        .wait_for_server(1, "what it received anew", |server| {
             server.executed.contains(&everything)
         })
         .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_stream_beats_within_its_bound_and_tells_an_exit_at_once() {
-    let cluster = Cluster::open(1).await;
+async fn watch_stream_sends_heartbeats_and_reports_exit() {
+    let cluster = Cluster::start_writable(1).await;
     let mut watch = cluster.instances[0].watch().await.unwrap();
     assert!(
         watch.next().await.unwrap().state.is_some(),
@@ -282,12 +285,12 @@ async fn the_stream_beats_within_its_bound_and_tells_an_exit_at_once() {
     let killed = Instant::now();
     loop {
         let frame = watch.next().await.unwrap();
-        let gone = |state: &wire::AgentState| matches!(state.mysqld, Mysqld::Gated { .. });
+        let gone = |state: &wire::AgentState| matches!(state.mysqld, MysqldState::Gated { .. });
         if frame.state.is_some_and(|state| gone(&state)) {
             break;
         }
         assert!(
-            killed.elapsed() < crate::tier::PATIENCE,
+            killed.elapsed() < crate::tier::WAIT_TIMEOUT,
             "no word of the exit"
         );
     }
@@ -295,9 +298,9 @@ async fn the_stream_beats_within_its_bound_and_tells_an_exit_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_applier_that_stands_is_started_while_its_acker_goes_on_acknowledging() {
-    let cluster = Cluster::open(2).await;
-    let mut hand = cluster.instances[1].hand().await.unwrap();
+async fn restarting_applier_keeps_acks_enabled() {
+    let cluster = Cluster::start_writable(2).await;
+    let mut hand = cluster.instances[1].admin_client().await.unwrap();
     hand.query_drop("STOP REPLICA SQL_THREAD").await.unwrap();
     let mut writer = cluster.instances[0].client().await.unwrap();
     writer
@@ -305,13 +308,13 @@ async fn an_applier_that_stands_is_started_while_its_acker_goes_on_acknowledging
         .await
         .unwrap();
     // As old as what the operator saw: more has been received since.
-    let act = Act::Follow {
+    let act = Command::Follow {
         source: cluster.endpoint(0).await,
         within: gtid::GtidSet::default(),
     };
-    cluster.done(1, act).await;
+    cluster.execute(1, act).await;
     let server = cluster
-        .until_server(1, "an applier that runs", |server| {
+        .wait_for_server(1, "an applier that runs", |server| {
             server.replication.as_ref().is_some_and(|r| r.applier)
         })
         .await;
@@ -322,33 +325,33 @@ async fn an_applier_that_stands_is_started_while_its_acker_goes_on_acknowledging
 /// Whoever changes an account waits for an acknowledgement, every login for them
 /// (fact 7), and an acker that restarted meanwhile for its login.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_acker_that_an_account_statement_keeps_out_gets_in_when_the_primary_was_stopped() {
-    let cluster = Cluster::open(2).await;
-    let mut hand = cluster.instances[0].hand().await.unwrap();
-    cluster.done(1, Act::Fence).await;
-    until_no_acker_is_attached(&mut hand).await;
+async fn primary_restart_resolves_account_statement_deadlock() {
+    let cluster = Cluster::start_writable(2).await;
+    let mut hand = cluster.instances[0].admin_client().await.unwrap();
+    cluster.execute(1, Command::Fence).await;
+    wait_until_ackers_disconnect(&mut hand).await;
     let waiting = tokio::spawn(async move { hand.query_drop("CREATE USER x").await });
     cluster
-        .until_server(0, "a waiter", |server| server.semi_sync.waiting > 0)
+        .wait_for_server(0, "a waiter", |server| server.semi_sync.waiting > 0)
         .await;
-    cluster.raise_version();
+    cluster.increment_version();
     let server = cluster.server(0).await;
-    let follow = Act::Follow {
+    let follow = Command::Follow {
         source: cluster.endpoint(0).await,
         within: server.executed.union(&server.last_binlog_gtids),
     };
-    cluster.done(1, follow).await;
+    cluster.execute(1, follow).await;
     cluster
-        .until_server(1, "kept out", |server| {
+        .wait_for_server(1, "kept out", |server| {
             let replication = server.replication.as_ref();
             let error = replication.and_then(|it| it.receiver_error.as_deref());
-            error.is_some_and(is_login_that_hangs)
+            error.is_some_and(is_handshake_timeout)
         })
         .await;
     assert!(!waiting.is_finished());
 
     let state = cluster.stop(0).await;
-    let Mysqld::Gated {
+    let MysqldState::Gated {
         last_exit: Some(exit),
     } = state.mysqld
     else {
@@ -356,11 +359,11 @@ async fn an_acker_that_an_account_statement_keeps_out_gets_in_when_the_primary_w
     };
     assert_eq!(exit.signal, Some(9), "a shutdown answers OK to who waits");
     assert!(waiting.await.unwrap().is_err());
-    cluster.done(0, Act::Resume).await;
-    let primary = cluster.until_server(0, "an answer", |_| true).await;
+    cluster.execute(0, Command::Resume).await;
+    let primary = cluster.wait_for_server(0, "an answer", |_| true).await;
     cluster
-        .until_server(1, "what had waited", |server| {
-            received(server).contains(&primary.executed)
+        .wait_for_server(1, "what had waited", |server| {
+            received_gtids(server).contains(&primary.executed)
         })
         .await;
 }
@@ -368,49 +371,55 @@ async fn an_acker_that_an_account_statement_keeps_out_gets_in_when_the_primary_w
 /// By hand, with a backlog that was acknowledged: until it is received again nobody else
 /// may have it.
 #[tokio::test(flavor = "multi_thread")]
-async fn relay_logs_that_somebody_resets_end_this_life_and_orders_do_not() {
-    let cluster = Cluster::open(2).await;
+async fn manual_relay_log_reset_renews_incarnation() {
+    let cluster = Cluster::start_writable(2).await;
     let before = cluster.state(1).await.incarnation;
-    let mut admin = cluster.instances[1].hand().await.unwrap();
+    let mut admin = cluster.instances[1].admin_client().await.unwrap();
     admin.query_drop("STOP REPLICA SQL_THREAD").await.unwrap();
     let mut client = cluster.instances[0].client().await.unwrap();
     let create = "CREATE TABLE w (id BIGINT PRIMARY KEY)";
     client.query_drop(create).await.unwrap();
-    let backlog = cluster.asked(0).await.executed;
+    let backlog = cluster.query_server(0).await.executed;
     cluster
-        .until_server(1, "the backlog", |s| received(s).contains(&backlog))
+        .wait_for_server(1, "the backlog", |s| received_gtids(s).contains(&backlog))
         .await;
     admin.query_drop("STOP REPLICA").await.unwrap();
     admin.query_drop("RESET REPLICA").await.unwrap();
     let state = cluster
-        .until(1, "less than before", |state| match &state.mysqld {
-            Mysqld::Running { server } => !received(server).contains(&backlog),
-            Mysqld::Gated { .. } | Mysqld::Starting => false,
+        .wait_for_state(1, "less than before", |state| match &state.mysqld {
+            MysqldState::Running { server } => !received_gtids(server).contains(&backlog),
+            MysqldState::Gated { .. } | MysqldState::Starting => false,
         })
         .await;
     assert_ne!(state.incarnation, before);
-    assert_ne!(losses_in(&state.incarnation), losses_in(&before));
+    assert_ne!(
+        data_loss_suffix(&state.incarnation),
+        data_loss_suffix(&before)
+    );
     admin.query_drop("START REPLICA").await.unwrap();
     cluster
-        .until_server(1, "received again", |s| received(s).contains(&backlog))
+        .wait_for_server(1, "received again", |s| {
+            received_gtids(s).contains(&backlog)
+        })
         .await;
     let incarnation = cluster.state(1).await.incarnation;
     assert_eq!(incarnation, state.incarnation, "once");
     // Ours forget relay logs, too, when all of them is applied.
     cluster.attach(1, 0).await;
     cluster.kill_mysqld(0).await;
-    cluster.raise_epoch();
+    cluster.increment_epoch();
     cluster.promote(1, 0).await;
     assert_eq!(cluster.state(1).await.incarnation, incarnation);
 }
 
 /// Whoever filters has a replica that says of every row that it is there.
 #[tokio::test(flavor = "multi_thread")]
-async fn rows_that_were_left_out_are_told_of_until_the_data_is_another() {
-    let cluster = Cluster::open(2).await;
-    let mut admin = cluster.instances[1].hand().await.unwrap();
-    let told = |server: &Server| server.filtered.as_deref() == Some("Replicate_Ignore_DB=shop");
-    assert!(!told(&cluster.asked(1).await));
+async fn replication_filter_is_reported_even_after_removal() {
+    let cluster = Cluster::start_writable(2).await;
+    let mut admin = cluster.instances[1].admin_client().await.unwrap();
+    let told =
+        |server: &ServerState| server.filtered.as_deref() == Some("Replicate_Ignore_DB=shop");
+    assert!(!told(&cluster.query_server(1).await));
     let filter = async |admin: &mut Conn, databases: &str| {
         for statement in [
             "STOP REPLICA SQL_THREAD",
@@ -421,10 +430,13 @@ async fn rows_that_were_left_out_are_told_of_until_the_data_is_another() {
         }
     };
     filter(&mut admin, "shop").await;
-    cluster.until_server(1, "the filter", told).await;
+    cluster.wait_for_server(1, "the filter", told).await;
     filter(&mut admin, "").await;
-    assert!(told(&cluster.asked(1).await), "the rows stay away");
+    assert!(told(&cluster.query_server(1).await), "the rows stay away");
     cluster.kill_mysqld(1).await;
     cluster.boot(1).await;
-    assert!(told(&cluster.asked(1).await), "nor does a boot bring them");
+    assert!(
+        told(&cluster.query_server(1).await),
+        "nor does a boot bring them"
+    );
 }

@@ -2,10 +2,10 @@
 
 use crate::tier::Cluster;
 use mysql_async::prelude::Queryable;
-use wire::{Acknowledge, Act, Outcome, Refusal, RelayLog};
+use wire::{Command, CommandOutcome, DurabilityLevel, RejectionReason, RelayLogDurability};
 
 /// Every forced variable that a running server takes, with another value.
-const CHANGED: [(&str, &str); 19] = [
+const DYNAMIC_VARIABLES: [(&str, &str); 19] = [
     ("gtid_mode", "ON_PERMISSIVE"),
     ("enforce_gtid_consistency", "ON"),
     ("binlog_format", "MIXED"),
@@ -27,7 +27,7 @@ const CHANGED: [(&str, &str); 19] = [
     ("binlog_encryption", "OFF"),
 ];
 /// Every forced variable that it does not take.
-const FIXED: [&str; 7] = [
+const READ_ONLY_VARIABLES: [&str; 7] = [
     "log_replica_updates",
     "innodb_flush_method",
     "relay_log_recovery",
@@ -37,19 +37,19 @@ const FIXED: [&str; 7] = [
     "secure_file_priv",
 ];
 
-fn names<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+fn sorted_names<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<String> {
     let mut names: Vec<String> = names.into_iter().map(str::to_owned).collect();
     names.sort();
     names
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whatever_is_changed_by_hand_is_told_and_put_back() {
-    let cluster = Cluster::open(2).await;
+async fn reports_and_reverts_manual_changes() {
+    let cluster = Cluster::start_writable(2).await;
     for ordinal in [0, 1] {
-        let mut admin = cluster.instances[ordinal].hand().await.unwrap();
+        let mut admin = cluster.instances[ordinal].admin_client().await.unwrap();
         admin.query_drop("STOP REPLICA SQL_THREAD").await.ok();
-        for (name, value) in CHANGED {
+        for (name, value) in DYNAMIC_VARIABLES {
             let how = match name {
                 // Not to be persisted.
                 "innodb_doublewrite" => "GLOBAL",
@@ -62,21 +62,23 @@ async fn whatever_is_changed_by_hand_is_told_and_put_back() {
             admin.query_drop("START REPLICA SQL_THREAD").await.unwrap();
         }
         let as_forced = ["enforce_gtid_consistency", "binlog_encryption"];
-        let drifted = names(
-            CHANGED
+        let drifted = sorted_names(
+            DYNAMIC_VARIABLES
                 .map(|(name, _)| name)
                 .into_iter()
                 .filter(|name| !as_forced.contains(name)),
         );
         let server = cluster
-            .until_server(ordinal, "the drift", |server| {
-                names(server.drift.iter().map(|drift| drift.name.as_str())) == drifted
+            .wait_for_server(ordinal, "the drift", |server| {
+                sorted_names(server.drift.iter().map(|drift| drift.name.as_str())) == drifted
             })
             .await;
         assert!(server.drift.iter().all(|drift| !drift.restart));
-        let settings = names(CHANGED.map(|(name, _)| name));
-        let state = cluster.done(ordinal, Act::PutBack { settings }).await;
-        let wire::Mysqld::Running { server } = state.mysqld else {
+        let settings = sorted_names(DYNAMIC_VARIABLES.map(|(name, _)| name));
+        let state = cluster
+            .execute(ordinal, Command::PutBack { settings })
+            .await;
+        let wire::MysqldState::Running { server } = state.mysqld else {
             panic!("does not run");
         };
         assert_eq!(server.drift, []);
@@ -90,28 +92,28 @@ async fn whatever_is_changed_by_hand_is_told_and_put_back() {
             .unwrap();
         assert_eq!(kept, Vec::<String>::new(), "nothing is persisted");
         // As the boot has them, word for word.
-        let observed = cluster.asked(ordinal).await;
+        let observed = cluster.query_server(ordinal).await;
         assert_eq!(observed.drift, []);
     }
 }
 
 /// Whoever closes the primary by hand: clients' writes are refused, and nobody was told.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_open_primary_that_somebody_made_read_only_is_told_and_opened_again() {
-    let cluster = Cluster::open(1).await;
+async fn reports_and_reverts_read_only_on_primary() {
+    let cluster = Cluster::start_writable(1).await;
     let mut client = cluster.instances[0].client().await.unwrap();
     let create = "CREATE TABLE w (id BIGINT PRIMARY KEY)";
     client.query_drop(create).await.unwrap();
-    let mut admin = cluster.instances[0].hand().await.unwrap();
+    let mut admin = cluster.instances[0].admin_client().await.unwrap();
     for closing in ["read_only", "super_read_only"] {
         let close = format!("SET GLOBAL {closing}=ON");
         admin.query_drop(close).await.unwrap();
-        let closed = |server: &wire::Server| server.drift.iter().any(|it| it.name == closing);
-        let server = cluster.until_server(0, "the drift", closed).await;
+        let closed = |server: &wire::ServerState| server.drift.iter().any(|it| it.name == closing);
+        let server = cluster.wait_for_server(0, "the drift", closed).await;
         assert!(!server.read_only, "no order of ours closed it");
         let settings = server.drift.into_iter().map(|drift| drift.name);
         let settings: Vec<String> = settings.collect();
-        cluster.done(0, Act::PutBack { settings }).await;
+        cluster.execute(0, Command::PutBack { settings }).await;
         client
             .query_drop("REPLACE INTO w VALUES (1)")
             .await
@@ -120,10 +122,10 @@ async fn an_open_primary_that_somebody_made_read_only_is_told_and_opened_again()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nothing_is_set_that_is_not_forced_or_not_taken() {
-    let cluster = Cluster::open(1).await;
-    let mut admin = cluster.instances[0].hand().await.unwrap();
-    for name in FIXED {
+async fn rejects_reverting_unenforced_or_read_only_variables() {
+    let cluster = Cluster::start_writable(1).await;
+    let mut admin = cluster.instances[0].admin_client().await.unwrap();
+    for name in READ_ONLY_VARIABLES {
         let refused = admin.query_drop(format!("SET GLOBAL {name}=DEFAULT")).await;
         assert!(refused.is_err(), "{name} is taken by a running server");
     }
@@ -132,16 +134,16 @@ async fn nothing_is_set_that_is_not_forced_or_not_taken() {
         .query_drop("SET GLOBAL binlog_order_commits=0")
         .await
         .unwrap();
-    for wrong in FIXED
+    for wrong in READ_ONLY_VARIABLES
         .into_iter()
         .chain(["max_connections", "sync_binlog; SHUTDOWN"])
     {
         let settings = vec!["binlog_order_commits".to_owned(), wrong.to_owned()];
-        let reply = cluster.order(0, Act::PutBack { settings }).await;
+        let reply = cluster.send(0, Command::PutBack { settings }).await;
         let refused = matches!(
             reply.outcome,
-            Outcome::Refused {
-                refusal: Refusal::WrongState,
+            CommandOutcome::Refused {
+                refusal: RejectionReason::WrongState,
                 ..
             }
         );
@@ -157,48 +159,48 @@ async fn nothing_is_set_that_is_not_forced_or_not_taken() {
 /// Section 3: whoever has commits not fsynced proves nothing with `Fsynced`,
 /// also when somebody else set it back, until its agent has fsynced them.
 #[tokio::test(flavor = "multi_thread")]
-async fn commits_that_were_not_fsynced_prove_nothing_until_the_agent_fsynced_them() {
-    let mut cluster = Cluster::open(2).await;
-    cluster.instances[1].acknowledge = Acknowledge::Fsynced;
-    cluster.raise_version();
-    cluster.done(1, Act::Peers).await;
-    let fsynced = |server: &wire::Server| server.relay_log == RelayLog::Fsynced;
-    cluster.until_server(1, "all fsynced", fsynced).await;
-    let mut admin = cluster.instances[1].hand().await.unwrap();
+async fn relaxed_durability_requires_fsync_by_agent() {
+    let mut cluster = Cluster::start_writable(2).await;
+    cluster.instances[1].acknowledge = DurabilityLevel::Fsynced;
+    cluster.increment_version();
+    cluster.execute(1, Command::Peers).await;
+    let fsynced = |server: &wire::ServerState| server.relay_log == RelayLogDurability::Fsynced;
+    cluster.wait_for_server(1, "all fsynced", fsynced).await;
+    let mut admin = cluster.instances[1].admin_client().await.unwrap();
     for (name, careless) in [("sync_binlog", 0), ("innodb_flush_log_at_trx_commit", 2)] {
         let set = |value: u32| format!("SET GLOBAL {name}={value}");
         admin.query_drop(set(careless)).await.unwrap();
-        let doubted = |server: &wire::Server| {
-            server.relay_log == RelayLog::Written && !server.drift.is_empty()
+        let doubted = |server: &wire::ServerState| {
+            server.relay_log == RelayLogDurability::Written && !server.drift.is_empty()
         };
-        cluster.until_server(1, "the doubt", doubted).await;
+        cluster.wait_for_server(1, "the doubt", doubted).await;
         admin.query_drop(set(1)).await.unwrap();
         let doubted = cluster
-            .until_server(1, "no drift", |server| server.drift.is_empty())
+            .wait_for_server(1, "no drift", |server| server.drift.is_empty())
             .await;
-        assert_eq!(doubted.relay_log, RelayLog::Written);
-        cluster.done(1, Act::Peers).await;
-        cluster.until_server(1, "all fsynced", fsynced).await;
+        assert_eq!(doubted.relay_log, RelayLogDurability::Written);
+        cluster.execute(1, Command::Peers).await;
+        cluster.wait_for_server(1, "all fsynced", fsynced).await;
     }
 }
 
 /// What mysqld makes of them, beside the server that runs.
-async fn tried(cluster: &Cluster, settings: &str) -> Option<String> {
+async fn validate_config(cluster: &Cluster, settings: &str) -> Option<String> {
     let instance = &cluster.instances[0];
-    let trial = wire::Trial {
+    let trial = wire::ConfigValidationRequest {
         my_cnf: format!("[mysqld]\n# From spec.config.\n{settings}\n"),
     };
     let body = serde_json::to_vec(&trial).unwrap();
-    let answer = instance.post(&instance.operator, wire::PATH_TRIAL, body);
+    let answer = instance.post(&instance.operator, wire::PATH_CONFIG_VALIDATION, body);
     let (status, body) = answer.await.unwrap();
     assert_eq!(status, 200, "{body:?}");
-    let tried: wire::Tried = serde_json::from_slice(&body).unwrap();
-    tried.refused
+    let tried: wire::ConfigValidationResponse = serde_json::from_slice(&body).unwrap();
+    tried.error
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn settings_are_looked_at_without_a_restart() {
-    let cluster = Cluster::open(1).await;
+async fn validates_config_without_restart() {
+    let cluster = Cluster::start_writable(1).await;
     for good in [
         "max_connections = 50",
         "innodb_buffer_pool_size = 64M",
@@ -210,7 +212,7 @@ async fn settings_are_looked_at_without_a_restart() {
         // Of a plugin, which no trial loads.
         "rpl_semi_sync_source_trace_level = 32",
     ] {
-        assert_eq!(tried(&cluster, good).await, None, "{good}");
+        assert_eq!(validate_config(&cluster, good).await, None, "{good}");
     }
     for (bad, why) in [
         ("max_conections = 50", "unknown variable"),
@@ -239,7 +241,7 @@ async fn settings_are_looked_at_without_a_restart() {
             "the data directory was initialized with",
         ),
     ] {
-        let refused = tried(&cluster, bad).await.expect(bad);
+        let refused = validate_config(&cluster, bad).await.expect(bad);
         assert!(refused.contains(why), "{refused}");
     }
     let mut client = cluster.instances[0].client().await.unwrap();

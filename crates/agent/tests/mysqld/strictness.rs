@@ -6,13 +6,13 @@ use std::time::Duration;
 use crate::tier::Cluster;
 use mysql_async::{Conn, prelude::Queryable};
 use tokio::time::timeout;
-use wire::{Act, Receiver, Server};
+use wire::{Command, ReceiverState, ServerState};
 
 /// Instance 2 is none any more: a server of somebody's own that follows the primary as
 /// people do it, with an account that the application's database knows nothing of.
-async fn with_an_outsider() -> (Cluster, Conn) {
-    let cluster = Cluster::open(3).await;
-    let mut admin = cluster.instances[0].hand().await.unwrap();
+async fn cluster_with_external_replica() -> (Cluster, Conn) {
+    let cluster = Cluster::start_writable(3).await;
+    let mut admin = cluster.instances[0].admin_client().await.unwrap();
     for statement in [
         "CREATE TABLE shop.w (id BIGINT PRIMARY KEY)",
         "CREATE USER repl@'%' IDENTIFIED BY 'repl'",
@@ -20,8 +20,8 @@ async fn with_an_outsider() -> (Cluster, Conn) {
     ] {
         admin.query_drop(statement).await.unwrap();
     }
-    cluster.done(2, Act::Fence).await;
-    let mut outsider = cluster.instances[2].hand().await.unwrap();
+    cluster.execute(2, Command::Fence).await;
+    let mut outsider = cluster.instances[2].admin_client().await.unwrap();
     let follow = format!(
         "CHANGE REPLICATION SOURCE TO SOURCE_HOST='127.0.0.1', SOURCE_PORT={}, \
          SOURCE_USER='repl', SOURCE_PASSWORD='repl', SOURCE_CONNECT_RETRY=1, \
@@ -34,24 +34,26 @@ async fn with_an_outsider() -> (Cluster, Conn) {
     (cluster, outsider)
 }
 
-fn attached(server: &Server) -> bool {
+fn is_receiver_connected(server: &ServerState) -> bool {
     let replication = server.replication.as_ref();
-    replication.is_some_and(|replication| replication.receiver == Receiver::Yes)
+    replication.is_some_and(|replication| replication.receiver == ReceiverState::Yes)
 }
 
-fn names_the_account(server: &Server) -> bool {
-    server.outsiders == ["'repl'@'%'"]
+fn reports_external_account(server: &ServerState) -> bool {
+    server.external_replica_accounts == ["'repl'@'%'"]
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_that_is_no_instance_may_follow_and_acknowledges_nothing() {
-    let (cluster, mut outsider) = with_an_outsider().await;
-    cluster.until_server(2, "attached", attached).await;
+async fn external_replica_may_replicate_but_not_acknowledge() {
+    let (cluster, mut outsider) = cluster_with_external_replica().await;
+    cluster
+        .wait_for_server(2, "attached", is_receiver_connected)
+        .await;
     let mut client = cluster.instances[0].client().await.unwrap();
     client.query_drop("INSERT INTO w VALUES (1)").await.unwrap();
-    let written = cluster.asked(0).await.executed;
-    let has_it = |server: &Server| server.executed.contains(&written);
-    cluster.until_server(2, "the row", has_it).await;
+    let written = cluster.query_server(0).await.executed;
+    let has_it = |server: &ServerState| server.executed.contains(&written);
+    cluster.wait_for_server(2, "the row", has_it).await;
     let state = cluster.state(0).await;
     assert_eq!(state.not_strict, Vec::<u64>::new(), "it only follows");
 
@@ -63,16 +65,16 @@ async fn a_server_that_is_no_instance_may_follow_and_acknowledges_nothing() {
         outsider.query_drop(statement).await.unwrap();
     }
     cluster
-        .until_server(0, "whoever acknowledges", names_the_account)
+        .wait_for_server(0, "whoever acknowledges", reports_external_account)
         .await;
     let state = cluster.state(0).await;
-    assert_eq!(state.not_strict, vec![cluster.stamp().epoch]);
+    assert_eq!(state.not_strict, vec![cluster.record_version().epoch]);
     // The primary and the outsider are alone with each other.
-    cluster.done(1, Act::Fence).await;
+    cluster.execute(1, Command::Fence).await;
     let mut waits =
         tokio::spawn(async move { client.query_drop("INSERT INTO w VALUES (2)").await });
     cluster
-        .until_server(0, "a commit that waits", |s| s.semi_sync.waiting > 0)
+        .wait_for_server(0, "a commit that waits", |s| s.semi_sync.waiting > 0)
         .await;
     // It knocks once a second.
     let answer = timeout(Duration::from_secs(3), &mut waits).await;
@@ -88,22 +90,24 @@ async fn a_server_that_is_no_instance_may_follow_and_acknowledges_nothing() {
     ] {
         outsider.query_drop(statement).await.unwrap();
     }
-    let mut admin = cluster.instances[0].hand().await.unwrap();
+    let mut admin = cluster.instances[0].admin_client().await.unwrap();
     let unlock = "ALTER USER repl@'%' ACCOUNT UNLOCK";
     admin.query_drop(unlock).await.unwrap();
-    cluster.until_server(2, "attached again", attached).await;
-    let is_over = |server: &Server| !names_the_account(server);
-    cluster.until_server(0, "nothing to tell", is_over).await;
+    cluster
+        .wait_for_server(2, "attached again", is_receiver_connected)
+        .await;
+    let is_over = |server: &ServerState| !reports_external_account(server);
+    cluster.wait_for_server(0, "nothing to tell", is_over).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_outsider_of_a_replica_acknowledges_nothing_when_that_one_is_promoted() {
-    let (cluster, mut outsider) = with_an_outsider().await;
+async fn external_replica_cannot_acknowledge_after_promotion() {
+    let (cluster, mut outsider) = cluster_with_external_replica().await;
     let move_on = format!(
         "CHANGE REPLICATION SOURCE TO SOURCE_PORT={}",
         cluster.instances[1].mysql_port
     );
-    cluster.done(1, Act::ServeReads).await;
+    cluster.execute(1, Command::ServeReads).await;
     for statement in [
         "SET GLOBAL rpl_semi_sync_replica_enabled=ON",
         "STOP REPLICA",
@@ -112,35 +116,37 @@ async fn an_outsider_of_a_replica_acknowledges_nothing_when_that_one_is_promoted
     ] {
         outsider.query_drop(statement).await.unwrap();
     }
-    cluster.until_server(2, "attached", attached).await;
+    cluster
+        .wait_for_server(2, "attached", is_receiver_connected)
+        .await;
     cluster.kill_mysqld(0).await;
-    cluster.raise_epoch();
+    cluster.increment_epoch();
     cluster.promote(1, 1).await;
-    cluster.open_writes(1, 1).await;
+    cluster.enable_writes(1, 1).await;
     let mut client = cluster.instances[1].client().await.unwrap();
     let mut waits =
         tokio::spawn(async move { client.query_drop("INSERT INTO w VALUES (1)").await });
     cluster
-        .until_server(1, "a commit that waits", |s| s.semi_sync.waiting > 0)
+        .wait_for_server(1, "a commit that waits", |s| s.semi_sync.waiting > 0)
         .await;
     let answer = timeout(Duration::from_secs(2), &mut waits).await;
     assert!(answer.is_err(), "an OK that no instance knows of");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_k_that_somebody_lowers_makes_the_epoch_not_strict_and_one_that_is_ordered_does_not() {
-    let cluster = Cluster::open(3).await;
+async fn only_manually_lowered_ack_count_marks_epoch_not_strict() {
+    let cluster = Cluster::start_writable(3).await;
     for k in [2, 1, 2] {
-        cluster.raise_version();
-        cluster.done(0, Act::SemiSync { k }).await;
-        let state = cluster.done(0, Act::Peers).await;
+        cluster.increment_version();
+        cluster.execute(0, Command::SemiSync { k }).await;
+        let state = cluster.execute(0, Command::Peers).await;
         assert_eq!(state.not_strict, Vec::<u64>::new(), "k={k} was ordered");
     }
-    let mut admin = cluster.instances[0].hand().await.unwrap();
+    let mut admin = cluster.instances[0].admin_client().await.unwrap();
     let lower = "SET GLOBAL rpl_semi_sync_source_wait_for_replica_count=1";
     admin.query_drop(lower).await.unwrap();
-    let epoch = cluster.stamp().epoch;
+    let epoch = cluster.record_version().epoch;
     cluster
-        .until(0, "the mark", |state| state.not_strict == [epoch])
+        .wait_for_state(0, "the mark", |state| state.not_strict == [epoch])
         .await;
 }

@@ -3,24 +3,24 @@
 use std::time::{Duration, Instant};
 
 use crate::tier::{
-    Cluster, PATIENCE, received,
-    writers::{rows, until_written, writers},
+    Cluster, WAIT_TIMEOUT, received_gtids,
+    writers::{row_ids, start_writers, wait_for_writes},
 };
 use gtid::GtidSet;
 use mysql_async::{Conn, prelude::Queryable};
 use nix::sys::signal::Signal;
-use wire::{Act, Mysqld, Outcome, Refusal, Volume};
+use wire::{Command, CommandOutcome, MysqldState, RejectionReason, VolumeState};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sigterm_never_answers_ok_to_a_commit_that_nobody_holds() {
-    let mut cluster = Cluster::open(2).await;
-    let (waiting, _primary) = cluster.commit_that_waits().await;
+async fn sigterm_never_confirms_unacknowledged_commit() {
+    let mut cluster = Cluster::start_writable(2).await;
+    let (waiting, _primary) = cluster.start_blocked_commit().await;
     let begun = Instant::now();
     cluster.instances[0].signal_agent(Signal::SIGTERM);
     cluster
-        .until(0, "terminating", |state| state.terminating)
+        .wait_for_state(0, "terminating", |state| state.terminating)
         .await;
-    let status = cluster.instances[0].agent_exits().await;
+    let status = cluster.instances[0].wait_for_agent_exit().await;
     assert!(status.success(), "{status}");
     assert!(
         begun.elapsed() > Duration::from_secs(9),
@@ -33,62 +33,65 @@ async fn sigterm_never_answers_ok_to_a_commit_that_nobody_holds() {
     );
     cluster.instances[0].start();
     let state = cluster
-        .until(0, "data", |state| {
-            matches!(state.volume, Volume::Data { .. })
+        .wait_for_state(0, "data", |state| {
+            matches!(state.volume, VolumeState::Data { .. })
         })
         .await;
-    let Volume::Data { on_disk } = state.volume else {
+    let VolumeState::Data { on_disk } = state.volume else {
         panic!("just seen")
     };
-    assert!(!on_disk.tail.last().unwrap().stopped, "ended by SIGKILL");
+    assert!(
+        !on_disk.last_binlogs.last().unwrap().stopped,
+        "ended by SIGKILL"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_switchover_moves_writes_and_the_old_primary_follows() {
-    let cluster = Cluster::open(2).await;
-    let writers = writers(&cluster, 4).await;
-    until_written(&writers, 50).await;
-    cluster.raise_epoch();
+async fn switchover_moves_writes_and_demotes_old_primary() {
+    let cluster = Cluster::start_writable(2).await;
+    let writers = start_writers(&cluster, 4).await;
+    wait_for_writes(&writers, 50).await;
+    cluster.increment_epoch();
     let begun = Instant::now();
     let state = cluster
-        .done(
+        .execute(
             0,
-            Act::Freeze {
+            Command::Freeze {
                 id: "s1".to_owned(),
                 wait_milliseconds: 3000,
             },
         )
         .await;
-    let Mysqld::Running { server } = state.mysqld else {
+    let MysqldState::Running { server } = state.mysqld else {
         panic!("frozen, not ended")
     };
     assert!(server.read_only);
     let executed = server.executed.clone();
     cluster
-        .until_server(1, "everything", |server| {
-            received(server).contains(&executed)
+        .wait_for_server(1, "everything", |server| {
+            received_gtids(server).contains(&executed)
         })
         .await;
-    cluster.raise_epoch();
+    cluster.increment_epoch();
     cluster.promote(1, 1).await;
     cluster.attach(0, 1).await;
-    cluster.open_writes(1, 1).await;
+    cluster.enable_writes(1, 1).await;
     eprintln!("switchover took {:?}", begun.elapsed());
-    let acknowledged = writers.end().await;
+    let acknowledged = writers.finish().await;
     let mut client = cluster.instances[1].client().await.unwrap();
-    let present = rows(&mut client).await;
+    let present = row_ids(&mut client).await;
     assert!(present.is_superset(&acknowledged));
     client
         .query_drop("INSERT INTO w VALUES (1000000)")
         .await
         .unwrap();
     let written = cluster
-        .until_server(1, "the write", |server| {
+        .wait_for_server(1, "the write", |server| {
             !executed.contains(&server.executed)
         })
         .await;
     cluster
-        .until_server(0, "the write", |server| {
+        .wait_for_server(0, "the write", |server| {
             server.executed.contains(&written.executed)
         })
         .await;
@@ -96,8 +99,8 @@ async fn a_switchover_moves_writes_and_the_old_primary_follows() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_freeze_that_somebody_blocks_is_undone_and_names_them() {
-    let cluster = Cluster::open(1).await;
+async fn blocked_freeze_is_reverted_and_names_blocking_session() {
+    let cluster = Cluster::start_writable(1).await;
     let mut client = cluster.instances[0].client().await.unwrap();
     client
         .query_drop("CREATE TABLE w (id BIGINT PRIMARY KEY)")
@@ -105,14 +108,14 @@ async fn a_freeze_that_somebody_blocks_is_undone_and_names_them() {
         .unwrap();
     client.query_drop("LOCK TABLES w WRITE").await.unwrap();
     client.query_drop("INSERT INTO w VALUES (1)").await.unwrap();
-    cluster.raise_version();
-    let freeze = Act::Freeze {
+    cluster.increment_version();
+    let freeze = Command::Freeze {
         id: "s1".to_owned(),
         wait_milliseconds: 1000,
     };
-    let reply = cluster.order(0, freeze).await;
-    let Outcome::Refused {
-        refusal: Refusal::Blocked,
+    let reply = cluster.send(0, freeze).await;
+    let CommandOutcome::Refused {
+        refusal: RejectionReason::Blocked,
         message,
     } = reply.outcome
     else {
@@ -120,7 +123,7 @@ async fn a_freeze_that_somebody_blocks_is_undone_and_names_them() {
     };
     let holder = format!("session {} of app", client.id());
     assert!(message.contains(&holder), "{message}");
-    let Mysqld::Running { server } = reply.state.mysqld else {
+    let MysqldState::Running { server } = reply.state.mysqld else {
         panic!("runs")
     };
     assert!(!server.read_only, "as before");
@@ -130,8 +133,8 @@ async fn a_freeze_that_somebody_blocks_is_undone_and_names_them() {
 /// Fact 28: whoever may write to a read-only server, and waited behind the first half of
 /// the statement, is in the way of the second.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_freeze_that_is_blocked_in_its_second_half_leaves_the_primary_open() {
-    let cluster = Cluster::open(1).await;
+async fn partially_completed_freeze_leaves_primary_writable() {
+    let cluster = Cluster::start_writable(1).await;
     let mut client = cluster.instances[0].client().await.unwrap();
     let create = "CREATE TABLE w (id BIGINT PRIMARY KEY, v INT)";
     client.query_drop(create).await.unwrap();
@@ -142,25 +145,25 @@ async fn a_freeze_that_is_blocked_in_its_second_half_leaves_the_primary_open() {
     let update =
         |id: u32, seconds: u32| format!("UPDATE shop.w SET v = SLEEP({seconds}) WHERE id = {id}");
     let mut first = cluster.instances[0].client().await.unwrap();
-    let mut second = cluster.instances[0].hand().await.unwrap();
-    let mut hand = cluster.instances[0].hand().await.unwrap();
+    let mut second = cluster.instances[0].admin_client().await.unwrap();
+    let mut hand = cluster.instances[0].admin_client().await.unwrap();
     let first = tokio::spawn(async move { first.query_drop(update(1, 1)).await });
-    until_state(&mut hand, "User sleep").await;
-    cluster.raise_version();
-    let freeze = Act::Freeze {
+    wait_for_session_state(&mut hand, "User sleep").await;
+    cluster.increment_version();
+    let freeze = Command::Freeze {
         id: "s1".to_owned(),
         wait_milliseconds: 3000,
     };
     let behind = async {
-        until_state(&mut hand, "Waiting for global read lock").await;
+        wait_for_session_state(&mut hand, "Waiting for global read lock").await;
         second.query_drop(update(2, 8)).await.unwrap();
     };
-    let (reply, ()) = tokio::join!(cluster.order(0, freeze), behind);
+    let (reply, ()) = tokio::join!(cluster.send(0, freeze), behind);
     assert!(
         matches!(
             reply.outcome,
-            Outcome::Refused {
-                refusal: Refusal::Blocked,
+            CommandOutcome::Refused {
+                refusal: RejectionReason::Blocked,
                 ..
             }
         ),
@@ -175,42 +178,42 @@ async fn a_freeze_that_is_blocked_in_its_second_half_leaves_the_primary_open() {
 }
 
 /// Somebody's session is in this state.
-async fn until_state(hand: &mut Conn, state: &str) {
+async fn wait_for_session_state(hand: &mut Conn, state: &str) {
     let begun = Instant::now();
     let query = format!(
         "SELECT COUNT(*) FROM performance_schema.threads WHERE processlist_state = '{state}'"
     );
     while hand.query_first(&query).await.unwrap() == Some(0) {
-        assert!(begun.elapsed() < PATIENCE, "nobody's state is {state}");
+        assert!(begun.elapsed() < WAIT_TIMEOUT, "nobody's state is {state}");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_clean_end_of_an_open_primary_makes_its_epoch_not_strict() {
-    let cluster = Cluster::open(1).await;
+async fn clean_shutdown_of_writable_primary_marks_epoch_not_strict() {
+    let cluster = Cluster::start_writable(1).await;
     cluster.instances[0].signal_mysqld(Signal::SIGTERM);
     let state = cluster
-        .until(0, "gate", |state| {
-            matches!(state.mysqld, Mysqld::Gated { .. })
+        .wait_for_state(0, "gate", |state| {
+            matches!(state.mysqld, MysqldState::Gated { .. })
         })
         .await;
     assert_eq!(state.not_strict, vec![1]);
-    let Volume::Data { on_disk } = state.volume else {
+    let VolumeState::Data { on_disk } = state.volume else {
         panic!("{:?}", state.volume)
     };
-    assert!(on_disk.tail.last().unwrap().stopped);
-    assert!(!on_disk.tail.last().unwrap().in_use);
-    let Mysqld::Gated {
+    assert!(on_disk.last_binlogs.last().unwrap().stopped);
+    assert!(!on_disk.last_binlogs.last().unwrap().in_use);
+    let MysqldState::Gated {
         last_exit: Some(exit),
     } = state.mysqld
     else {
         panic!("{:?}", state.mysqld)
     };
     assert_eq!((exit.code, exit.failed_starts), (Some(0), 0));
-    cluster.done(0, Act::Resume).await;
+    cluster.execute(0, Command::Resume).await;
     cluster
-        .until_server(0, "resumed", |server| {
+        .wait_for_server(0, "resumed", |server| {
             server.read_only && server.executed != GtidSet::default()
         })
         .await;

@@ -40,7 +40,7 @@ fn case(path: &Path) -> Case {
             .find_map(|line| line.strip_prefix(key))
             .map(|rest| rest.trim().to_owned())
     };
-    let refused = header("# refused:").map(|sentence| (header("# at:").unwrap(), sentence));
+    let refused = header("# refused:").map(|message| (header("# at:").unwrap(), message));
     assert!(
         refused.is_some() || text.starts_with("# accepted"),
         "{}",
@@ -75,65 +75,63 @@ pub fn without_nulls(value: &Value) -> Value {
 }
 
 /// Returns the validation errors of the last document, as `path: message`.
-pub fn complaints(schema: &Value, case: &Case) -> Vec<String> {
+pub fn validation_errors(schema: &Value, case: &Case) -> Vec<String> {
     let mut old: Option<Value> = None;
-    let mut complaints = Vec::new();
+    let mut messages = Vec::new();
     for document in case.documents.iter().map(without_nulls) {
         assert_eq!(
-            complaints,
+            messages,
             Vec::<String>::new(),
             "{}: a setup document was rejected",
             case.file
         );
         if let Err(errors) = Validator::new().validate(schema, &document, old.as_ref()) {
             for error in errors.into_vec() {
-                let place = if error.field_path.is_empty() {
+                let field_path = if error.field_path.is_empty() {
                     "<nil>"
                 } else {
                     &error.field_path
                 };
-                complaints.push(format!("{place}: {}", error.message));
+                messages.push(format!("{field_path}: {}", error.message));
             }
         }
         old = Some(document);
     }
-    complaints
+    messages
 }
 
 /// Asserts that each case has the result stated in its header.
-pub fn all_as_expected(schema: &Value, cases: &[Case]) {
+pub fn assert_cases(schema: &Value, cases: &[Case]) {
     let mut wrong = Vec::new();
     for case in cases {
-        let complaints = complaints(schema, case);
+        let messages = validation_errors(schema, case);
         let as_expected = match &case.refused {
-            None => complaints.is_empty(),
-            Some((place, sentence)) => {
-                let expected = format!("{place}: {sentence}");
-                complaints
-                    .iter()
-                    .any(|complaint| complaint.starts_with(&expected))
+            None => messages.is_empty(),
+            Some((field_path, message)) => {
+                let expected = format!("{field_path}: {message}");
+                messages.iter().any(|actual| actual.starts_with(&expected))
             }
         };
         if !as_expected {
-            wrong.push((&case.file, complaints));
+            wrong.push((&case.file, messages));
         }
     }
     assert_eq!(wrong, Vec::new());
 }
 
 /// Returns the messages of the rules that no case triggers.
-pub fn never_said(schema: &Value, cases: &[Case]) -> Vec<String> {
+pub fn uncovered_messages(schema: &Value, cases: &[Case]) -> Vec<String> {
     let seen: BTreeSet<String> = cases
         .iter()
-        .flat_map(|case| complaints(schema, case))
+        .flat_map(|case| validation_errors(schema, case))
         .collect();
-    let mut unseen = Vec::new();
+    let mut uncovered = Vec::new();
     walk(schema, &mut |message| {
-        if !seen.iter().any(|complaint| complaint.ends_with(message)) {
-            unseen.push(message.to_owned());
+        if !seen.iter().any(|actual| actual.ends_with(message)) {
+            uncovered.push(message.to_owned());
         }
     });
-    unseen
+    uncovered
 }
 
 fn walk(schema: &Value, each: &mut impl FnMut(&str)) {

@@ -2,7 +2,7 @@
 
 use super::Render;
 use super::command::DELETE_PVC_WARNING;
-use crate::observed::{LeftVolume, Mode, Observed};
+use crate::observed::{Observed, OperatingMode, UnusedPvc};
 use crate::reason::{AdoptionBlocker, AdoptionReason, RecordSourceGap};
 
 impl Render for RecordSourceGap {
@@ -74,7 +74,7 @@ impl Render for AdoptionBlocker {
                 "PVC {} may contain a newer version, but spec.replicas is {replicas}. \
                  Temporarily set it to {}. {DELETE_PVC_WARNING} If its data is not needed, you \
                  can instead delete that PVC.",
-                observed.claim_name(volume),
+                observed.unused_pvc_name(volume),
                 volume.ordinal.0 + 1
             ),
             Self::Conflict { instances, version } => format!(
@@ -173,16 +173,18 @@ const STATUS_OUTDATED: &str = "The HA record in status.ha was lost or restored f
 
 fn pod_creation(observed: &Observed) -> &'static str {
     match observed.spec.mode {
-        Mode::Run => "The operator is creating the Pod on its newest PVC to read the HA record.",
-        Mode::Paused | Mode::Offline | Mode::Deleting => {
+        OperatingMode::Run => {
+            "The operator is creating the Pod on its newest PVC to read the HA record."
+        }
+        OperatingMode::Paused | OperatingMode::Offline | OperatingMode::Deleting => {
             "Once spec.paused and spec.offline are false, the operator creates the Pod on its \
              newest PVC to read the HA record."
         }
     }
 }
 
-fn newer_volume(observed: &Observed, volume: &LeftVolume, is_needed: bool) -> String {
-    let pvc = observed.claim_name(volume);
+fn newer_volume(observed: &Observed, volume: &UnusedPvc, is_needed: bool) -> String {
+    let pvc = observed.unused_pvc_name(volume);
     let action = match is_needed {
         true => pod_creation(observed).to_owned(),
         false => format!(

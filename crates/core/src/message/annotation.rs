@@ -4,28 +4,28 @@ use std::fmt;
 
 use super::command::{approval_command, promotion_offer};
 use super::{Render, terminated};
-use crate::consent::{Asked, Kind};
 use crate::observed::Observed;
 use crate::reason::{
     AnnotationProblem, ApprovalBlocker, ApprovalOffer, ApprovalSyntaxError, TargetBlocker,
 };
 use crate::record::Ordinal;
+use crate::requests::approval::{AnnotationKind, ApprovalKind};
 
 impl Render for ApprovalOffer {
     fn render(&self, observed: &Observed) -> String {
         match self {
             Self::AcceptLoss(options) => format!(
                 "If the missing data cannot be recovered, force a promotion. {}",
-                promotion_offer(observed, Kind::AcceptLoss, options)
+                promotion_offer(observed, ApprovalKind::AcceptLoss, options)
             ),
             Self::Choose(options) => format!(
                 "Choose the new primary. The other diverged replicas stay out of the cluster \
                  with their transactions. {}",
-                promotion_offer(observed, Kind::Choose, options)
+                promotion_offer(observed, ApprovalKind::Choose, options)
             ),
             Self::Adopt { value } => format!(
                 "Otherwise, to reconstruct it from the agents, run {}.",
-                approval_command(observed, Kind::Adopt, value)
+                approval_command(observed, ApprovalKind::Adopt, value)
             ),
         }
     }
@@ -150,13 +150,13 @@ impl Render for AnnotationProblem {
             Self::UnknownKey(key) => format!(
                 "{} it is not a known annotation. Use one of {}.",
                 ignored(key),
-                Asked::known()
-                    .map(Asked::word)
+                AnnotationKind::known()
+                    .map(AnnotationKind::as_str)
                     .collect::<Vec<_>>()
                     .join(", ")
             ),
             Self::Approval(kind, blocker) => {
-                format!("{} {}", ignored(kind.word()), blocker.render(observed))
+                format!("{} {}", ignored(kind.as_str()), blocker.render(observed))
             }
             Self::FenceTargetNotFound(entry) => format!(
                 "The entry {entry} in annotation mysql.katazuke.dev/fenced was ignored: it is \
@@ -174,18 +174,18 @@ impl Render for AnnotationProblem {
             } => format!(
                 "{} request {id} was already handled with target {previous}. Use a new ID to \
                  switch to {target}.",
-                ignored(Asked::Switchover.word())
+                ignored(AnnotationKind::Switchover.as_str())
             ),
             Self::SwitchoverTargetNotFound(target) => format!(
                 "{} {} does not exist. Set `to=` to one of {}.",
-                ignored(Asked::Switchover.word()),
+                ignored(AnnotationKind::Switchover.as_str()),
                 observed.name(*target),
                 observed.names(observed.instances.keys().copied())
             ),
             Self::SwitchoverMalformed(text) => format!(
                 "{} `{text}` is not a valid request. Use a unique ID of at most 128 bytes and an \
                  optional target, such as `maintenance-1 to={cluster}-{}`.",
-                ignored(Asked::Switchover.word()),
+                ignored(AnnotationKind::Switchover.as_str()),
                 u32::from(observed.record.primary_ordinal() != Some(Ordinal(1)))
             ),
         }

@@ -5,7 +5,7 @@ use std::fmt;
 use super::command::rebuild_offer;
 use super::instance::missing_rows;
 use super::{Render, primary_name, semi_sync_replicas};
-use crate::observed::{Drift, Observed};
+use crate::observed::{Observed, SettingDrift};
 use crate::reason::{
     ConditionDetail, ExternalChange, LifecycleReason, OpeningReason, PendingChange,
     PodDeletionCause, ServingReason,
@@ -311,18 +311,18 @@ impl fmt::Display for PodDeletionCause {
 const NOT_CONFIGURABLE: &str =
     "The durability guarantees depend on this setting, so no field of the spec overrides it.";
 
-impl fmt::Display for Drift {
+impl fmt::Display for SettingDrift {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} is {}, not {}", self.name, self.have, self.want)
+        write!(f, "{} is {}, not {}", self.name, self.actual, self.required)
     }
 }
 
-impl Drift {
+impl SettingDrift {
     /// Returns the supported alternative to changing this variable, as a sentence.
-    pub fn instead(&self) -> &'static str {
+    pub fn supported_alternative(&self) -> &'static str {
         match self.name.as_str() {
             "sync_relay_log" => "To change it, set spec.durability.acknowledge.",
-            _ if self.closes() => {
+            _ if self.blocks_writes() => {
                 "To take an instance out of service, use `kubectl katazuke fence`."
             }
             _ => NOT_CONFIGURABLE,
@@ -330,13 +330,13 @@ impl Drift {
     }
 }
 
-fn setting_drift(name: &str, drift: &Drift) -> String {
+fn setting_drift(name: &str, drift: &SettingDrift) -> String {
     let action = match drift.dynamic {
         true => "The operator is reverting it".to_owned(),
         false => format!("It cannot be reverted at runtime, so delete Pod {name} to restore it"),
     };
     format!(
         "An enforced setting on {name} was changed: {drift}. {action}. {}",
-        drift.instead()
+        drift.supported_alternative()
     )
 }

@@ -1,21 +1,21 @@
 //! Commands that messages suggest. Each one that can lose data comes with its warning.
 
 use super::optional;
-use crate::consent::Kind;
 use crate::observed::Observed;
 use crate::reason::PromotionOption;
 use crate::record::Ordinal;
+use crate::requests::approval::ApprovalKind;
 
 /// Precedes every suggestion to delete a PVC.
 pub(super) const DELETE_PVC_WARNING: &str =
     "WARNING: Deleting a PVC can permanently destroy its data.";
 
-pub(super) fn approval_command(observed: &Observed, kind: Kind, value: &str) -> String {
+pub(super) fn approval_command(observed: &Observed, kind: ApprovalKind, value: &str) -> String {
     format!(
         "`kubectl -n {} annotate mysqlcluster {} --overwrite mysql.katazuke.dev/{}='{value}'`",
         observed.namespace,
         observed.cluster,
-        kind.word()
+        kind.as_str()
     )
 }
 
@@ -32,7 +32,7 @@ pub(super) fn switchover_command(observed: &Observed, target: Option<Ordinal>) -
 
 pub(super) fn promotion_offer(
     observed: &Observed,
-    kind: Kind,
+    kind: ApprovalKind,
     options: &[PromotionOption],
 ) -> String {
     let mut sentences =
@@ -54,7 +54,7 @@ pub(super) fn discard_offer(observed: &Observed, value: &str) -> String {
     format!(
         "WARNING: Discarding removes committed transactions from the database, and only a copy \
          in a file remains. To discard them, run {}.",
-        approval_command(observed, Kind::Discard, value)
+        approval_command(observed, ApprovalKind::Discard, value)
     )
 }
 

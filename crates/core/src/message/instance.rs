@@ -4,13 +4,13 @@ use gtid::GtidSet;
 
 use super::command::{discard_offer, rebuild_offer, switchover_command};
 use super::{NO_ERROR_LOGGED, Render, applier_lock, optional, primary_name, terminated};
-use crate::observed::{Observed, Rebuild};
+use crate::observed::{Observed, RebuildPolicy};
 use crate::reason::{
     ContactFailure, FailedStarts, InstanceReason, PodFailure, RollbackBlocker, TransientState,
     TruncationBlocker,
 };
 use crate::record::Ordinal;
-use crate::standing::{Ground, Standing, is_want_of_room};
+use crate::replication::replica_state::{ReplicaState, RollbackJustification, is_disk_full_error};
 
 impl Render for TransientState {
     fn render(&self, observed: &Observed) -> String {
@@ -80,74 +80,86 @@ const LOGINS_BLOCKED: &str = "An account management statement is waiting for an 
 const LAG_ADVICE: &str =
     "Check it for a long transaction or a disk that is slower than the primary's.";
 
-fn replica_state(observed: &Observed, instance: Ordinal, state: &Standing) -> String {
+fn replica_state(observed: &Observed, instance: Ordinal, state: &ReplicaState) -> String {
     let name = observed.name(instance);
     let predicate: &str = match state {
-        Standing::Acker => "is a semi-sync replica.",
-        Standing::NoPod => "has no Pod.",
-        Standing::PodTrouble(failure) => &format!("is not running. {}", failure.render(observed)),
-        Standing::Unreachable(cause) => &format!("is unreachable. Cause: {}", terminated(cause)),
-        Standing::ApplierStopped(error) => &applier_stopped(error),
-        Standing::RelayLogsDamaged(error) => &format!(
+        ReplicaState::Acker => "is a semi-sync replica.",
+        ReplicaState::NoPod => "has no Pod.",
+        ReplicaState::PodTrouble(failure) => {
+            &format!("is not running. {}", failure.render(observed))
+        }
+        ReplicaState::Unreachable(cause) => {
+            &format!("is unreachable. Cause: {}", terminated(cause))
+        }
+        ReplicaState::ApplierStopped(error) => &applier_stopped(error),
+        ReplicaState::RelayLogsDamaged(error) => &format!(
             "has corrupt relay logs. Error: {} Once it has left the semi-sync replicas, the \
              relay logs are fetched again.",
             terminated(error)
         ),
-        Standing::Busy(state) => &state.render(observed),
-        Standing::LacksRows(filter) => return missing_rows(observed, instance, filter),
-        Standing::VolumeUnreadable(error) => {
+        ReplicaState::Busy(state) => &state.render(observed),
+        ReplicaState::LacksRows(filter) => return missing_rows(observed, instance, filter),
+        ReplicaState::VolumeUnreadable(error) => {
             &format!("cannot read its volume. Error: {}", terminated(error))
         }
-        Standing::ToClone => "has an empty volume and is waiting to be cloned.",
-        Standing::ToBoot => "is waiting for mysqld to be started.",
-        Standing::StartFails(FailedStarts { attempts, error }) => &format!(
+        ReplicaState::NeedsClone => "has an empty volume and is waiting to be cloned.",
+        ReplicaState::NeedsStart => "is waiting for mysqld to be started.",
+        ReplicaState::StartFails(FailedStarts { attempts, error }) => &format!(
             "cannot start mysqld (failed attempts: {attempts}). Error: {}",
             mysqld_error(error.as_deref().unwrap_or(NO_ERROR_LOGGED))
         ),
-        Standing::Fenced(contact) => &manually_fenced(observed, &name, contact.as_ref()),
-        Standing::TakesWrites(message) => return message.clone(),
-        Standing::ToStop => "is manually fenced, and its mysqld is being stopped.",
-        Standing::ToKill => "is being stopped because it may have errant transactions.",
-        Standing::ToDetach => {
+        ReplicaState::Fenced(contact) => &manually_fenced(observed, &name, contact.as_ref()),
+        ReplicaState::TakesWrites(message) => return message.clone(),
+        ReplicaState::NeedsStop => "is manually fenced, and its mysqld is being stopped.",
+        ReplicaState::NeedsKill => "is being stopped because it may have errant transactions.",
+        ReplicaState::NeedsDetach => {
             "is replicating from a server other than the primary. The operator is stopping \
              replication to check for errant transactions."
         }
-        Standing::ToFollow => "is waiting for replication from the primary to be started.",
-        Standing::BeyondBinlogs(error) => &format!(
+        ReplicaState::NeedsAttach => "is waiting for replication from the primary to be started.",
+        ReplicaState::BeyondBinlogs(error) => &format!(
             "needs binary logs that the primary has purged. Error: {} {}",
             terminated(error),
             reclone(observed, instance)
         ),
-        Standing::ErrantInRelayLogs(errant) => &format!(
+        ReplicaState::ErrantInRelayLogs(errant) => &format!(
             "has unacknowledged errant transactions in its relay logs. Once it is no \
                       longer a semi-sync replica, {errant} is saved to a file and the relay logs \
                       are reset."
         ),
-        Standing::ToTrim { errant, ground, .. } => &rollback_by_truncation(errant, *ground),
-        Standing::ToDiscard {
+        ReplicaState::NeedsTruncation {
             errant,
-            why,
-            ground,
+            justification,
             ..
-        } => &rollback_by_clone(observed, instance, errant, why, *ground),
-        Standing::ErrantUnproven {
+        } => &rollback_by_truncation(errant, *justification),
+        ReplicaState::NeedsReclone {
             errant,
-            why,
+            reason,
+            justification,
+            ..
+        } => &rollback_by_clone(observed, instance, errant, reason, *justification),
+        ReplicaState::ErrantUnproven {
+            errant,
+            reason,
             approval,
-        } => &errant_unproven(observed, errant, why, approval.as_deref()),
-        Standing::Full(pvc) => &format!("is out of disk space for replication. Expand PVC {pvc}."),
-        Standing::CatchingUp => "is catching up with the primary.",
-        Standing::Admissible => "is being added to the semi-sync replicas.",
-        Standing::Reincarnated => "restarted and is rejoining the semi-sync replicas.",
-        Standing::ToAdmit => "is waiting for semi-sync acknowledgements to be enabled.",
-        Standing::StillReached => "serves reads once the primary Service stops routing to it.",
-        Standing::ToServe => "is waiting for reads to be enabled.",
+        } => &errant_unproven(observed, errant, reason, approval.as_deref()),
+        ReplicaState::DiskFull(pvc) => {
+            &format!("is out of disk space for replication. Expand PVC {pvc}.")
+        }
+        ReplicaState::CatchingUp => "is catching up with the primary.",
+        ReplicaState::Admissible => "is being added to the semi-sync replicas.",
+        ReplicaState::Reincarnated => "restarted and is rejoining the semi-sync replicas.",
+        ReplicaState::NeedsAcksEnabled => {
+            "is waiting for semi-sync acknowledgements to be enabled."
+        }
+        ReplicaState::Draining => "serves reads once the primary Service stops routing to it.",
+        ReplicaState::NeedsReadsEnabled => "is waiting for reads to be enabled.",
     };
     format!("{name} {predicate}")
 }
 
 fn applier_stopped(error: &str) -> String {
-    let (cause, action) = match is_want_of_room(error) {
+    let (cause, action) = match is_disk_full_error(error) {
         true => (
             "ran out of disk space",
             "The applier is restarted within 30 s once space is available.",
@@ -197,8 +209,8 @@ const RECLONE: &str = "The operator will re-clone the instance.";
 
 fn reclone(observed: &Observed, instance: Ordinal) -> String {
     match observed.spec.rebuild {
-        Rebuild::Auto => RECLONE.to_owned(),
-        Rebuild::Manual => format!(
+        RebuildPolicy::Auto => RECLONE.to_owned(),
+        RebuildPolicy::Manual => format!(
             "The instance is not re-cloned automatically because spec.rebuild.policy is Manual. \
              {}",
             rebuild_offer(observed, instance)
@@ -206,15 +218,17 @@ fn reclone(observed: &Observed, instance: Ordinal) -> String {
     }
 }
 
-fn rollback_summary(basis: Ground) -> &'static str {
+fn rollback_summary(basis: RollbackJustification) -> &'static str {
     match basis {
-        Ground::Proved => "has errant transactions that were never confirmed to a client.",
-        Ground::Consented => "has errant transactions whose removal was approved.",
-        Ground::Begun => "is rolling back errant transactions.",
+        RollbackJustification::Unacknowledged => {
+            "has errant transactions that were never confirmed to a client."
+        }
+        RollbackJustification::Approved => "has errant transactions whose removal was approved.",
+        RollbackJustification::InProgress => "is rolling back errant transactions.",
     }
 }
 
-fn rollback_by_truncation(errant: &GtidSet, basis: Ground) -> String {
+fn rollback_by_truncation(errant: &GtidSet, basis: RollbackJustification) -> String {
     match errant.is_empty() {
         true => "is being verified after its binary log was truncated.".to_owned(),
         false => format!(
@@ -229,12 +243,14 @@ fn rollback_by_clone(
     instance: Ordinal,
     errant: &GtidSet,
     blocker: &TruncationBlocker,
-    basis: Ground,
+    basis: RollbackJustification,
 ) -> String {
     let action = match basis {
         // An approval overrides `spec.rebuild.policy`.
-        Ground::Consented => RECLONE.to_owned(),
-        Ground::Proved | Ground::Begun => reclone(observed, instance),
+        RollbackJustification::Approved => RECLONE.to_owned(),
+        RollbackJustification::Unacknowledged | RollbackJustification::InProgress => {
+            reclone(observed, instance)
+        }
     };
     let saved = (!errant.is_empty())
         .then(|| format!("A rollback saves {errant} to a file and requires a re-clone."));

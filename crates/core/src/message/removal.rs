@@ -1,7 +1,7 @@
 //! Messages about scale-down, manual fences and removal from the semi-sync replica set.
 
 use super::{Render, semi_sync_replicas};
-use crate::observed::{Observed, OnScaleDown};
+use crate::observed::{Observed, ScaleDownPolicy};
 use crate::reason::{RemovalReason, RemovalWait, ScaleDownStep};
 
 impl Render for RemovalWait {
@@ -114,7 +114,7 @@ impl Render for RemovalReason {
 
 fn pvc_policy(observed: &Observed) -> &'static str {
     match observed.spec.on_scale_down {
-        OnScaleDown::Retain => "is retained",
-        OnScaleDown::Delete => "is deleted if the primary has all its transactions",
+        ScaleDownPolicy::Retain => "is retained",
+        ScaleDownPolicy::Delete => "is deleted if the primary has all its transactions",
     }
 }

@@ -4,13 +4,13 @@ use std::fmt;
 
 use super::command::{rebuild_offer, switchover_command};
 use super::{Render, optional, primary_name};
-use crate::flush::Flush;
-use crate::last_use::keep_disk;
 use crate::observed::Observed;
 use crate::reason::{
     PvcDeletionBlocker, PvcReleaseBlocker, PvcRetentionCause, StorageReason, TerminatingPvcStep,
 };
 use crate::record::Ordinal;
+use crate::storage::fsync_latency::FsyncLatency;
+use crate::storage::terminating_pvc::retain_pv_command;
 
 impl Render for StorageReason {
     fn render(&self, observed: &Observed) -> String {
@@ -19,7 +19,7 @@ impl Render for StorageReason {
             Self::PrimaryFull(instance) => format!(
                 "The volume of the primary {primary} is full, so writes may fail or block. Reads \
                  continue. Expand PVC {}.",
-                observed.claim_of(*instance)
+                observed.pvc_name(*instance)
             ),
             Self::SwitchingToFreeSpace => {
                 "The operator is switching over to a replica that has free disk space.".to_owned()
@@ -69,7 +69,7 @@ impl Render for TerminatingPvcStep {
                 "No data can be copied until the primary is reachable. To retain the \
                  PersistentVolume of {}, run `{}`.",
                 observed.name(*instance),
-                keep_disk(&observed.namespace, &observed.claim_of(*instance))
+                retain_pv_command(&observed.namespace, &observed.pvc_name(*instance))
             ),
             Self::ScaleDown(instance) => format!(
                 "{} is being scaled down, and its data is not needed.",
@@ -171,14 +171,14 @@ impl Render for PvcRetentionCause {
     }
 }
 
-fn fsync_latency(observed: &Observed, instance: Ordinal, latency: &Flush) -> String {
+fn fsync_latency(observed: &Observed, instance: Ordinal, latency: &FsyncLatency) -> String {
     let duration = match latency.milliseconds {
         milliseconds @ ..1_000 => format!("{milliseconds} ms"),
         milliseconds => format!("{} s", milliseconds / 1_000),
     };
     format!(
         "The fsync latency of PVC {} has been about {duration} since {}. Check the disk.",
-        observed.claim_of(instance),
+        observed.pvc_name(instance),
         latency.since
     )
 }
@@ -186,7 +186,7 @@ fn fsync_latency(observed: &Observed, instance: Ordinal, latency: &Flush) -> Str
 fn terminating_pvcs(observed: &Observed, instances: &[Ordinal]) -> String {
     let pvcs: Vec<String> = instances
         .iter()
-        .map(|instance| observed.claim_of(*instance))
+        .map(|instance| observed.pvc_name(*instance))
         .collect();
     let problem = match pvcs.as_slice() {
         [pvc] => {
@@ -206,7 +206,7 @@ fn terminating_pvcs(observed: &Observed, instances: &[Ordinal]) -> String {
 }
 
 fn deferred_changes(observed: &Observed) -> String {
-    let deferred = &observed.put_off;
+    let deferred = &observed.deferred;
     let offline = deferred
         .offline
         .then(|| "Until then, spec.offline is deferred.".to_owned());

@@ -6,145 +6,153 @@ use std::collections::{BTreeMap, BTreeSet};
 use gtid::{GtidSet, Uuid};
 use thiserror::Error;
 
-use super::disk::{archives, on_disk};
-use super::memory::memory;
-use super::server::{everybody, server};
-use super::wishes::{consent, given_up, in_full, left_volume, request, spec, waits};
-use super::words::{Result, Words};
+use super::cluster::{
+    expand_uuids, parse_approval, parse_pending_deletions, parse_request, parse_spec,
+    parse_unused_pvc, parse_waits,
+};
+use super::disk::{parse_data_dir, parse_rollback_archives};
+use super::server::{all_ordinals, parse_server};
+use super::stored_record::parse_stored_record;
+use super::tokens::{Result, Tokens};
 
-use crate::flush::Flush;
-use crate::last_use::put_off;
 use crate::observed::{
-    Agent, ByHand, Claim, Instance, Mysqld, Observed, OnDisk, Pod, PutOff, Refusal, Request, Role,
-    Seen, Silence, Volume, Waits,
+    Agent, DataDirState, DeferredChanges, Instance, ManualFences, Mysqld, ObservationFailure,
+    Observed, Pod, Pvc, RejectedCommand, Role, Seen, SwitchoverRequest, Volume, WaitDurations,
 };
 use crate::record::{
-    Acknowledge, Bootstrap, Deposed, Generation, Kind, Member, Ordinal, Record, Step, Transition,
+    Bootstrap, DurabilityLevel, FormerPrimary, Member, Ordinal, Record, Transition,
+    TransitionPhase, TransitionType, VolumeGeneration,
 };
-use crate::room::Room;
-use crate::route::Route;
+use crate::replication::routing::PrimaryEndpoints;
+use crate::storage::disk_space::DiskSpace;
+use crate::storage::fsync_latency::FsyncLatency;
+use crate::storage::terminating_pvc::defer_spec_changes;
 
 /// A syntax error and its location.
 #[derive(Debug, Error, PartialEq, Eq)]
-#[error("line {line}: {what}")]
+#[error("line {line}: {message}")]
 pub struct ParseError {
     /// The line number, starting at 1.
     pub line: usize,
     /// A description of the error.
-    pub what: String,
+    pub message: String,
 }
 
 /// Parses a cluster snapshot.
-pub fn observed(text: &str) -> std::result::Result<Observed, ParseError> {
-    let mut seen = Observed {
+pub fn parse_snapshot(text: &str) -> std::result::Result<Observed, ParseError> {
+    let mut observed = Observed {
         cluster: "shop".to_owned(),
         namespace: "db".to_owned(),
-        spec: spec(&Words::new("")).map_err(|what| ParseError { line: 0, what })?,
-        put_off: PutOff::default(),
+        spec: parse_spec(&Tokens::new("")).map_err(|message| ParseError { line: 0, message })?,
+        deferred: DeferredChanges::default(),
         record: Record::default(),
         instances: BTreeMap::new(),
-        left: Seen::Present(Vec::new()),
+        unused_pvcs: Seen::Present(Vec::new()),
         request: None,
-        strange_request: None,
+        invalid_request: None,
         is_rolling_out: false,
-        consents: Vec::new(),
-        by_hand: ByHand::default(),
+        approvals: Vec::new(),
+        manual_fences: ManualFences::default(),
         unknown_annotations: Vec::new(),
-        writers_led_to: None,
-        waits: Waits::default(),
+        primary_endpoints: None,
+        waits: WaitDurations::default(),
     };
     for (number, line) in text.lines().enumerate() {
         let line = line.split('#').next().unwrap_or_default().trim();
         if line.is_empty() {
             continue;
         }
-        read_line(&mut seen, line).map_err(|what| ParseError {
+        parse_line(&mut observed, line).map_err(|message| ParseError {
             line: number + 1,
-            what,
+            message,
         })?;
     }
-    at_rest(&mut seen);
-    Ok(put_off(seen))
+    apply_account_defaults(&mut observed);
+    Ok(defer_spec_changes(observed))
 }
 
 /// Without `open-to`, a server has unlocked accounts for all listed instances.
-fn at_rest(seen: &mut Observed) {
-    let there: BTreeSet<Ordinal> = seen.instances.keys().copied().collect();
-    for instance in seen.instances.values_mut() {
+fn apply_account_defaults(observed: &mut Observed) {
+    let ordinals: BTreeSet<Ordinal> = observed.instances.keys().copied().collect();
+    for instance in observed.instances.values_mut() {
         if let Seen::Present(Agent {
             mysqld: Mysqld::Running(server),
             ..
         }) = &mut instance.agent
-            && server.open_to == Some(everybody())
+            && server.unlocked_accounts == Some(all_ordinals())
         {
-            server.open_to = Some(there.clone());
+            server.unlocked_accounts = Some(ordinals.clone());
         }
     }
 }
 
-fn read_line(seen: &mut Observed, line: &str) -> Result<()> {
+fn parse_line(observed: &mut Observed, line: &str) -> Result<()> {
     let (head, rest) = line
         .split_once(':')
         .ok_or_else(|| format!("missing colon in `{line}`"))?;
-    let words = Words::new(rest);
+    let tokens = Tokens::new(rest);
     match head {
-        "spec" => seen.spec = spec(&words)?,
-        "record" => seen.record = record(&words)?,
-        "request" => seen.request = Some(request(&words)?),
-        "waits" => seen.waits = waits(&words)?,
-        "status" => seen.is_rolling_out = words.has("rolling-out"),
+        "spec" => observed.spec = parse_spec(&tokens)?,
+        "record" => observed.record = parse_record(&tokens)?,
+        "request" => observed.request = Some(parse_request(&tokens)?),
+        "waits" => observed.waits = parse_waits(&tokens)?,
+        "status" => observed.is_rolling_out = tokens.has("rolling-out"),
         "consent" => {
-            seen.consents.push(consent(rest)?);
+            observed.approvals.push(parse_approval(rest)?);
             return Ok(());
         }
         "switchover" => {
-            match Request::parse(&seen.cluster, rest) {
-                Ok(request) => seen.request = request,
-                Err(text) => seen.strange_request = Some(text),
+            match SwitchoverRequest::parse(&observed.cluster, rest) {
+                Ok(request) => observed.request = request,
+                Err(text) => observed.invalid_request = Some(text),
             }
             return Ok(());
         }
         "writers" => {
-            let all = rest.split(',').map(str::trim).filter(|one| !one.is_empty());
-            let mut route = Route::default();
-            for one in all {
-                match one.strip_prefix('+') {
-                    Some(ours) => route.ours = Some(ordinal(ours)?),
-                    None => drop(route.theirs.insert(ordinal(one)?)),
+            let all = rest
+                .split(',')
+                .map(str::trim)
+                .filter(|entry| !entry.is_empty());
+            let mut route = PrimaryEndpoints::default();
+            for entry in all {
+                match entry.strip_prefix('+') {
+                    Some(fallback) => route.fallback = Some(parse_ordinal(fallback)?),
+                    None => drop(route.managed.insert(parse_ordinal(entry)?)),
                 }
             }
-            seen.writers_led_to = Some(route);
+            observed.primary_endpoints = Some(route);
             return Ok(());
         }
         "unknown" => {
-            seen.unknown_annotations.push(rest.trim().to_owned());
+            observed.unknown_annotations.push(rest.trim().to_owned());
             return Ok(());
         }
         "fenced" => {
-            let was_out = |word: &&str| word.contains("/out");
-            let out: Vec<&str> = rest.split(',').filter(was_out).collect();
-            let names = |text: &str| ByHand::parse(&seen.cluster, &text.replace("/out", ""));
-            seen.by_hand = ByHand {
-                out: names(&out.join(",")).fenced,
+            let is_active = |word: &&str| word.contains("/out");
+            let out: Vec<&str> = rest.split(',').filter(is_active).collect();
+            let names =
+                |text: &str| ManualFences::parse(&observed.cluster, &text.replace("/out", ""));
+            observed.manual_fences = ManualFences {
+                active: names(&out.join(",")).requested,
                 ..names(rest)
             };
             return Ok(());
         }
-        "left" => left_volume(&mut seen.left, &words)?,
+        "left" => parse_unused_pvc(&mut observed.unused_pvcs, &tokens)?,
         name => {
             let ordinal = name
                 .rsplit_once('-')
                 .and_then(|(_, number)| number.parse().ok());
             let ordinal =
                 Ordinal(ordinal.ok_or_else(|| format!("invalid instance name `{name}`"))?);
-            let instance = instance(&words, ordinal, &seen.record)?;
-            seen.instances.insert(ordinal, instance);
+            let instance = parse_instance(&tokens, ordinal, &observed.record)?;
+            observed.instances.insert(ordinal, instance);
         }
     }
-    words.all_used()
+    tokens.reject_unused()
 }
 
-pub(super) fn uuid(text: &str) -> Result<Uuid> {
+pub(super) fn parse_uuid(text: &str) -> Result<Uuid> {
     let long = match text.len() {
         1 => [8, 4, 4, 4, 12].map(|count| text.repeat(count)).join("-"),
         _ => text.to_owned(),
@@ -152,7 +160,7 @@ pub(super) fn uuid(text: &str) -> Result<Uuid> {
     long.parse().map_err(|_| format!("invalid UUID `{text}`"))
 }
 
-pub(super) fn gtids(text: &str) -> Result<GtidSet> {
+pub(super) fn parse_gtids(text: &str) -> Result<GtidSet> {
     let mut set = GtidSet::new();
     for part in text
         .split(',')
@@ -161,7 +169,7 @@ pub(super) fn gtids(text: &str) -> Result<GtidSet> {
         let (server, rest) = part
             .split_once(':')
             .ok_or_else(|| format!("invalid GTID set `{part}`"))?;
-        let long: GtidSet = format!("{}:{rest}", uuid(server)?)
+        let long: GtidSet = format!("{}:{rest}", parse_uuid(server)?)
             .parse()
             .map_err(|error| format!("invalid GTID set `{part}`: {error}"))?;
         set = set.union(&long);
@@ -169,25 +177,25 @@ pub(super) fn gtids(text: &str) -> Result<GtidSet> {
     Ok(set)
 }
 
-pub(super) fn ordinal(text: &str) -> Result<Ordinal> {
+pub(super) fn parse_ordinal(text: &str) -> Result<Ordinal> {
     text.parse()
         .map(Ordinal)
         .map_err(|_| format!("invalid ordinal `{text}`"))
 }
 
 /// A synthetic PVC UID. Generation 0 has no suffix, as in replication account names.
-pub(super) fn claim_uid(of: Ordinal, generation: u32) -> String {
+pub(super) fn pvc_uid(ordinal: Ordinal, generation: u32) -> String {
     match generation {
-        0 => format!("claim-{of}"),
-        _ => format!("claim-{of}.{generation}"),
+        0 => format!("claim-{ordinal}"),
+        _ => format!("claim-{ordinal}.{generation}"),
     }
 }
 
 /// Parses `ordinal/uuid` or `ordinal/uuid/incarnation`.
-pub(super) fn member(text: &str) -> Result<Member> {
+pub(super) fn parse_member(text: &str) -> Result<Member> {
     let mut parts = text.split('/');
-    let number = ordinal(parts.next().unwrap_or_default())?;
-    let uuid = uuid(
+    let number = parse_ordinal(parts.next().unwrap_or_default())?;
+    let uuid = parse_uuid(
         parts
             .next()
             .ok_or_else(|| format!("invalid member `{text}`: expected ordinal/uuid"))?,
@@ -200,58 +208,62 @@ pub(super) fn member(text: &str) -> Result<Member> {
     })
 }
 
-fn record(words: &Words) -> Result<Record> {
-    let ackers = words
+fn parse_record(tokens: &Tokens) -> Result<Record> {
+    let ackers = tokens
         .get("ackers")
         .unwrap_or_default()
         .split(',')
         .filter(|part| !part.is_empty());
-    let bootstrap = words.get("bootstrap").map(ordinal).transpose()?;
+    let bootstrap = tokens.get("bootstrap").map(parse_ordinal).transpose()?;
     Ok(Record {
-        version: words.number("v", 0)?,
-        epoch: words.number("e", 0)?,
-        primary: words.get("primary").map(member).transpose()?,
-        k: words.number("k", 0)?,
-        acknowledge: if words.has("fsynced") {
-            Acknowledge::Fsynced
+        version: tokens.number("v", 0)?,
+        epoch: tokens.number("e", 0)?,
+        primary: tokens.get("primary").map(parse_member).transpose()?,
+        k: tokens.number("k", 0)?,
+        acknowledge: if tokens.has("fsynced") {
+            DurabilityLevel::Fsynced
         } else {
-            Acknowledge::Received
+            DurabilityLevel::Received
         },
-        enforce: if words.has("fsynced") || words.has("enforce-fsynced") {
-            Acknowledge::Fsynced
+        enforce: if tokens.has("fsynced") || tokens.has("enforce-fsynced") {
+            DurabilityLevel::Fsynced
         } else {
-            Acknowledge::Received
+            DurabilityLevel::Received
         },
-        ackers: ackers.map(member).collect::<Result<_>>()?,
-        watermark: words.gtids("watermark")?,
-        transition: words.get("transition").map(transition).transpose()?,
-        deposed: words
+        ackers: ackers.map(parse_member).collect::<Result<_>>()?,
+        watermark: tokens.gtids("watermark")?,
+        transition: tokens.get("transition").map(parse_transition).transpose()?,
+        deposed: tokens
             .all("deposed")
             .into_iter()
-            .map(deposed)
+            .map(parse_former_primary)
             .collect::<Result<_>>()?,
         bootstrap: bootstrap.map(|instance| Bootstrap {
             instance,
-            volume: claim_uid(instance, 0),
+            volume: pvc_uid(instance, 0),
         }),
-        generations: words
+        generations: tokens
             .all("generation")
             .into_iter()
-            .map(generation)
+            .map(parse_generation)
             .collect::<Result<_>>()?,
-        given_up: given_up(words)?,
-        handled_requests: words
+        given_up: parse_pending_deletions(tokens)?,
+        handled_requests: tokens
             .all("handled")
             .into_iter()
             .map(str::to_owned)
             .collect(),
-        handled_consents: words.all("consented").into_iter().map(in_full).collect(),
-        adopted: words
+        handled_consents: tokens
+            .all("consented")
+            .into_iter()
+            .map(expand_uuids)
+            .collect(),
+        adopted: tokens
             .get("adopted")
             .map(str::parse)
             .transpose()
             .map_err(|_| "invalid version in adopted=")?,
-        not_strict: words
+        not_strict: tokens
             .get("not-strict")
             .map(str::parse)
             .transpose()
@@ -260,29 +272,29 @@ fn record(words: &Words) -> Result<Record> {
 }
 
 /// Parses `kind/step/since/from/to`, with `-` for an absent instance.
-fn transition(text: &str) -> Result<Transition> {
+fn parse_transition(text: &str) -> Result<Transition> {
     let parts: Vec<&str> = text.split('/').collect();
     let [kind, step, since, from, to] = parts.as_slice() else {
         return Err(format!("expected kind/step/since/from/to, got `{text}`"));
     };
     let kind = match *kind {
-        "failover" => Kind::Failover,
-        "switchover" => Kind::Switchover,
-        "reconfigure" => Kind::Reconfigure,
+        "failover" => TransitionType::Failover,
+        "switchover" => TransitionType::Switchover,
+        "reconfigure" => TransitionType::Reconfigure,
         other => return Err(format!("unknown transition kind `{other}`")),
     };
     let step = match *step {
-        "fencing" => Step::Fencing,
-        "demoting" => Step::Demoting,
-        "promoting" => Step::Promoting,
-        "removing" => Step::Removing,
+        "fencing" => TransitionPhase::Fencing,
+        "demoting" => TransitionPhase::Demoting,
+        "promoting" => TransitionPhase::Promoting,
+        "removing" => TransitionPhase::Removing,
         other => return Err(format!("unknown transition step `{other}`")),
     };
     let optional = |text: &str| {
         if text == "-" {
             Ok(None)
         } else {
-            ordinal(text).map(Some)
+            parse_ordinal(text).map(Some)
         }
     };
     let from = optional(from)?;
@@ -293,13 +305,13 @@ fn transition(text: &str) -> Result<Transition> {
         since: since
             .parse()
             .map_err(|_| format!("invalid version `{since}`"))?,
-        from: if kind == Kind::Reconfigure {
+        from: if kind == TransitionType::Reconfigure {
             None
         } else {
             from
         },
         to: optional(to)?,
-        out: if kind == Kind::Reconfigure {
+        out: if kind == TransitionType::Reconfigure {
             from.into_iter().collect()
         } else {
             Vec::new()
@@ -308,17 +320,17 @@ fn transition(text: &str) -> Result<Transition> {
 }
 
 /// `a/epoch/kept/strict`, `…/unasked` or `…/loose`.
-fn deposed(text: &str) -> Result<Deposed> {
+fn parse_former_primary(text: &str) -> Result<FormerPrimary> {
     let parts: Vec<&str> = text.split('/').collect();
     let [server, epoch, kept, strict] = parts.as_slice() else {
         return Err(format!("expected uuid/epoch/kept/strict, got `{text}`"));
     };
-    Ok(Deposed {
-        uuid: uuid(server)?,
+    Ok(FormerPrimary {
+        uuid: parse_uuid(server)?,
         epoch: epoch
             .parse()
             .map_err(|_| format!("invalid epoch `{epoch}`"))?,
-        kept: gtids(kept)?,
+        kept: parse_gtids(kept)?,
         strict: *strict != "loose",
         unasked: *strict == "unasked",
         why: "scenario".to_owned(),
@@ -326,157 +338,159 @@ fn deposed(text: &str) -> Result<Deposed> {
 }
 
 /// Parses `ordinal/generation`.
-pub(super) fn generation(text: &str) -> Result<Generation> {
+pub(super) fn parse_generation(text: &str) -> Result<VolumeGeneration> {
     let (instance, number) = text
         .split_once('/')
         .ok_or_else(|| format!("expected ordinal/generation, got `{text}`"))?;
     let generation = number
         .parse()
         .map_err(|_| format!("invalid volume generation `{number}`"))?;
-    Ok(Generation {
-        ordinal: ordinal(instance)?,
+    Ok(VolumeGeneration {
+        ordinal: parse_ordinal(instance)?,
         generation,
     })
 }
 
-fn instance(words: &Words, ordinal: Ordinal, record: &Record) -> Result<Instance> {
+fn parse_instance(tokens: &Tokens, ordinal: Ordinal, record: &Record) -> Result<Instance> {
     let pod = Pod {
         uid: format!("pod-{ordinal}"),
-        deleting: words.has("deleting"),
-        ended: words.has("ended"),
-        role: match words.get("role") {
+        deleting: tokens.has("deleting"),
+        terminated: tokens.has("ended"),
+        role: match tokens.get("role") {
             None => None,
             Some("primary") => Some(Role::Primary),
             Some("promoted") => Some(Role::Promoted),
             Some("replica") => Some(Role::Replica),
             Some(other) => return Err(format!("unknown role `{other}`")),
         },
-        outdated: words.has("outdated"),
-        trouble: words.get("trouble").map(str::to_owned),
-        trouble_reason: words
+        outdated: tokens.has("outdated"),
+        problem: tokens.get("trouble").map(str::to_owned),
+        problem_reason: tokens
             .get("trouble")
-            .map(|_| words.get("reason").unwrap_or("Trouble").to_owned()),
+            .map(|_| tokens.get("reason").unwrap_or("Trouble").to_owned()),
     };
-    let generation = words.number("claim", 0)?;
-    let claim = Claim {
-        uid: claim_uid(ordinal, generation),
+    let generation = tokens.number("claim", 0)?;
+    let pvc = Pvc {
+        uid: pvc_uid(ordinal, generation),
         generation,
-        served: !words.has("never-served"),
-        kept: words.has("kept"),
-        marked: words.has("kept") || words.has("retained"),
-        deleting: words.has("claim-deleting"),
+        served: !tokens.has("never-served"),
+        retained: tokens.has("kept"),
+        marked: tokens.has("kept") || tokens.has("retained"),
+        deleting: tokens.has("claim-deleting"),
     };
-    let refusal = words.get("refused").map(|act| Refusal {
-        act: act.to_owned(),
+    let rejection = tokens.get("refused").map(|act| RejectedCommand {
+        command: act.to_owned(),
         version: record.version,
         message: "refused in this scenario".to_owned(),
     });
-    let silent = words.milliseconds("silent")?;
-    let agent = match (silent, words.has("nopod"), words.has("noagent")) {
-        (Some(milliseconds), _, _) => Seen::Unknown(Silence {
+    let silent = tokens.milliseconds("silent")?;
+    let agent = match (silent, tokens.has("nopod"), tokens.has("noagent")) {
+        (Some(milliseconds), _, _) => Seen::Unknown(ObservationFailure {
             milliseconds,
-            why: "no answer".to_owned(),
+            reason: "no answer".to_owned(),
         }),
         (None, true, _) | (None, _, true) => Seen::Absent,
-        (None, false, false) => Seen::Present(agent(words, record)?),
+        (None, false, false) => Seen::Present(parse_agent(tokens, record)?),
     };
-    let pod = if words.has("nopod") || words.has("podless") {
+    let pod = if tokens.has("nopod") || tokens.has("podless") {
         Seen::Absent
     } else {
         Seen::Present(pod)
     };
     Ok(Instance {
         pod,
-        claim: if words.has("no-claim") {
+        pvc: if tokens.has("no-claim") {
             Seen::Absent
         } else {
-            Seen::Present(claim)
+            Seen::Present(pvc)
         },
         agent,
-        refusal,
+        rejection,
     })
 }
 
-fn agent(words: &Words, record: &Record) -> Result<Agent> {
-    let source_silent = words.milliseconds("source-silent")?;
-    let seen_version = words.number("seen", record.version)?;
-    let (volume, mysqld) = volume_and_mysqld(words, seen_version, record.enforce)?;
+fn parse_agent(tokens: &Tokens, record: &Record) -> Result<Agent> {
+    let source_silent = tokens.milliseconds("source-silent")?;
+    let seen_version = tokens.number("seen", record.version)?;
+    let (volume, mysqld) = parse_volume_and_mysqld(tokens, seen_version, record.enforce)?;
     let follows = matches!(&mysqld, Mysqld::Running(server) if server.replication.is_some());
     Ok(Agent {
-        incarnation: words.get("life").unwrap_or("1").to_owned(),
+        incarnation: tokens.get("life").unwrap_or("1").to_owned(),
         seen_version,
-        self_fenced: words
+        self_fenced: tokens
             .get("self-fenced")
             .map(str::parse)
             .transpose()
             .map_err(|_| "invalid version in self-fenced=")?,
-        not_strict: words
+        not_strict: tokens
             .all("not-strict")
             .into_iter()
             .filter_map(|epoch| epoch.parse().ok())
             .collect(),
         volume,
         mysqld,
-        terminating: words.has("terminating"),
-        job: words.get("job").map(str::to_owned),
-        job_failure: words.get("job-failure").map(str::to_owned),
-        settled_milliseconds: words.milliseconds("settled")?.unwrap_or(60_000),
-        unanswered_milliseconds: words.milliseconds("unanswered")?.unwrap_or(0),
+        terminating: tokens.has("terminating"),
+        job: tokens.get("job").map(str::to_owned),
+        job_failure: tokens.get("job-failure").map(str::to_owned),
+        unchanged_milliseconds: tokens.milliseconds("settled")?.unwrap_or(60_000),
+        unresponsive_milliseconds: tokens.milliseconds("unanswered")?.unwrap_or(0),
         source_silent_milliseconds: source_silent.or(follows.then_some(100)),
-        room: match (words.has("full"), words.has("scarce")) {
-            (true, _) => Room::Full,
-            (false, true) => Room::Scarce,
-            (false, false) => Room::Enough,
+        disk_space: match (tokens.has("full"), tokens.has("scarce")) {
+            (true, _) => DiskSpace::Full,
+            (false, true) => DiskSpace::Low,
+            (false, false) => DiskSpace::Sufficient,
         },
-        flush: words.milliseconds("flush")?.map(|milliseconds| Flush {
-            milliseconds,
-            since: "2026-01-01T00:00:00Z".to_owned(),
-        }),
-        archives: archives(words)?,
-        resumed_alone: None,
-        memory: memory(words, seen_version)?,
+        fsync_latency: tokens
+            .milliseconds("flush")?
+            .map(|milliseconds| FsyncLatency {
+                milliseconds,
+                since: "2026-01-01T00:00:00Z".to_owned(),
+            }),
+        archives: parse_rollback_archives(tokens)?,
+        resumed_autonomously: None,
+        stored_record: parse_stored_record(tokens, seen_version)?,
     })
 }
 
-fn volume_and_mysqld(
-    words: &Words,
+fn parse_volume_and_mysqld(
+    tokens: &Tokens,
     seen_version: u64,
-    level: Acknowledge,
+    level: DurabilityLevel,
 ) -> Result<(Volume, Mysqld)> {
-    let gated = Mysqld::Gated {
-        failed_starts: words.number("failed-starts", 0)?,
-        message: words.get("error").map(str::to_owned),
+    let stopped = Mysqld::Stopped {
+        failed_starts: tokens.number("failed-starts", 0)?,
+        message: tokens.get("error").map(str::to_owned),
     };
-    if let Some(_running) = words.get("running") {
-        let data = OnDisk {
+    if let Some(_running) = tokens.get("running") {
+        let data = DataDirState {
             uuid: None,
             binlog: GtidSet::new(),
             relay: GtidSet::new(),
-            tail: Vec::new(),
-            undo: None,
+            last_binlogs: Vec::new(),
+            rollback: None,
         };
         return Ok((
             Volume::Data(data),
-            Mysqld::Running(server(words, seen_version, level)?),
+            Mysqld::Running(parse_server(tokens, seen_version, level)?),
         ));
     }
-    let volume = if words.has("empty") {
+    let volume = if tokens.has("empty") {
         Volume::Empty
-    } else if words.has("locked") {
+    } else if tokens.has("locked") {
         Volume::Locked
-    } else if words.has("half-clone") {
+    } else if tokens.has("half-clone") {
         Volume::PartialClone
-    } else if words.has("half-initialised") {
-        Volume::PartialInitialise
-    } else if let Some(message) = words.get("unreadable") {
+    } else if tokens.has("half-initialised") {
+        Volume::PartialInitialize
+    } else if let Some(message) = tokens.get("unreadable") {
         Volume::Unreadable(message.to_owned())
     } else {
-        Volume::Data(on_disk(words)?)
+        Volume::Data(parse_data_dir(tokens)?)
     };
-    let mysqld = if words.has("starting") {
+    let mysqld = if tokens.has("starting") {
         Mysqld::Starting
     } else {
-        gated
+        stopped
     };
     Ok((volume, mysqld))
 }

@@ -2,17 +2,17 @@
 
 use gtid::{GtidSet, Uuid};
 
-use crate::action::{Action, Directive};
+use crate::action::{Action, AgentCommand};
 use crate::observed::Role;
 use crate::plan::Plan;
-use crate::record::{Acknowledge, Kind, Member, Record, Step, Transition};
+use crate::record::{DurabilityLevel, Member, Record, Transition, TransitionPhase, TransitionType};
 
 /// Formats a plan for the named cluster, with one line per action.
-pub fn plan(cluster: &str, plan: &Plan) -> String {
+pub fn format_plan(cluster: &str, plan: &Plan) -> String {
     match plan {
         Plan::Settled => "settled\n".to_owned(),
-        Plan::Wait(why) => format!("wait {why}\n"),
-        Plan::NeedsHuman(why) => format!("needs-human {why}\n"),
+        Plan::Wait(reason) => format!("wait {reason}\n"),
+        Plan::NeedsHuman(reason) => format!("needs-human {reason}\n"),
         Plan::Do(actions) => actions
             .iter()
             .map(|action| action_line(cluster, action) + "\n")
@@ -20,7 +20,7 @@ pub fn plan(cluster: &str, plan: &Plan) -> String {
     }
 }
 
-pub(super) fn role_word(role: Role) -> &'static str {
+pub(super) fn role_keyword(role: Role) -> &'static str {
     match role {
         Role::Primary => "primary",
         Role::Promoted => "promoted",
@@ -30,40 +30,42 @@ pub(super) fn role_word(role: Role) -> &'static str {
 
 fn action_line(cluster: &str, action: &Action) -> String {
     match action {
-        Action::Record(record) => format!("record {}", record_words(record)),
-        Action::Order { to, directive, .. } => {
-            format!("order {cluster}-{to} {}", directive_words(directive))
+        Action::WriteRecord(record) => format!("record {}", format_record(record)),
+        Action::SendCommand { to, command, .. } => {
+            format!("order {cluster}-{to} {}", format_command(command))
         }
-        Action::Role { of, role } => {
-            format!("role {cluster}-{of} {}", role.map_or("none", role_word))
+        Action::SetRoleLabel { ordinal: of, role } => {
+            format!("role {cluster}-{of} {}", role.map_or("none", role_keyword))
         }
-        Action::LeadWriters { to: Some(to) } => format!("lead-writers {cluster}-{to}"),
-        Action::LeadWriters { to: None } => "lead-no-writers".to_owned(),
+        Action::SetFallbackEndpoint { to: Some(to) } => format!("lead-writers {cluster}-{to}"),
+        Action::SetFallbackEndpoint { to: None } => "lead-no-writers".to_owned(),
         Action::CreateInstance {
             ordinal,
             generation,
         } => format!("create {cluster}-{ordinal} generation={generation}"),
-        Action::DeletePod { ordinal, why, .. } => {
-            format!("delete-pod {cluster}-{ordinal} \"{why}\"")
+        Action::DeletePod {
+            ordinal, reason, ..
+        } => {
+            format!("delete-pod {cluster}-{ordinal} \"{reason}\"")
         }
-        Action::KeepVolume {
+        Action::RetainPvc {
             ordinal,
             generation,
             uid: _,
             gtids,
-            why,
+            reason,
         } => {
-            let gtids = gtids.as_ref().map_or("unknown".to_owned(), set);
+            let gtids = gtids.as_ref().map_or("unknown".to_owned(), format_gtids);
             format!(
-                "keep-volume {cluster}-{ordinal} generation={generation} gtids={gtids} \"{why}\""
+                "keep-volume {cluster}-{ordinal} generation={generation} gtids={gtids} \"{reason}\""
             )
         }
-        Action::UseVolume {
+        Action::ReusePvc {
             ordinal,
             generation,
             uid: _,
         } => format!("use-volume {cluster}-{ordinal} generation={generation}"),
-        Action::DeleteVolume(volume) => format!(
+        Action::DeletePvc(volume) => format!(
             "delete-volume {cluster}-{} generation={}",
             volume.ordinal(),
             volume.generation()
@@ -71,126 +73,130 @@ fn action_line(cluster: &str, action: &Action) -> String {
     }
 }
 
-fn directive_words(directive: &Directive) -> String {
-    let name = directive.name();
-    match directive {
-        Directive::Initialise
-        | Directive::Boot
-        | Directive::Resume
-        | Directive::RenewUuid
-        | Directive::Fence
-        | Directive::FenceSelf
-        | Directive::CatchUp
-        | Directive::ServeReads
-        | Directive::OpenReads
-        | Directive::CloseReads
-        | Directive::Stop
-        | Directive::EnsureApp
-        | Directive::Enforce => name.to_owned(),
-        Directive::Clone { donor, .. } => format!("{name} donor={donor}"),
-        Directive::Follow { source, within, .. } => {
-            format!("{name} source={source} within={}", set(within))
+fn format_command(command: &AgentCommand) -> String {
+    let name = command.name();
+    match command {
+        AgentCommand::Initialize
+        | AgentCommand::Boot
+        | AgentCommand::Resume
+        | AgentCommand::RenewUuid
+        | AgentCommand::Fence
+        | AgentCommand::FenceSelf
+        | AgentCommand::CatchUp
+        | AgentCommand::ServeReads
+        | AgentCommand::OpenReads
+        | AgentCommand::CloseReads
+        | AgentCommand::Stop
+        | AgentCommand::EnsureApp
+        | AgentCommand::Enforce => name.to_owned(),
+        AgentCommand::Clone { donor, .. } => format!("{name} donor={donor}"),
+        AgentCommand::Follow { source, within, .. } => {
+            format!("{name} source={source} within={}", format_gtids(within))
         }
-        Directive::Admit { source_uuid } => format!("{name} source={}", uuid(*source_uuid)),
-        Directive::Promote { until, k } => format!("{name} until={} k={k}", set(until)),
-        Directive::SemiSync { k } | Directive::Open { k } => format!("{name} k={k}"),
-        Directive::Freeze {
+        AgentCommand::Admit { source_uuid } => {
+            format!("{name} source={}", format_uuid(*source_uuid))
+        }
+        AgentCommand::Promote { until, k } => format!("{name} until={} k={k}", format_gtids(until)),
+        AgentCommand::SemiSync { k } | AgentCommand::Open { k } => format!("{name} k={k}"),
+        AgentCommand::Freeze {
             wait_milliseconds, ..
         } => format!("{name} wait={wait_milliseconds}ms"),
-        Directive::Trim { epoch, kept } | Directive::Discard { epoch, kept } => {
-            format!("{name} epoch={epoch} kept={}", set(kept))
+        AgentCommand::Trim { epoch, kept } | AgentCommand::Discard { epoch, kept } => {
+            format!("{name} epoch={epoch} kept={}", format_gtids(kept))
         }
-        Directive::PutBack { settings } => format!("{name} {}", settings.join(",")),
-        Directive::DiscardRelayLogs { kept } => format!("{name} kept={}", set(kept)),
-        Directive::DropArchive {
+        AgentCommand::PutBack { settings } => format!("{name} {}", settings.join(",")),
+        AgentCommand::DiscardRelayLogs { kept } => format!("{name} kept={}", format_gtids(kept)),
+        AgentCommand::DropArchive {
             name: archive,
             gtids,
             older_than_seconds,
         } => format!(
             "{name} {archive} {} older-than={older_than_seconds}s",
-            set(gtids)
+            format_gtids(gtids)
         ),
     }
 }
 
-pub(super) fn record_words(record: &Record) -> String {
-    let mut words = vec![
+pub(super) fn format_record(record: &Record) -> String {
+    let mut tokens = vec![
         format!("v={}", record.version),
         format!("e={}", record.epoch),
     ];
     if let Some(primary) = &record.primary {
-        words.push(format!("primary={}", member(primary)));
+        tokens.push(format!("primary={}", format_member(primary)));
     }
-    words.push(format!("k={}", record.k));
+    tokens.push(format!("k={}", record.k));
     match (record.acknowledge, record.enforce) {
-        (Acknowledge::Received, Acknowledge::Received) => {}
-        (Acknowledge::Received, Acknowledge::Fsynced) => words.push("enforce-fsynced".to_owned()),
-        (Acknowledge::Fsynced, _) => words.push("fsynced".to_owned()),
+        (DurabilityLevel::Received, DurabilityLevel::Received) => {}
+        (DurabilityLevel::Received, DurabilityLevel::Fsynced) => {
+            tokens.push("enforce-fsynced".to_owned());
+        }
+        (DurabilityLevel::Fsynced, _) => tokens.push("fsynced".to_owned()),
     }
-    words.push(format!(
+    tokens.push(format!(
         "ackers={}",
         record
             .ackers
             .iter()
-            .map(member)
+            .map(format_member)
             .collect::<Vec<_>>()
             .join(",")
     ));
-    words.push(format!("watermark={}", set(&record.watermark)));
+    tokens.push(format!("watermark={}", format_gtids(&record.watermark)));
     if let Some(transition) = &record.transition {
-        words.push(transition_words(transition));
+        tokens.push(format_transition(transition));
     }
-    for deposed in &record.deposed {
-        let strict = match (deposed.strict, deposed.unasked) {
+    for former in &record.deposed {
+        let strict = match (former.strict, former.unasked) {
             (false, _) => "loose",
             (true, true) => "unasked",
             (true, false) => "strict",
         };
-        words.push(format!(
+        tokens.push(format!(
             "deposed={}/{}/{}/{strict}",
-            uuid(deposed.uuid),
-            deposed.epoch,
-            set(&deposed.kept)
+            format_uuid(former.uuid),
+            former.epoch,
+            format_gtids(&former.kept)
         ));
     }
     if let Some(bootstrap) = &record.bootstrap {
-        words.push(format!("bootstrap={}", bootstrap.instance));
+        tokens.push(format!("bootstrap={}", bootstrap.instance));
     }
     for entry in &record.generations {
-        words.push(format!("generation={}/{}", entry.ordinal, entry.generation));
+        tokens.push(format!("generation={}/{}", entry.ordinal, entry.generation));
     }
     for entry in &record.given_up {
-        words.push(format!("given-up={}/{}", entry.instance, entry.generation));
+        tokens.push(format!("given-up={}/{}", entry.instance, entry.generation));
     }
     for handled in &record.handled_requests {
-        words.push(match handled.contains(' ') {
+        tokens.push(match handled.contains(' ') {
             true => format!("handled=\"{handled}\""),
             false => format!("handled={handled}"),
         });
     }
     for handled in &record.handled_consents {
-        words.push(format!("consented=\"{handled}\""));
+        tokens.push(format!("consented=\"{handled}\""));
     }
     if let Some(version) = record.adopted {
-        words.push(format!("adopted={version}"));
+        tokens.push(format!("adopted={version}"));
     }
     if let Some(epoch) = record.not_strict {
-        words.push(format!("not-strict={epoch}"));
+        tokens.push(format!("not-strict={epoch}"));
     }
-    words.join(" ")
+    tokens.join(" ")
 }
 
-fn transition_words(transition: &Transition) -> String {
+fn format_transition(transition: &Transition) -> String {
     let kind = match transition.kind {
-        Kind::Failover => "failover",
-        Kind::Switchover => "switchover",
-        Kind::Reconfigure => "reconfigure",
+        TransitionType::Failover => "failover",
+        TransitionType::Switchover => "switchover",
+        TransitionType::Reconfigure => "reconfigure",
     };
     let step = match transition.step {
-        Step::Fencing => "fencing",
-        Step::Demoting => "demoting",
-        Step::Promoting => "promoting",
-        Step::Removing => "removing",
+        TransitionPhase::Fencing => "fencing",
+        TransitionPhase::Demoting => "demoting",
+        TransitionPhase::Promoting => "promoting",
+        TransitionPhase::Removing => "removing",
     };
     let from = transition.from.or_else(|| transition.out.first().copied());
     let or_dash = |ordinal: Option<crate::Ordinal>| {
@@ -204,17 +210,21 @@ fn transition_words(transition: &Transition) -> String {
     )
 }
 
-pub(super) fn member(member: &Member) -> String {
-    let life = if member.incarnation == "1" {
+pub(super) fn format_member(member: &Member) -> String {
+    let incarnation = if member.incarnation == "1" {
         String::new()
     } else {
         format!("/{}", member.incarnation)
     };
-    format!("{}/{}{life}", member.ordinal, uuid(member.uuid))
+    format!(
+        "{}/{}{incarnation}",
+        member.ordinal,
+        format_uuid(member.uuid)
+    )
 }
 
 /// Formats a UUID, abbreviated if it repeats a single digit.
-pub(super) fn uuid(uuid: Uuid) -> String {
+pub(super) fn format_uuid(uuid: Uuid) -> String {
     let long = uuid.to_string();
     let first = long.chars().next().unwrap_or_default();
     match long.chars().all(|char| char == first || char == '-') {
@@ -224,13 +234,13 @@ pub(super) fn uuid(uuid: Uuid) -> String {
 }
 
 /// Formats a GTID set with abbreviated UUIDs; `-` if empty.
-pub fn set(set: &GtidSet) -> String {
+pub fn format_gtids(set: &GtidSet) -> String {
     if set.is_empty() {
         return "-".to_owned();
     }
     let mut text = set.to_string().replace('\n', "").replace(", ", ",");
     for server in set.uuids().collect::<Vec<_>>() {
-        text = text.replace(&server.to_string(), &uuid(server));
+        text = text.replace(&server.to_string(), &format_uuid(server));
     }
     text
 }

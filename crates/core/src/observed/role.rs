@@ -15,7 +15,7 @@ pub enum Role {
 
 impl Role {
     /// Whether the primary Service selects this role.
-    pub fn takes_writes(self) -> bool {
+    pub fn receives_writes(self) -> bool {
         match self {
             Self::Primary | Self::Promoted => true,
             Self::Replica => false,

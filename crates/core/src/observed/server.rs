@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use gtid::{GtidSet, Uuid};
 
-use super::Drift;
+use super::SettingDrift;
 use crate::reason::PromotionBlocker;
 use crate::record::Ordinal;
 
@@ -22,35 +22,35 @@ pub struct Server {
     /// The GTIDs of the last binlog file, including waiting commits.
     pub last_binlog: GtidSet,
     /// End of the binlog.
-    pub binlog_end: Position,
+    pub binlog_end: BinlogCoordinates,
     /// Client access. Read-only is reported only after the statement has returned (fact 9).
-    pub access: Access,
+    pub access: ClientAccess,
     /// The acknowledgements that commits wait for; `None` if source semi-sync is off.
     pub semi_sync: Option<u32>,
     /// How durably received transactions are stored.
-    pub relay_log: RelayLog,
+    pub relay_log: RelayLogDurability,
     /// Sessions wait for an ACK.
-    pub waiters: bool,
+    pub has_waiting_commits: bool,
     /// Sessions are waiting and no commit has finished for several seconds.
     pub stalled: bool,
     /// The replica status, if a source is configured.
     pub replication: Option<Replication>,
     /// Variables that differ from their forced values.
-    pub drift: Vec<Drift>,
+    pub drift: Vec<SettingDrift>,
     /// A replication filter that was applied to this data, so rows may be missing.
     pub filtered: Option<String>,
     /// Accounts that were locked because an external replica acknowledged through them.
-    pub outsiders: Vec<String>,
+    pub external_replica_accounts: Vec<String>,
     /// The application's account exists.
     pub app_ready: bool,
     /// The instances whose replication accounts are unlocked, if known. Confirmed before the other
     /// fields were read: all other instances are locked out and disconnected.
-    pub open_to: Option<BTreeSet<Ordinal>>,
+    pub unlocked_accounts: Option<BTreeSet<Ordinal>>,
 }
 
 /// The access that a server grants to clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Access {
+pub enum ClientAccess {
     /// offline_mode, read-only.
     Closed,
     /// Online, read-only.
@@ -63,7 +63,7 @@ pub enum Access {
 
 /// The relay log durability that a server reports (section 3).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum RelayLog {
+pub enum RelayLogDurability {
     /// Received transactions are written but not fsynced.
     Written,
     /// New transactions are fsynced, but earlier unsynced ones are still being applied.
@@ -74,7 +74,7 @@ pub enum RelayLog {
 
 /// A binlog position.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Position {
+pub struct BinlogCoordinates {
     /// The file's sequence number.
     pub file: u64,
     /// The byte offset in the file.
@@ -83,7 +83,7 @@ pub struct Position {
 
 /// The receiver thread.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum Receiver {
+pub enum ReceiverState {
     /// Connected to the source.
     Yes,
     /// Trying to connect. This does not count as stopped.
@@ -98,13 +98,13 @@ pub struct Replication {
     /// The source's server UUID.
     pub source: Option<Uuid>,
     /// The state of the receiver thread.
-    pub receiver: Receiver,
+    pub receiver: ReceiverState,
     /// The applier thread is running.
     pub applier: bool,
     /// Retrieved_Gtid_Set.
     pub retrieved: GtidSet,
     /// The source's binlog position up to which events were received.
-    pub position: Position,
+    pub position: BinlogCoordinates,
     /// `rpl_semi_sync_replica_enabled`.
     pub semi_sync_enabled: bool,
     /// ACKs are being sent.
@@ -112,7 +112,7 @@ pub struct Replication {
     /// The replication lag.
     pub lag_seconds: Option<u64>,
     /// The thread state of a lagging applier that is waiting for a lock.
-    pub applier_waits: Option<String>,
+    pub applier_lock_wait: Option<String>,
     /// The receiver's last error.
     pub receiver_error: Option<String>,
     /// Applier's last error.
@@ -135,21 +135,21 @@ impl Server {
     }
 
     /// The error that stopped the applier.
-    pub fn broken_applier(&self) -> Option<&str> {
+    pub fn applier_error(&self) -> Option<&str> {
         self.replication.as_ref()?.applier_error.as_deref()
     }
 
     /// The applier's error, if received transactions remain unapplied.
-    pub(crate) fn hindrance(&self) -> Option<PromotionBlocker> {
-        let error = self.broken_applier()?;
+    pub(crate) fn blocking_applier_error(&self) -> Option<PromotionBlocker> {
+        let error = self.applier_error()?;
         (!self.executed.contains(&self.received()))
             .then(|| PromotionBlocker::ApplierError(error.to_owned()))
     }
 
     /// The replica status, if the receiver is connected to this source.
-    pub fn follows(&self, source: Uuid) -> Option<&Replication> {
+    pub fn replication_from(&self, source: Uuid) -> Option<&Replication> {
         self.replication
             .as_ref()
-            .filter(|r| r.source == Some(source) && r.receiver == Receiver::Yes)
+            .filter(|r| r.source == Some(source) && r.receiver == ReceiverState::Yes)
     }
 }

@@ -5,20 +5,20 @@
 
 use crate::observed::{Observed, Server};
 use crate::record::{Ordinal, Record};
-use crate::semisync::{attached, holds, is_harmless};
+use crate::replication::semisync::{attached_ackers, cannot_acknowledge, has_received_all};
 
 /// Clears `adopted` once the record is verified, which re-enables failover.
-pub(super) fn proven(observed: &Observed) -> Option<Record> {
+pub(super) fn mark_verified(observed: &Observed) -> Option<Record> {
     let since = observed.record.adopted?;
     let primary = observed.primary_server()?;
-    if unheard(observed, primary, since) {
+    if is_record_unenforced(observed, primary, since) {
         return None;
     }
     let k = observed.record.k;
     let enforced = primary.semi_sync == (k > 0).then_some(k);
-    let holders = attached(observed)
+    let holders = attached_ackers(observed)
         .into_iter()
-        .filter(|acker| holds(observed, *acker, primary));
+        .filter(|acker| has_received_all(observed, *acker, primary));
     (enforced && holders.count() >= k as usize).then(|| Record {
         adopted: None,
         ..observed.record.next()
@@ -26,22 +26,22 @@ pub(super) fn proven(observed: &Observed) -> Option<Record> {
 }
 
 /// Whether the primary needs a command to learn the version and the unlocked accounts.
-pub(super) fn needs_order(observed: &Observed) -> bool {
+pub(super) fn needs_command(observed: &Observed) -> bool {
     let primary = observed.primary_server();
     match (observed.record.adopted, primary) {
-        (Some(since), Some(primary)) => unheard(observed, primary, since),
+        (Some(since), Some(primary)) => is_record_unenforced(observed, primary, since),
         (Some(_) | None, _) => false,
     }
 }
 
-fn unheard(observed: &Observed, primary: &Server, since: u64) -> bool {
+fn is_record_unenforced(observed: &Observed, primary: &Server, since: u64) -> bool {
     // An instance that has not seen the record may still obey an older command.
-    let strange = |ordinal: &Ordinal| {
-        observed.record.acker(*ordinal).is_none() && !is_harmless(observed, *ordinal)
+    let may_acknowledge = |ordinal: &Ordinal| {
+        observed.record.acker(*ordinal).is_none() && !cannot_acknowledge(observed, *ordinal)
     };
     primary.as_of_version < since
         || primary
-            .open_to
+            .unlocked_accounts
             .as_ref()
-            .is_none_or(|open| open.iter().any(strange))
+            .is_none_or(|unlocked| unlocked.iter().any(may_acknowledge))
 }

@@ -1,21 +1,21 @@
 //! Initializes the first primary of a new cluster. The initialization is recorded first (R4), and
 //! only after every agent reports an empty volume.
 
-use super::Steps;
-use crate::action::Directive;
+use super::PlanBuilder;
+use crate::action::AgentCommand;
 use crate::observed::{Agent, Mysqld, Observed, Seen, Volume};
 use crate::record::{Bootstrap, Member, Ordinal, Record};
 
-const FIRST: Ordinal = Ordinal(0);
+const INITIAL_PRIMARY: Ordinal = Ordinal(0);
 
-pub(super) fn plan(observed: &Observed) -> Steps {
-    let mut steps = super::pods::repairs(observed);
-    if !steps.others.is_empty() {
+pub(super) fn plan(observed: &Observed) -> PlanBuilder {
+    let mut steps = super::pods::restart_unhealthy(observed);
+    if !steps.actions.is_empty() {
         return steps;
     }
     match &observed.record.bootstrap {
-        None => steps.record(begin(observed)),
-        Some(bootstrap) => go_on(observed, bootstrap, &mut steps),
+        None => steps.set_record(begin(observed)),
+        Some(bootstrap) => continue_bootstrap(observed, bootstrap, &mut steps),
     }
     steps
 }
@@ -30,22 +30,22 @@ fn begin(observed: &Observed) -> Option<Record> {
             .agent(Ordinal(ordinal))
             .is_some_and(|agent| matches!(agent.volume, Volume::Empty))
     });
-    let claim = match &observed.instances.get(&FIRST)?.claim {
-        Seen::Present(claim) => claim,
+    let pvc = match &observed.instances.get(&INITIAL_PRIMARY)?.pvc {
+        Seen::Present(pvc) => pvc,
         Seen::Absent | Seen::Unknown(_) => return None,
     };
     all_empty.then(|| Record {
         acknowledge: observed.spec.acknowledge,
         enforce: observed.spec.acknowledge,
         bootstrap: Some(Bootstrap {
-            instance: FIRST,
-            volume: claim.uid.clone(),
+            instance: INITIAL_PRIMARY,
+            volume: pvc.uid.clone(),
         }),
         ..observed.record.next()
     })
 }
 
-fn go_on(observed: &Observed, bootstrap: &Bootstrap, steps: &mut Steps) {
+fn continue_bootstrap(observed: &Observed, bootstrap: &Bootstrap, steps: &mut PlanBuilder) {
     let Some(agent) = observed.agent(bootstrap.instance) else {
         return;
     };
@@ -53,19 +53,23 @@ fn go_on(observed: &Observed, bootstrap: &Bootstrap, steps: &mut Steps) {
         return;
     }
     match &agent.volume {
-        Volume::Empty | Volume::PartialInitialise => {
-            steps.order(observed, bootstrap.instance, Directive::Initialise);
+        Volume::Empty | Volume::PartialInitialize => {
+            steps.send(observed, bootstrap.instance, AgentCommand::Initialize);
         }
-        Volume::Data(_) => steps.record(found(observed, bootstrap, agent)),
+        Volume::Data(_) => steps.set_record(record_initial_primary(observed, bootstrap, agent)),
         Volume::Locked | Volume::PartialClone | Volume::Unreadable(_) => {}
     }
 }
 
 /// Records the initialized server as the primary of epoch 1, with k = 0.
-fn found(observed: &Observed, bootstrap: &Bootstrap, agent: &Agent) -> Option<Record> {
+fn record_initial_primary(
+    observed: &Observed,
+    bootstrap: &Bootstrap,
+    agent: &Agent,
+) -> Option<Record> {
     let uuid = agent
         .uuid()
-        .filter(|_| matches!(agent.mysqld, Mysqld::Gated { .. }))?;
+        .filter(|_| matches!(agent.mysqld, Mysqld::Stopped { .. }))?;
     Some(Record {
         epoch: 1,
         primary: Some(Member {

@@ -1,33 +1,36 @@
 //! Fences the semi-sync replicas, elects a primary and records it (fo-1 to fo-5). The old primary
 //! need not respond; its data is checked when it rejoins (section 8).
 
-use super::Steps;
-use crate::action::Directive;
-use crate::consent::accepted;
-use crate::election::{Candidate, Election, elect};
+use super::PlanBuilder;
+use crate::action::AgentCommand;
 use crate::message::Render;
 use crate::observed::{Mysqld, Observed};
-use crate::primary::{
-    PrimaryView, Suspicion, answered_without, provable, resumable, suspicion, view,
-};
 use crate::reason::DemotionCause;
-use crate::record::{Deposed, Kind, Member, Record, Step, Transition};
-use crate::semisync::{Fenced, as_good_as_members, fenced_member, reachable_life};
+use crate::record::{FormerPrimary, Member, Record, Transition, TransitionPhase, TransitionType};
+use crate::replication::election::{Candidate, Election, elect};
+use crate::replication::primary_health::{
+    FailureVerdict, PrimaryState, check_failover_possible, check_restart_in_place,
+    classify_primary, detect_failure, unreplicated_commits_reason,
+};
+use crate::replication::replica_state::RESTART_AFTER_MILLISECONDS;
+use crate::replication::semisync::{
+    Fenced, electable_non_members, fenced_member, intact_member_agent,
+};
+use crate::requests::approval::approved_promotion;
 use crate::situation::Situation;
-use crate::standing::RESTART_AFTER_MILLISECONDS;
 
-pub(super) fn plan(observed: &Observed) -> Steps {
-    let mut steps = Steps::default();
+pub(super) fn plan(observed: &Observed) -> PlanBuilder {
+    let mut steps = PlanBuilder::default();
     match &observed.record.transition {
-        Some(transition) if transition.step == Step::Fencing => {
+        Some(transition) if transition.step == TransitionPhase::Fencing => {
             match Fenced::proven_by(observed, transition.since) {
                 Ok(fenced) if all_reachable_fenced(observed, transition) => {
-                    go_on(observed, &fenced, &mut steps);
+                    run_election(observed, &fenced, &mut steps);
                 }
-                Ok(_) | Err(_) => fence(observed, transition, &mut steps),
+                Ok(_) | Err(_) => fence_candidates(observed, transition, &mut steps),
             }
         }
-        Some(_) | None => steps.record(begin(observed)),
+        Some(_) | None => steps.set_record(begin(observed)),
     }
     steps
 }
@@ -40,8 +43,8 @@ pub(super) fn begin(observed: &Observed) -> Option<Record> {
     Some(Record {
         transition: Some(Transition {
             id,
-            kind: Kind::Failover,
-            step: Step::Fencing,
+            kind: TransitionType::Failover,
+            step: TransitionPhase::Fencing,
             since: next.version,
             from: Some(from),
             to: None,
@@ -65,24 +68,24 @@ fn all_reachable_fenced(observed: &Observed, transition: &Transition) -> bool {
 
 /// Excludes members with a changed incarnation, unreadable data or a slow startup.
 fn can_be_fenced(observed: &Observed, member: &Member) -> bool {
-    let Ok(agent) = reachable_life(observed, member) else {
+    let Ok(agent) = intact_member_agent(observed, member) else {
         return false;
     };
     match &agent.mysqld {
         Mysqld::Running(_) => true,
-        Mysqld::Starting => agent.settled_milliseconds < observed.spec.silence_milliseconds,
-        Mysqld::Gated { .. } => agent.gated_data().is_some(),
+        Mysqld::Starting => agent.unchanged_milliseconds < observed.spec.silence_milliseconds,
+        Mysqld::Stopped { .. } => agent.stopped_data_dir().is_some(),
     }
 }
 
-fn fence(observed: &Observed, transition: &Transition, steps: &mut Steps) {
-    fence_all(observed, transition, &all_asked(observed), steps);
+fn fence_candidates(observed: &Observed, transition: &Transition, steps: &mut PlanBuilder) {
+    fence_all(observed, transition, &electable_members(observed), steps);
 }
 
 /// Every instance that could be elected.
-fn all_asked(observed: &Observed) -> Vec<Member> {
+fn electable_members(observed: &Observed) -> Vec<Member> {
     let members = observed.record.ackers.iter().cloned();
-    members.chain(as_good_as_members(observed)).collect()
+    members.chain(electable_non_members(observed)).collect()
 }
 
 /// Fences the given members and the old primary.
@@ -90,7 +93,7 @@ pub(super) fn fence_all(
     observed: &Observed,
     transition: &Transition,
     members: &[Member],
-    steps: &mut Steps,
+    steps: &mut PlanBuilder,
 ) {
     for member in members {
         let Some(agent) = observed.agent(member.ordinal) else {
@@ -100,7 +103,7 @@ pub(super) fn fence_all(
             continue;
         }
         if fenced_member(observed, member, transition.since).is_err() {
-            steps.order(observed, member.ordinal, Directive::Fence);
+            steps.send(observed, member.ordinal, AgentCommand::Fence);
         }
     }
     if let Some(primary) = &observed.record.primary
@@ -108,43 +111,45 @@ pub(super) fn fence_all(
             .agent(primary.ordinal)
             .is_some_and(|agent| agent.self_fenced.is_none_or(|at| at < transition.since))
     {
-        steps.order(observed, primary.ordinal, Directive::FenceSelf);
+        steps.send(observed, primary.ordinal, AgentCommand::FenceSelf);
     }
 }
 
-fn go_on(observed: &Observed, fenced: &Fenced, steps: &mut Steps) {
+fn run_election(observed: &Observed, fenced: &Fenced, steps: &mut PlanBuilder) {
     match elect(observed, fenced) {
-        Election::Elected(candidate) => steps.record(record(observed, &candidate)),
+        Election::Elected(candidate) => steps.set_record(record_new_primary(observed, &candidate)),
         Election::Applying(ordinal) => {
             if observed
                 .agent(ordinal)
                 .is_some_and(|agent| agent.job.is_none())
             {
-                steps.order(observed, ordinal, Directive::CatchUp);
+                steps.send(observed, ordinal, AgentCommand::CatchUp);
             }
         }
-        Election::Boot(ordinal) => steps.order(observed, ordinal, Directive::Boot),
+        Election::NeedsStart(ordinal) => steps.send(observed, ordinal, AgentCommand::Boot),
         Election::Diverged(_)
         | Election::AckedDataMissing(_)
         | Election::ApplierBroken(_)
-        | Election::Nobody => {}
+        | Election::NoCandidate => {}
     }
 }
 
 /// Records the new primary in one write, the point of no return (fo-5).
-fn record(observed: &Observed, candidate: &Candidate) -> Option<Record> {
+fn record_new_primary(observed: &Observed, candidate: &Candidate) -> Option<Record> {
     let old = observed.record.primary.as_ref()?;
     let next = observed.record.next();
-    let deposed = Deposed {
+    let former = FormerPrimary {
         uuid: old.uuid,
         epoch: next.epoch,
-        kept: candidate.everything.clone(),
+        kept: candidate.gtids.clone(),
         strict: next.k >= 1,
         unasked: false,
-        why: match suspicion(observed, old) {
-            Suspicion::Lost(failure) | Suspicion::Unclear(failure) => failure.render(observed),
+        why: match detect_failure(observed, old) {
+            FailureVerdict::Confirmed(failure) | FailureVerdict::Unconfirmed(failure) => {
+                failure.render(observed)
+            }
             // The old primary returned after the quorum was fenced.
-            Suspicion::None => DemotionCause::Failover { epoch: next.epoch }.to_string(),
+            FailureVerdict::None => DemotionCause::Failover { epoch: next.epoch }.to_string(),
         },
     };
     let to = candidate.member.member.clone();
@@ -155,8 +160,8 @@ fn record(observed: &Observed, candidate: &Candidate) -> Option<Record> {
                 .transition
                 .as_ref()
                 .map_or_else(String::new, |t| t.id.clone()),
-            kind: Kind::Failover,
-            step: Step::Promoting,
+            kind: TransitionType::Failover,
+            step: TransitionPhase::Promoting,
             since: next.version,
             from: Some(old.ordinal),
             to: Some(to.ordinal),
@@ -168,8 +173,8 @@ fn record(observed: &Observed, candidate: &Candidate) -> Option<Record> {
             .iter()
             .map(|fenced| fenced.member.clone())
             .collect(),
-        watermark: candidate.everything.clone(),
-        deposed: next.deposed.iter().cloned().chain([deposed]).collect(),
+        watermark: candidate.gtids.clone(),
+        deposed: next.deposed.iter().cloned().chain([former]).collect(),
         ..next
     })
 }
@@ -177,39 +182,43 @@ fn record(observed: &Observed, candidate: &Candidate) -> Option<Record> {
 /// Whether the old primary responds or would be restarted in place. Otherwise the next pass would
 /// start the same failover again.
 fn may_abort(observed: &Observed, primary: &Member) -> bool {
-    let alive = suspicion(observed, primary) == Suspicion::None;
-    let clean = view(observed, primary) == PrimaryView::Down { clean: true };
-    let resumes = clean || provable(observed).is_err();
-    alive || (resumes && resumable(observed, primary).is_ok())
+    let alive = detect_failure(observed, primary) == FailureVerdict::None;
+    let clean = classify_primary(observed, primary) == PrimaryState::Down { clean: true };
+    let resumes = clean || check_failover_possible(observed).is_err();
+    alive || (resumes && check_restart_in_place(observed, primary).is_ok())
 }
 
 /// Retries failed starts, since the cause (memory, volume or settings) may have been fixed.
-fn start_again(observed: &Observed, steps: &mut Steps) {
-    for member in all_asked(observed) {
+fn retry_failed_starts(observed: &Observed, steps: &mut PlanBuilder) {
+    for member in electable_members(observed) {
         let agent = observed.agent(member.ordinal).filter(|agent| {
             agent.start_failure().is_some()
-                && agent.gated_data().is_some_and(|data| data.undo.is_none())
-                && agent.settled_milliseconds >= RESTART_AFTER_MILLISECONDS
+                && agent
+                    .stopped_data_dir()
+                    .is_some_and(|data| data.rollback.is_none())
+                && agent.unchanged_milliseconds >= RESTART_AFTER_MILLISECONDS
         });
         if agent.is_some_and(|agent| agent.job.is_none()) {
-            steps.order(observed, member.ordinal, Directive::Boot);
+            steps.send(observed, member.ordinal, AgentCommand::Boot);
         }
     }
 }
 
 /// Plans for a failover that cannot proceed; no timeout forces it. Aborts if the old primary can
 /// continue, applies an approved promotion, or keeps the reachable members fenced.
-pub(super) fn blocked(observed: &Observed, situation: Situation) -> Steps {
-    let mut steps = Steps::default();
+pub(super) fn plan_blocked(observed: &Observed, situation: Situation) -> PlanBuilder {
+    let mut steps = PlanBuilder::default();
     let Some(primary) = &observed.record.primary else {
         return steps;
     };
-    start_again(observed, &mut steps);
-    let accepted = accepted(observed, situation);
+    retry_failed_starts(observed, &mut steps);
+    let approval = approved_promotion(observed, situation);
     let transition = observed.record.transition.as_ref();
-    let Some(transition) = transition.filter(|transition| transition.step == Step::Fencing) else {
-        if accepted.is_some() {
-            steps.record(begin(observed));
+    let Some(transition) =
+        transition.filter(|transition| transition.step == TransitionPhase::Fencing)
+    else {
+        if approval.is_some() {
+            steps.set_record(begin(observed));
         }
         return steps;
     };
@@ -217,16 +226,16 @@ pub(super) fn blocked(observed: &Observed, situation: Situation) -> Steps {
         let next = observed.record.next();
         // Keep an epoch with unreplicated commits until k members hold them. A new epoch would hide
         // its `notStrict` mark.
-        let epoch = next.epoch + u64::from(answered_without(observed).is_none());
-        steps.record(Some(Record {
+        let epoch = next.epoch + u64::from(unreplicated_commits_reason(observed).is_none());
+        steps.set_record(Some(Record {
             transition: None,
             epoch,
             ..next
         }));
-    } else if let Some(accepted) = accepted {
-        super::accept::plan(observed, transition, &accepted, &mut steps);
+    } else if let Some(approval) = approval {
+        super::forced_promotion::plan(observed, transition, &approval, &mut steps);
     } else {
-        fence(observed, transition, &mut steps);
+        fence_candidates(observed, transition, &mut steps);
     }
     steps
 }

@@ -1,24 +1,24 @@
 //! Creates missing Pods and restarts outdated ones, one at a time. A Pod is created only after its
 //! predecessor is confirmed gone.
 
-use super::Steps;
-use crate::action::{Action, Directive};
-use crate::adoption::{newest_volume, takes_over};
-use crate::by_hand;
-use crate::last_use;
+use super::PlanBuilder;
+use crate::action::{Action, AgentCommand};
 use crate::observed::{Mysqld, Observed, Pod, Seen};
 use crate::reason::PodDeletionCause;
 use crate::record::Ordinal;
-use crate::standing::{Standing, standing};
+use crate::replication::replica_state::{ReplicaState, classify_replica};
+use crate::requests::adoption::{is_adopting_volumes, newest_volume_generation};
+use crate::requests::manual_fence;
+use crate::storage::terminating_pvc;
 
 /// Creates Pods for required instances, including recorded members beyond `spec.replicas`. Waits
 /// while the agent of a force-deleted Pod still responds.
-pub(super) fn missing(observed: &Observed) -> Vec<Action> {
-    absent(observed)
+pub(super) fn create_missing(observed: &Observed) -> Vec<Action> {
+    instances_without_pod(observed)
         .filter_map(|ordinal| {
             // Adoption uses only existing volumes.
-            let generation = match takes_over(observed) {
-                true => newest_volume(observed, ordinal)?,
+            let generation = match is_adopting_volumes(observed) {
+                true => newest_volume_generation(observed, ordinal)?,
                 false => observed.record.generation(ordinal),
             };
             Some(Action::CreateInstance {
@@ -30,11 +30,11 @@ pub(super) fn missing(observed: &Observed) -> Vec<Action> {
 }
 
 /// The required instances that have neither a Pod nor a responding agent.
-fn absent(observed: &Observed) -> impl Iterator<Item = Ordinal> {
+fn instances_without_pod(observed: &Observed) -> impl Iterator<Item = Ordinal> {
     let instances = observed.instances.iter();
     instances
         .filter(|(ordinal, instance)| {
-            observed.is_needed(**ordinal)
+            observed.is_desired_or_member(**ordinal)
                 && instance.pod.is_absent()
                 && instance.agent.present().is_none()
         })
@@ -43,71 +43,77 @@ fn absent(observed: &Observed) -> impl Iterator<Item = Ordinal> {
 
 /// Creates Pods on each instance's newest existing volume, so that the agents can report their
 /// stored records while `status.ha` is stale (R4).
-pub(super) fn to_be_heard(observed: &Observed) -> Vec<Action> {
-    let mut actions = ended(observed).others;
-    actions.extend(absent(observed).filter_map(|ordinal| {
+pub(super) fn create_on_existing_volumes(observed: &Observed) -> Vec<Action> {
+    let mut actions = delete_terminated(observed).actions;
+    actions.extend(instances_without_pod(observed).filter_map(|ordinal| {
         Some(Action::CreateInstance {
             ordinal,
-            generation: newest_volume(observed, ordinal)?,
+            generation: newest_volume_generation(observed, ordinal)?,
         })
     }));
     actions
 }
 
 /// For `spec.offline`, stops every mysqld and deletes the Pods. PVCs are kept.
-pub(super) fn offline(observed: &Observed) -> Steps {
-    let mut steps = Steps::default();
+pub(super) fn plan_offline(observed: &Observed) -> PlanBuilder {
+    let mut steps = PlanBuilder::default();
     for (ordinal, instance) in &observed.instances {
         let Seen::Present(pod) = &instance.pod else {
             continue;
         };
         let running = observed
             .agent(*ordinal)
-            .is_some_and(|agent| !matches!(agent.mysqld, Mysqld::Gated { .. }));
+            .is_some_and(|agent| !matches!(agent.mysqld, Mysqld::Stopped { .. }));
         if running {
-            steps.order(observed, *ordinal, Directive::Stop);
+            steps.send(observed, *ordinal, AgentCommand::Stop);
         } else if !pod.deleting {
-            steps.push(delete(*ordinal, pod, PodDeletionCause::Offline));
+            steps.push(delete_pod(*ordinal, pod, PodDeletionCause::Offline));
         }
     }
     steps
 }
 
-fn delete(ordinal: Ordinal, pod: &Pod, cause: PodDeletionCause) -> Action {
+fn delete_pod(ordinal: Ordinal, pod: &Pod, cause: PodDeletionCause) -> Action {
     Action::DeletePod {
         ordinal,
         uid: pod.uid.clone(),
-        why: cause.to_string(),
+        reason: cause.to_string(),
     }
 }
 
 /// Restarts one outdated Pod: replicas first, and the primary after a switchover.
-pub(super) fn restarts(observed: &Observed) -> Steps {
-    let mut steps = repairs(observed);
-    if outdated(observed).any(|(ordinal, pod)| is_ill(observed, ordinal, pod)) {
+pub(super) fn rolling_restart(observed: &Observed) -> PlanBuilder {
+    let mut steps = restart_unhealthy(observed);
+    if outdated_pods(observed).any(|(ordinal, pod)| is_unhealthy(observed, ordinal, pod)) {
         return steps;
     }
     let primary = observed.record.primary_ordinal();
-    let alone = observed.spec.replicas == 1;
+    let is_single = observed.spec.replicas == 1;
     // A surplus Pod would not be recreated, so its volume could no longer be compared.
-    let mut staying = outdated(observed).filter(|(ordinal, _)| !observed.is_extra(*ordinal));
+    let mut staying = outdated_pods(observed).filter(|(ordinal, _)| !observed.is_surplus(*ordinal));
     let next = staying.find(|(ordinal, _)| {
-        (Some(*ordinal) != primary || alone) && !last_use::is_held(observed, *ordinal)
+        (Some(*ordinal) != primary || is_single)
+            && !terminating_pvc::is_pod_protected(observed, *ordinal)
     });
     if let Some((ordinal, pod)) = next
-        && others_are_well(observed, ordinal)
+        && other_replicas_healthy(observed, ordinal)
     {
-        steps.push(delete(ordinal, pod, PodDeletionCause::Outdated));
+        steps.push(delete_pod(ordinal, pod, PodDeletionCause::Outdated));
     }
     steps
 }
 
 /// Restarts an outdated, unhealthy Pod immediately, because the new spec may fix it.
-pub(super) fn repairs(observed: &Observed) -> Steps {
-    let mut steps = ended(observed);
-    let ill = outdated(observed).find(|(ordinal, pod)| is_ill(observed, *ordinal, pod));
-    if let Some((ordinal, pod)) = ill {
-        steps.push(delete(ordinal, pod, PodDeletionCause::OutdatedAndUnhealthy));
+pub(super) fn restart_unhealthy(observed: &Observed) -> PlanBuilder {
+    let mut steps = delete_terminated(observed);
+    let unhealthy =
+        outdated_pods(observed).find(|(ordinal, pod)| is_unhealthy(observed, *ordinal, pod));
+    if let Some((ordinal, pod)) = unhealthy {
+        steps.push(delete_pod(
+            ordinal,
+            pod,
+            PodDeletionCause::OutdatedAndUnhealthy,
+        ));
     }
     steps
 }
@@ -115,12 +121,12 @@ pub(super) fn repairs(observed: &Observed) -> Steps {
 /// Replaces Pods that cannot recover by themselves, even if no agent is reachable. A member's Pod
 /// that may have run is left for the kubelet to restart, because a failover may need its
 /// incarnation (fo-2).
-pub(super) fn revivals(observed: &Observed) -> Steps {
-    let mut steps = ended(observed);
-    for (ordinal, pod) in outdated(observed) {
-        let proves = observed.record.acker(ordinal).is_some() && !never_ran(pod);
-        if pod.trouble.is_some() && observed.agent(ordinal).is_none() && !proves {
-            steps.push(delete(
+pub(super) fn replace_unrecoverable(observed: &Observed) -> PlanBuilder {
+    let mut steps = delete_terminated(observed);
+    for (ordinal, pod) in outdated_pods(observed) {
+        let needed_for_quorum = observed.record.acker(ordinal).is_some() && !never_ran(pod);
+        if pod.problem.is_some() && observed.agent(ordinal).is_none() && !needed_for_quorum {
+            steps.push(delete_pod(
                 ordinal,
                 pod,
                 PodDeletionCause::OutdatedAndNotStarting,
@@ -133,7 +139,7 @@ pub(super) fn revivals(observed: &Observed) -> Steps {
 /// Whether the Pod's reason implies that no container was created. See the kubelet's
 /// `images/types.go` and `kuberuntime/kuberuntime_container.go`.
 fn never_ran(pod: &Pod) -> bool {
-    let reason = pod.trouble_reason.as_deref();
+    let reason = pod.problem_reason.as_deref();
     reason.is_some_and(|reason| {
         [
             "Unschedulable",
@@ -147,26 +153,27 @@ fn never_ran(pod: &Pod) -> bool {
     })
 }
 
-fn ended(observed: &Observed) -> Steps {
-    let mut steps = Steps::default();
+fn delete_terminated(observed: &Observed) -> PlanBuilder {
+    let mut steps = PlanBuilder::default();
     for (ordinal, instance) in &observed.instances {
         let Some(pod) = instance
             .pod
             .present()
-            .filter(|pod| pod.ended && !pod.deleting)
+            .filter(|pod| pod.terminated && !pod.deleting)
         else {
             continue;
         };
-        steps.push(delete(*ordinal, pod, PodDeletionCause::Terminated));
+        steps.push(delete_pod(*ordinal, pod, PodDeletionCause::Terminated));
     }
     steps
 }
 
 /// The outdated Pods, excluding terminating and manually fenced ones.
-fn outdated(observed: &Observed) -> impl Iterator<Item = (Ordinal, &Pod)> {
+fn outdated_pods(observed: &Observed) -> impl Iterator<Item = (Ordinal, &Pod)> {
     let instances = observed.instances.iter();
-    let free = instances.filter(move |(ordinal, _)| !by_hand::is_left_alone(observed, **ordinal));
-    free.filter_map(|(ordinal, instance)| {
+    let unfenced = instances
+        .filter(move |(ordinal, _)| !manual_fence::is_active_or_imminent(observed, **ordinal));
+    unfenced.filter_map(|(ordinal, instance)| {
         Some((
             *ordinal,
             instance
@@ -177,34 +184,37 @@ fn outdated(observed: &Observed) -> impl Iterator<Item = (Ordinal, &Pod)> {
     })
 }
 
-fn is_ill(observed: &Observed, ordinal: Ordinal, pod: &Pod) -> bool {
+fn is_unhealthy(observed: &Observed, ordinal: Ordinal, pod: &Pod) -> bool {
     let fails_to_start = observed.agent(ordinal).is_some_and(
-        |agent| matches!(agent.mysqld, Mysqld::Gated { failed_starts, .. } if failed_starts > 0),
+        |agent| matches!(agent.mysqld, Mysqld::Stopped { failed_starts, .. } if failed_starts > 0),
     );
-    let fails_to_work = observed
+    let job_failed = observed
         .agent(ordinal)
         .is_some_and(|agent| agent.job_failure.is_some());
-    fails_to_start || fails_to_work || (pod.trouble.is_some() && observed.agent(ordinal).is_none())
+    fails_to_start || job_failed || (pod.problem.is_some() && observed.agent(ordinal).is_none())
 }
 
-pub(crate) fn others_are_well(observed: &Observed, except: Ordinal) -> bool {
+pub(crate) fn other_replicas_healthy(observed: &Observed, except: Ordinal) -> bool {
     let primary = observed.record.primary_ordinal();
     (0..observed.spec.replicas)
         .map(Ordinal)
         .filter(|ordinal| *ordinal != except && Some(*ordinal) != primary)
-        .all(|ordinal| stays(observed, ordinal) && standing(observed, ordinal) == Standing::Acker)
+        .all(|ordinal| {
+            is_pod_stable(observed, ordinal)
+                && classify_replica(observed, ordinal) == ReplicaState::Acker
+        })
         && observed.record.transition.is_none()
 }
 
 /// False if the Pod is terminating or due to move to a new volume, even while it still
 /// acknowledges.
-fn stays(observed: &Observed, ordinal: Ordinal) -> bool {
+fn is_pod_stable(observed: &Observed, ordinal: Ordinal) -> bool {
     let instance = observed.instances.get(&ordinal);
     let pod = instance.and_then(|instance| instance.pod.present());
-    let claim = instance.and_then(|instance| instance.claim.present());
+    let pvc = instance.and_then(|instance| instance.pvc.present());
     let newest = observed.record.generation(ordinal);
-    pod.is_some_and(|pod| !pod.deleting && !pod.ended)
-        && claim.is_none_or(|claim| claim.generation >= newest)
+    pod.is_some_and(|pod| !pod.deleting && !pod.terminated)
+        && pvc.is_none_or(|pvc| pvc.generation >= newest)
         && observed
             .agent(ordinal)
             .is_some_and(|agent| !agent.terminating)
@@ -215,6 +225,8 @@ pub(super) fn primary_is_last_outdated(observed: &Observed) -> bool {
     let Some(primary) = observed.record.primary_ordinal() else {
         return false;
     };
-    let outdated: Vec<Ordinal> = outdated(observed).map(|(ordinal, _)| ordinal).collect();
-    outdated == [primary] && observed.spec.replicas > 1 && others_are_well(observed, primary)
+    let outdated: Vec<Ordinal> = outdated_pods(observed)
+        .map(|(ordinal, _)| ordinal)
+        .collect();
+    outdated == [primary] && observed.spec.replicas > 1 && other_replicas_healthy(observed, primary)
 }

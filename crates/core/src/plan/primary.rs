@@ -1,23 +1,25 @@
 //! Restarts, promotes and configures the recorded primary. Writes are enabled only when k semi-sync
 //! replicas hold all its data (section 9).
 
-use super::{Steps, join};
-use crate::action::{Action, Directive};
-use crate::observed::{Access, Mysqld, Observed, Reads, Server};
-use crate::primary::{answered_without, lets_nobody_in};
-use crate::record::{Kind, Record, Step, Transition};
-use crate::renewal::{Renewal, renewal};
-use crate::semisync::{
-    ackers_before_raising, acknowledging, attached, everything_held, holds, k_wanted,
-    somebody_knocks,
+use super::{PlanBuilder, join};
+use crate::action::{Action, AgentCommand};
+use crate::observed::{ClientAccess, Mysqld, Observed, ReadPolicy, Server};
+use crate::record::{Record, Transition, TransitionPhase, TransitionType};
+use crate::replication::primary_health::{has_login_deadlock, unreplicated_commits_reason};
+use crate::replication::replica_state::{
+    RESTART_AFTER_MILLISECONDS, ReplicaState, classify_replica,
 };
-use crate::standing::{RESTART_AFTER_MILLISECONDS, Standing, standing};
-use crate::unsent::unsent;
-use crate::waits::{goes_on_alone, reads_are_let_through};
+use crate::replication::semisync::{
+    active_ackers, attached_ackers, desired_acks, has_received_all, is_any_replica_connecting,
+    is_fully_replicated, min_ackers_to_raise_acks,
+};
+use crate::replication::unlogged_gtids::missing_unlogged_gtids;
+use crate::replication::uuid_renewal::{UuidRenewalStep, uuid_renewal_step};
+use crate::waits::{may_serve_reads_early, should_fall_back_to_async};
 
 /// Restarts the recorded primary in place (re-1).
-pub(super) fn resume(observed: &Observed) -> Steps {
-    let mut steps = Steps::default();
+pub(super) fn resume(observed: &Observed) -> PlanBuilder {
+    let mut steps = PlanBuilder::default();
     let Some(primary) = &observed.record.primary else {
         return steps;
     };
@@ -25,57 +27,58 @@ pub(super) fn resume(observed: &Observed) -> Steps {
         return steps;
     };
     match &agent.mysqld {
-        Mysqld::Gated { failed_starts, .. }
-            if *failed_starts > 0 && agent.settled_milliseconds < RESTART_AFTER_MILLISECONDS => {}
-        Mysqld::Gated { .. } if agent.job.is_none() => {
-            steps.order(observed, primary.ordinal, Directive::Resume);
-            steps.extend(boot_members(observed));
+        Mysqld::Stopped { failed_starts, .. }
+            if *failed_starts > 0 && agent.unchanged_milliseconds < RESTART_AFTER_MILLISECONDS => {}
+        Mysqld::Stopped { .. } if agent.job.is_none() => {
+            steps.send(observed, primary.ordinal, AgentCommand::Resume);
+            steps.extend(start_members(observed));
         }
-        Mysqld::Gated { .. } | Mysqld::Starting | Mysqld::Running(_) => {
-            steps.extend(boot_members(observed));
+        Mysqld::Stopped { .. } | Mysqld::Starting | Mysqld::Running(_) => {
+            steps.extend(start_members(observed));
         }
     }
-    steps.extend(super::pods::restarts(observed));
+    steps.extend(super::pods::rolling_restart(observed));
     steps
 }
 
 /// Starts the members with their receivers stopped (section 11).
-fn boot_members(observed: &Observed) -> Steps {
-    let mut steps = Steps::default();
+fn start_members(observed: &Observed) -> PlanBuilder {
+    let mut steps = PlanBuilder::default();
     for member in &observed.record.ackers {
         let Some(agent) = observed.agent(member.ordinal) else {
             continue;
         };
         let idle = agent.job.is_none()
             && agent
-                .gated_data()
-                .is_some_and(|data| data.undo.is_none() && data.uuid == Some(member.uuid));
+                .stopped_data_dir()
+                .is_some_and(|data| data.rollback.is_none() && data.uuid == Some(member.uuid));
         if idle
             && matches!(
                 agent.mysqld,
-                Mysqld::Gated {
+                Mysqld::Stopped {
                     failed_starts: 0,
                     ..
                 }
             )
         {
-            steps.order(observed, member.ordinal, Directive::Boot);
+            steps.send(observed, member.ordinal, AgentCommand::Boot);
         }
     }
     steps
 }
 
 /// Promotes the newly recorded primary and enables writes (fo-6, so-5).
-pub(super) fn promote(observed: &Observed) -> Steps {
-    let mut steps = Steps::default();
+pub(super) fn promote(observed: &Observed) -> PlanBuilder {
+    let mut steps = PlanBuilder::default();
     let record = &observed.record;
-    if let (Some(renewal), Some(primary)) = (renewal(observed), record.primary_ordinal()) {
+    if let (Some(renewal), Some(primary)) = (uuid_renewal_step(observed), record.primary_ordinal())
+    {
         match renewal {
-            Renewal::Stop => steps.order(observed, primary, Directive::Stop),
-            Renewal::Renew => steps.order(observed, primary, Directive::RenewUuid),
-            Renewal::Boot => steps.order(observed, primary, Directive::Boot),
-            Renewal::Record(record) => steps.record(Some(*record)),
-            Renewal::Wait => {}
+            UuidRenewalStep::Stop => steps.send(observed, primary, AgentCommand::Stop),
+            UuidRenewalStep::Renew => steps.send(observed, primary, AgentCommand::RenewUuid),
+            UuidRenewalStep::Boot => steps.send(observed, primary, AgentCommand::Boot),
+            UuidRenewalStep::Record(record) => steps.set_record(Some(*record)),
+            UuidRenewalStep::Wait => {}
         }
         return steps;
     }
@@ -86,152 +89,174 @@ pub(super) fn promote(observed: &Observed) -> Steps {
         .transition
         .as_ref()
         .map_or(0, |transition| transition.since);
-    let opened = server.access == Access::Writes;
+    let opened = server.access == ClientAccess::Writes;
     let promoted = server.replication.is_none() && server.semi_sync.is_some();
     // A member with a new incarnation needs its own transition (R5), so this one must end.
-    let lives_again = |member: &crate::record::Member| {
-        standing(observed, member.ordinal) == Standing::Reincarnated
+    let has_restarted = |member: &crate::record::Member| {
+        classify_replica(observed, member.ordinal) == ReplicaState::Reincarnated
     };
-    let others_wait = promoted && record.ackers.iter().any(lives_again);
+    let others_wait = promoted && record.ackers.iter().any(has_restarted);
     if server.as_of_version >= since && (opened || others_wait) {
-        steps.record(Some(Record {
+        steps.set_record(Some(Record {
             transition: None,
             ..record.next()
         }));
         return steps;
     }
-    steps.record(lower_k(observed));
-    steps.record(super::leave::lower_k(observed));
+    steps.set_record(fall_back_to_async(observed));
+    steps.set_record(super::scale_down::lower_required_acks(observed));
     let is_source =
         server.replication.is_none() && server.semi_sync == (record.k > 0).then_some(record.k);
     if !(is_source && server.as_of_version >= since) {
-        let promote = Directive::Promote {
+        let promote = AgentCommand::Promote {
             until: record.watermark.clone(),
             k: record.k,
         };
-        steps.order(observed, primary.ordinal, promote);
+        steps.send(observed, primary.ordinal, promote);
         // Replicas may attach meanwhile, because promotion does not change the binlog. Their ACKs
         // must wait for source semi-sync. A writable former primary is killed immediately.
-        let others = join::others(observed).others.into_iter();
-        steps.others.extend(others.filter(goes_beside_a_promotion));
+        let others = join::plan_replicas(observed).actions.into_iter();
+        steps
+            .actions
+            .extend(others.filter(is_allowed_during_promotion));
         return steps;
     }
-    steps.record(join::admit(observed));
-    steps.extend(join::others(observed));
-    if attached(observed).len() >= record.k as usize && everything_held(observed, server) {
-        steps.order(observed, primary.ordinal, Directive::Open { k: record.k });
-    } else if somebody_knocks(observed) {
-        steps.order(
+    steps.set_record(join::admit_replica(observed));
+    steps.extend(join::plan_replicas(observed));
+    if attached_ackers(observed).len() >= record.k as usize && is_fully_replicated(observed, server)
+    {
+        steps.send(
             observed,
             primary.ordinal,
-            Directive::SemiSync { k: record.k },
+            AgentCommand::Open { k: record.k },
+        );
+    } else if is_any_replica_connecting(observed) {
+        steps.send(
+            observed,
+            primary.ordinal,
+            AgentCommand::SemiSync { k: record.k },
         );
     } else {
-        readers(observed, server, &mut steps);
+        apply_read_policy(observed, server, &mut steps);
     }
     steps
 }
 
 /// Applies `spec.reads` to a primary that cannot accept writes yet (section 9).
-fn readers(observed: &Observed, server: &Server, steps: &mut Steps) {
+fn apply_read_policy(observed: &Observed, server: &Server, steps: &mut PlanBuilder) {
     let Some(primary) = observed.record.primary_ordinal() else {
         return;
     };
     match (observed.spec.reads, server.access) {
-        (Reads::Strict, Access::Reads) => {
-            steps.order(observed, primary, Directive::CloseReads);
+        (ReadPolicy::Strict, ClientAccess::Reads) => {
+            steps.send(observed, primary, AgentCommand::CloseReads);
         }
-        (Reads::Available, Access::Closed) if reads_are_let_through(observed) => {
-            steps.order(observed, primary, Directive::OpenReads);
+        (ReadPolicy::Available, ClientAccess::Closed) if may_serve_reads_early(observed) => {
+            steps.send(observed, primary, AgentCommand::OpenReads);
         }
-        (Reads::Available | Reads::Strict, _) => {}
+        (ReadPolicy::Available | ReadPolicy::Strict, _) => {}
     }
 }
 
-fn goes_beside_a_promotion(action: &Action) -> bool {
+fn is_allowed_during_promotion(action: &Action) -> bool {
     match action {
-        Action::Order { directive, .. } => {
-            matches!(directive, Directive::Follow { .. } | Directive::FenceSelf)
+        Action::SendCommand { command, .. } => {
+            matches!(
+                command,
+                AgentCommand::Follow { .. } | AgentCommand::FenceSelf
+            )
         }
-        Action::Record(_)
-        | Action::Role { .. }
-        | Action::LeadWriters { .. }
+        Action::WriteRecord(_)
+        | Action::SetRoleLabel { .. }
+        | Action::SetFallbackEndpoint { .. }
         | Action::CreateInstance { .. }
         | Action::DeletePod { .. }
-        | Action::KeepVolume { .. }
-        | Action::UseVolume { .. }
-        | Action::DeleteVolume(_) => false,
+        | Action::RetainPvc { .. }
+        | Action::ReusePvc { .. }
+        | Action::DeletePvc(_) => false,
     }
 }
 
 /// Maintains a running primary: semi-sync, write access and the application account.
-pub(super) fn serve(observed: &Observed) -> Steps {
-    let mut steps = Steps::default();
+pub(super) fn maintain_primary(observed: &Observed) -> PlanBuilder {
+    let mut steps = PlanBuilder::default();
     let record = &observed.record;
     let (Some(primary), Some(server)) = (&record.primary, observed.primary_server()) else {
         return steps;
     };
-    if lets_nobody_in(observed) {
+    if has_login_deadlock(observed) {
         // Recovery commits the waiting transactions, and k members receive them before clients can
         // read them (section 9).
-        steps.order(observed, primary.ordinal, Directive::Stop);
+        steps.send(observed, primary.ordinal, AgentCommand::Stop);
         return steps;
     }
-    let wanted = k_enforced(observed);
-    if server.replication.is_some() && matches!(server.access, Access::Closed | Access::Reads) {
+    let desired = acks_to_enforce(observed);
+    if server.replication.is_some()
+        && matches!(server.access, ClientAccess::Closed | ClientAccess::Reads)
+    {
         // The primary restarted before its promotion, or was given a source manually. Only a
         // writable primary may have one.
-        let promote = Directive::Promote {
+        let promote = AgentCommand::Promote {
             until: record.watermark.clone(),
-            k: wanted,
+            k: desired,
         };
-        steps.order(observed, primary.ordinal, promote);
+        steps.send(observed, primary.ordinal, promote);
         return steps;
     }
-    let ask_again =
-        super::reconfigure::needs_order(observed) || super::adopt::needs_order(observed);
+    let needs_report =
+        super::reconfigure::needs_command(observed) || super::adopt::needs_command(observed);
     // Every command carries the list of unlocked replication accounts (section 14).
-    let opens = server.access != Access::Writes && may_open(observed, server);
+    let opens = server.access != ClientAccess::Writes && may_enable_writes(observed, server);
     // A writable primary with an old version would put a `notStrict` mark on the wrong epoch.
     let behind = observed
         .agent(primary.ordinal)
         .is_some_and(|agent| agent.seen_version < record.version);
-    let unaware = behind && server.access == Access::Writes;
-    let refresh = !opens && (somebody_knocks(observed) || unaware);
-    if ask_again || refresh || server.semi_sync != (wanted > 0).then_some(wanted) {
-        steps.order(observed, primary.ordinal, Directive::SemiSync { k: wanted });
-    } else if server.access != Access::Writes {
+    let has_stale_version = behind && server.access == ClientAccess::Writes;
+    let refresh = !opens && (is_any_replica_connecting(observed) || has_stale_version);
+    if needs_report || refresh || server.semi_sync != (desired > 0).then_some(desired) {
+        steps.send(
+            observed,
+            primary.ordinal,
+            AgentCommand::SemiSync { k: desired },
+        );
+    } else if server.access != ClientAccess::Writes {
         if opens {
-            steps.order(observed, primary.ordinal, Directive::Open { k: record.k });
+            steps.send(
+                observed,
+                primary.ordinal,
+                AgentCommand::Open { k: record.k },
+            );
         } else {
-            readers(observed, server, &mut steps);
+            apply_read_policy(observed, server, &mut steps);
         }
-    } else if !server.app_ready && attached(observed).len() >= record.k as usize {
-        steps.order(observed, primary.ordinal, Directive::EnsureApp);
+    } else if !server.app_ready && attached_ackers(observed).len() >= record.k as usize {
+        steps.send(observed, primary.ordinal, AgentCommand::EnsureApp);
     }
     steps
 }
 
-fn may_open(observed: &Observed, server: &Server) -> bool {
+fn may_enable_writes(observed: &Observed, server: &Server) -> bool {
     let record = &observed.record;
     // A scale-up keeps the current k, but a new cluster waits for its initial k.
-    (record.k > 0 || k_wanted(observed.spec.replicas) == 0 || goes_on_alone(observed))
-        && attached(observed).len() >= record.k as usize
-        && everything_held(observed, server)
+    (record.k > 0
+        || desired_acks(observed.spec.replicas) == 0
+        || should_fall_back_to_async(observed))
+        && attached_ackers(observed).len() >= record.k as usize
+        && is_fully_replicated(observed, server)
         && record
             .transition
             .as_ref()
-            .is_none_or(|transition| transition.step == Step::Removing)
+            .is_none_or(|transition| transition.step == TransitionPhase::Removing)
 }
 
 /// Records k = 0 for `whenShort: Continue` and cancels any membership change. The server follows
 /// afterward (R3), which releases the waiting commits.
-pub(super) fn lower_k(observed: &Observed) -> Option<Record> {
+pub(super) fn fall_back_to_async(observed: &Observed) -> Option<Record> {
     let record = &observed.record;
-    if record.k == 0 || !goes_on_alone(observed) {
+    if record.k == 0 || !should_fall_back_to_async(observed) {
         return None;
     }
-    let kept = |transition: &Transition| transition.step == Step::Promoting;
+    let kept = |transition: &Transition| transition.step == TransitionPhase::Promoting;
     Some(Record {
         k: 0,
         transition: record.transition.clone().filter(kept),
@@ -241,46 +266,46 @@ pub(super) fn lower_k(observed: &Observed) -> Option<Record> {
 
 /// The k to configure on the server, which is raised before the record (R3). A transition gives the
 /// raising command its own version, so that a late command cannot undo it (R2).
-pub(super) fn k_enforced(observed: &Observed) -> u32 {
-    match is_raising(&observed.record) {
-        Some(_) => super::leave::k_to_reach(observed).max(observed.record.k),
+pub(super) fn acks_to_enforce(observed: &Observed) -> u32 {
+    match ack_increase_version(&observed.record) {
+        Some(_) => super::scale_down::target_acks(observed).max(observed.record.k),
         None => observed.record.k,
     }
 }
 
 /// The version at which the current increase of k started.
-fn is_raising(record: &Record) -> Option<u64> {
+fn ack_increase_version(record: &Record) -> Option<u64> {
     let transition = record.transition.as_ref()?;
-    let raising = transition.kind == Kind::Reconfigure && transition.out.is_empty();
+    let raising = transition.kind == TransitionType::Reconfigure && transition.out.is_empty();
     raising.then_some(transition.since)
 }
 
 /// Starts raising k when enough members acknowledge, and aborts if they stop. Records it once the
 /// server enforces it and k members hold everything (R3, R5). Leaving k = 0 starts a new, strict
 /// epoch.
-pub(super) fn raise_k(observed: &Observed) -> Option<Record> {
+pub(super) fn raise_required_acks(observed: &Observed) -> Option<Record> {
     let server = observed.primary_server()?;
-    let wanted = super::leave::k_to_reach(observed);
+    let desired = super::scale_down::target_acks(observed);
     let record = &observed.record;
     // Count as `Continue` does, or k would be raised and lowered repeatedly.
-    let ackers = acknowledging(observed);
-    let ready = wanted > record.k
-        && record.ackers.len() >= ackers_before_raising(observed)
-        && ackers.len() >= wanted as usize;
-    let holding = |ordinal: &&crate::record::Ordinal| holds(observed, **ordinal, server);
+    let ackers = active_ackers(observed);
+    let ready = desired > record.k
+        && record.ackers.len() >= min_ackers_to_raise_acks(observed)
+        && ackers.len() >= desired as usize;
+    let holding = |ordinal: &&crate::record::Ordinal| has_received_all(observed, **ordinal, server);
     let holders = ackers.iter().filter(holding).count();
-    match (is_raising(record), &record.transition, ready) {
+    match (ack_increase_version(record), &record.transition, ready) {
         // Commits wait from here on, so the replicas must have caught up.
-        (None, None, true) if holders >= wanted as usize => Some(begin_to_raise(record)),
+        (None, None, true) if holders >= desired as usize => Some(begin_ack_increase(record)),
         (None, Some(_) | None, _) => None,
         (Some(_), _, false) => Some(Record {
             transition: None,
             ..record.next()
         }),
         (Some(since), _, true) => {
-            let enforced = server.semi_sync == Some(wanted) && server.as_of_version >= since;
-            (enforced && holders >= wanted as usize).then(|| Record {
-                k: wanted,
+            let enforced = server.semi_sync == Some(desired) && server.as_of_version >= since;
+            (enforced && holders >= desired as usize).then(|| Record {
+                k: desired,
                 epoch: record.epoch + u64::from(record.k == 0),
                 transition: None,
                 ..record.next()
@@ -291,8 +316,8 @@ pub(super) fn raise_k(observed: &Observed) -> Option<Record> {
 
 /// Copies the primary's `notStrict` mark into the record, so that it survives the loss of the
 /// agent. This is unnecessary with k = 0.
-pub(super) fn note_not_strict(observed: &Observed) -> Option<Record> {
-    answered_without(observed)?;
+pub(super) fn record_not_strict(observed: &Observed) -> Option<Record> {
+    unreplicated_commits_reason(observed)?;
     let record = &observed.record;
     let noted = Some(record.epoch);
     (record.k > 0 && record.not_strict != noted).then(|| Record {
@@ -305,14 +330,14 @@ pub(super) fn note_not_strict(observed: &Observed) -> Option<Record> {
 pub(super) fn renew_epoch(observed: &Observed) -> Option<Record> {
     let server = observed.primary_server()?;
     let record = &observed.record;
-    let proper = server.access == Access::Writes
+    let is_enforcing = server.access == ClientAccess::Writes
         && record.k > 0
         && server.semi_sync == Some(record.k)
         && record.transition.is_none();
-    let due = proper
-        && answered_without(observed).is_some()
-        && attached(observed).len() >= record.k as usize
-        && everything_held(observed, server);
+    let due = is_enforcing
+        && unreplicated_commits_reason(observed).is_some()
+        && attached_ackers(observed).len() >= record.k as usize
+        && is_fully_replicated(observed, server);
     due.then(|| Record {
         epoch: record.epoch + 1,
         not_strict: None,
@@ -320,13 +345,13 @@ pub(super) fn renew_epoch(observed: &Observed) -> Option<Record> {
     })
 }
 
-fn begin_to_raise(record: &Record) -> Record {
+fn begin_ack_increase(record: &Record) -> Record {
     let next = record.next();
     Record {
         transition: Some(Transition {
             id: format!("raise-{}", next.version),
-            kind: Kind::Reconfigure,
-            step: Step::Removing,
+            kind: TransitionType::Reconfigure,
+            step: TransitionPhase::Removing,
             since: next.version,
             from: None,
             to: None,
@@ -337,7 +362,7 @@ fn begin_to_raise(record: &Record) -> Record {
 }
 
 /// Whether any instance is being cloned.
-pub(super) fn a_clone_runs(observed: &Observed) -> bool {
+pub(super) fn is_clone_running(observed: &Observed) -> bool {
     observed.instances.values().any(|instance| {
         instance.agent.present().is_some_and(|agent| {
             agent
@@ -349,7 +374,7 @@ pub(super) fn a_clone_runs(observed: &Observed) -> bool {
 }
 
 /// Selects a clone donor: a healthy member, or else a primary without waiting commits (section 10).
-pub(super) fn donor(observed: &Observed) -> Option<crate::record::Ordinal> {
+pub(super) fn select_donor(observed: &Observed) -> Option<crate::record::Ordinal> {
     let primary = observed.record.primary_ordinal()?;
     let replica = observed
         .record
@@ -357,17 +382,17 @@ pub(super) fn donor(observed: &Observed) -> Option<crate::record::Ordinal> {
         .iter()
         .map(|member| member.ordinal)
         // The clone would also lack the unlogged GTIDs and could not replicate.
-        .filter(|ordinal| unsent(observed, *ordinal).is_none())
+        .filter(|ordinal| missing_unlogged_gtids(observed, *ordinal).is_none())
         .find(|ordinal| {
             matches!(
-                standing(observed, *ordinal),
-                Standing::Acker | Standing::StillReached | Standing::ToServe
+                classify_replica(observed, *ordinal),
+                ReplicaState::Acker | ReplicaState::Draining | ReplicaState::NeedsReadsEnabled
             )
         });
     replica.or_else(|| {
         observed
             .primary_server()
-            .filter(|server| !server.waiters)
+            .filter(|server| !server.has_waiting_commits)
             .map(|_| primary)
     })
 }

@@ -6,17 +6,17 @@
 //! other is fenced at the source, where the primary locks its account and disconnects it. Removal
 //! requires a writable primary and at least k remaining members.
 
-use crate::by_hand;
-use crate::observed::{Access, Agent, Observed, Seen, Volume};
+use crate::observed::{Agent, ClientAccess, Observed, Seen, Volume};
 use crate::reason::RemovalWait;
-use crate::record::{Kind, Member, Ordinal, Record, Step, Transition};
-use crate::room::Room;
-use crate::semisync::{LockedOut, attached, holds};
-use crate::standing::{Standing, standing};
-use crate::steady::is_far_behind;
+use crate::record::{Member, Ordinal, Record, Transition, TransitionPhase, TransitionType};
+use crate::replication::replica_state::{ReplicaState, classify_replica};
+use crate::replication::semisync::{FencedAtSource, attached_ackers, has_received_all};
+use crate::requests::manual_fence;
+use crate::situation::degraded_reasons::exceeds_lag_threshold;
+use crate::storage::disk_space::DiskSpace;
 
 /// A member that is unreachable for this long is removed from K, if enough others remain.
-pub(crate) const GONE_MILLISECONDS: u64 = 30_000;
+pub(crate) const REMOVAL_TIMEOUT_MILLISECONDS: u64 = 30_000;
 
 /// Records the transition for the next member to remove or replace (step 0).
 pub(super) fn begin(observed: &Observed) -> Option<Record> {
@@ -25,37 +25,42 @@ pub(super) fn begin(observed: &Observed) -> Option<Record> {
     }
     let members = &observed.record.ackers;
     let leaves = |member: &&Member| {
-        observed.is_to_leave(member.ordinal) && kept_because(observed, member).is_none()
+        observed.is_surplus_or_fenced(member.ordinal) && removal_blocker(observed, member).is_none()
     };
     if let Some(member) = members.iter().find(leaves) {
-        return Some(begun(observed, member.ordinal, None));
+        return Some(record_transition(observed, member.ordinal, None));
     }
-    let lives_again =
-        |member: &&Member| standing(observed, member.ordinal) == Standing::Reincarnated;
-    let again = members.iter().find(lives_again);
-    if let Some(member) = again {
-        return Some(begun(observed, member.ordinal, Some(member.ordinal)));
+    let has_restarted =
+        |member: &&Member| classify_replica(observed, member.ordinal) == ReplicaState::Reincarnated;
+    let restarted = members.iter().find(has_restarted);
+    if let Some(member) = restarted {
+        return Some(record_transition(
+            observed,
+            member.ordinal,
+            Some(member.ordinal),
+        ));
     }
-    let gone =
-        |member: &&Member| is_gone(observed, member) && kept_because(observed, member).is_none();
+    let has_failed = |member: &&Member| {
+        has_member_failed(observed, member) && removal_blocker(observed, member).is_none()
+    };
     members
         .iter()
-        .find(gone)
-        .map(|member| begun(observed, member.ordinal, None))
+        .find(has_failed)
+        .map(|member| record_transition(observed, member.ordinal, None))
 }
 
-fn begun(observed: &Observed, out: Ordinal, to: Option<Ordinal>) -> Record {
+fn record_transition(observed: &Observed, out: Ordinal, to: Option<Ordinal>) -> Record {
     let next = observed.record.next();
-    let what = if to.is_some() {
+    let prefix = if to.is_some() {
         "reconfigure"
     } else {
         "remove"
     };
     Record {
         transition: Some(Transition {
-            id: format!("{what}-{}", next.version),
-            kind: Kind::Reconfigure,
-            step: Step::Removing,
+            id: format!("{prefix}-{}", next.version),
+            kind: TransitionType::Reconfigure,
+            step: TransitionPhase::Removing,
             since: next.version,
             from: None,
             to,
@@ -65,100 +70,111 @@ fn begun(observed: &Observed, out: Ordinal, to: Option<Ordinal>) -> Record {
     }
 }
 
-fn is_gone(observed: &Observed, member: &Member) -> bool {
+fn has_member_failed(observed: &Observed, member: &Member) -> bool {
     let agent = observed.instances.get(&member.ordinal).map(|i| &i.agent);
     match agent {
-        Some(Seen::Unknown(silence)) => silence.milliseconds >= GONE_MILLISECONDS,
+        Some(Seen::Unknown(failure)) => failure.milliseconds >= REMOVAL_TIMEOUT_MILLISECONDS,
         Some(Seen::Absent) | None => true,
         // With a full volume, it can neither store nor acknowledge transactions.
-        Some(Seen::Present(agent)) if agent.room == Room::Full => true,
-        Some(Seen::Present(_)) if observed.is_stuck_for(member.ordinal, GONE_MILLISECONDS) => true,
-        Some(Seen::Present(agent)) => is_worth_nothing(observed, member, agent),
+        Some(Seen::Present(agent)) if agent.disk_space == DiskSpace::Full => true,
+        Some(Seen::Present(_))
+            if observed.is_unresponsive_for(member.ordinal, REMOVAL_TIMEOUT_MILLISECONDS) =>
+        {
+            true
+        }
+        Some(Seen::Present(agent)) => is_unusable_for_failover(observed, member, agent),
     }
 }
 
 /// Whether a reachable member is useless for a failover, so that it is removed without a timeout.
-pub(crate) fn is_worth_nothing(observed: &Observed, member: &Member, agent: &Agent) -> bool {
+pub(crate) fn is_unusable_for_failover(
+    observed: &Observed,
+    member: &Member,
+    agent: &Agent,
+) -> bool {
     // A restarting agent has not read its volume yet.
     let is_unread = matches!(agent.volume, Volume::Locked | Volume::Unreadable(_));
     let lacks_data = agent.lacks_data_of(member.uuid)
-        && (!is_unread || agent.settled_milliseconds >= GONE_MILLISECONDS);
+        && (!is_unread || agent.unchanged_milliseconds >= REMOVAL_TIMEOUT_MILLISECONDS);
     // Keeping such a member would raise the failover quorum, possibly out of reach.
     lacks_data
         || agent.start_failure().is_some()
-        || standing(observed, member.ordinal).unfit().is_some()
+        || classify_replica(observed, member.ordinal)
+            .data_fault()
+            .is_some()
 }
 
 /// The reason why a member cannot leave K yet; `None` if it can.
-pub(crate) fn kept_because(observed: &Observed, member: &Member) -> Option<RemovalWait> {
+pub(crate) fn removal_blocker(observed: &Observed, member: &Member) -> Option<RemovalWait> {
     let record = &observed.record;
-    let k = k_without(observed, member.ordinal);
+    let k = required_remaining_ackers(observed, member.ordinal);
     if record.ackers.len() <= k {
         return Some(RemovalWait::TooFewRemaining {
             remaining: record.ackers.len() - 1,
             required: k,
         });
     }
-    let others = attached(observed)
+    let others = attached_ackers(observed)
         .into_iter()
         .filter(|acker| *acker != member.ordinal);
     if others.count() < k {
         return Some(RemovalWait::OtherAckers { required: k });
     }
-    if observed.is_fenced_by_hand(member.ordinal) && is_the_one_to_take_over(observed, member) {
+    if observed.is_fence_requested(member.ordinal) && is_only_caught_up_member(observed, member) {
         return Some(RemovalWait::OnlyCandidate);
     }
     let Some(server) = observed.primary_server() else {
         return Some(RemovalWait::PrimaryUnreachable);
     };
-    if server.access != Access::Writes {
+    if server.access != ClientAccess::Writes {
         return Some(RemovalWait::PrimaryNotWritable);
     }
     server
-        .open_to
+        .unlocked_accounts
         .is_none()
         .then_some(RemovalWait::AccountsUnknown)
 }
 
 /// The number of members that must remain. A manual fence can wait until the k for the spec is met;
 /// the removal of a failed member cannot.
-fn k_without(observed: &Observed, out: Ordinal) -> usize {
-    let k = match observed.is_fenced_by_hand(out) {
-        true => by_hand::k_to_keep(observed),
+fn required_remaining_ackers(observed: &Observed, out: Ordinal) -> usize {
+    let k = match observed.is_fence_requested(out) {
+        true => manual_fence::acks_to_preserve(observed),
         false => observed.record.k,
     };
     k as usize
 }
 
 /// Whether this is the only member whose applier keeps up with the primary.
-fn is_the_one_to_take_over(observed: &Observed, member: &Member) -> bool {
+fn is_only_caught_up_member(observed: &Observed, member: &Member) -> bool {
     let keeps_up = |ordinal: Ordinal| {
         let server = observed.server(ordinal);
         let replication = server.and_then(|server| server.replication.as_ref());
-        replication.is_some_and(|replication| replication.applier && !is_far_behind(replication))
+        replication
+            .is_some_and(|replication| replication.applier && !exceeds_lag_threshold(replication))
     };
-    let mut others = attached(observed).into_iter();
+    let mut others = attached_ackers(observed).into_iter();
     keeps_up(member.ordinal)
-        && k_without(observed, member.ordinal) > 0
+        && required_remaining_ackers(observed, member.ordinal) > 0
         && !others.any(|acker| acker != member.ordinal && keeps_up(acker))
 }
 
 /// Completes the transition (steps 1 to 4), or aborts it if it is no longer needed.
 pub(super) fn finish(observed: &Observed) -> Option<Record> {
-    let transition = removing(observed)?;
+    let transition = active_reconfiguration(observed)?;
     let out = *transition.out.first()?;
     match transition.to {
-        Some(_) => replace(observed, transition, out),
-        None => remove(observed, transition, out),
+        Some(_) => finish_replacement(observed, transition, out),
+        None => finish_removal(observed, transition, out),
     }
 }
 
-fn removing(observed: &Observed) -> Option<&Transition> {
+fn active_reconfiguration(observed: &Observed) -> Option<&Transition> {
     let transition = observed.record.transition.as_ref()?;
-    (transition.step == Step::Removing).then_some(transition)
+    (transition.step == TransitionPhase::Removing).then_some(transition)
 }
 
-fn given_up(observed: &Observed) -> Record {
+fn abort_transition(observed: &Observed) -> Record {
     Record {
         transition: None,
         ..observed.record.next()
@@ -166,68 +182,74 @@ fn given_up(observed: &Observed) -> Record {
 }
 
 /// Completes a removal. Aborts if the member has recovered or too few others are attached.
-fn remove(observed: &Observed, transition: &Transition, out: Ordinal) -> Option<Record> {
+fn finish_removal(observed: &Observed, transition: &Transition, out: Ordinal) -> Option<Record> {
     let Some(member) = observed.record.acker(out) else {
-        return Some(given_up(observed));
+        return Some(abort_transition(observed));
     };
     let record = &observed.record;
-    let k = k_without(observed, out);
-    let others = attached(observed).into_iter().filter(|acker| *acker != out);
-    let is_whole = |agent: &Agent| {
-        agent.room == Room::Enough
+    let k = required_remaining_ackers(observed, out);
+    let others = attached_ackers(observed)
+        .into_iter()
+        .filter(|acker| *acker != out);
+    let is_intact = |agent: &Agent| {
+        agent.disk_space == DiskSpace::Sufficient
             && agent.start_failure().is_none()
             && !agent.lacks_data_of(member.uuid)
     };
-    let is_back = observed.agent(out).is_some_and(is_whole)
-        && !observed.is_to_leave(out)
-        && !observed.is_stuck_for(
+    let has_recovered = observed.agent(out).is_some_and(is_intact)
+        && !observed.is_surplus_or_fenced(out)
+        && !observed.is_unresponsive_for(
             out,
-            GONE_MILLISECONDS.min(observed.spec.silence_milliseconds),
+            REMOVAL_TIMEOUT_MILLISECONDS.min(observed.spec.silence_milliseconds),
         )
-        && standing(observed, out).unfit().is_none();
-    if is_back || record.ackers.len() <= k || others.clone().count() < k {
-        return Some(given_up(observed));
+        && classify_replica(observed, out).data_fault().is_none();
+    if has_recovered || record.ackers.len() <= k || others.clone().count() < k {
+        return Some(abort_transition(observed));
     }
     let primary = observed.primary_server()?;
-    let locked_out = LockedOut::proven_by(observed, member, transition.since).ok()?;
+    let locked_out = FencedAtSource::proven_by(observed, member, transition.since).ok()?;
     // Step 3. Attached members are in their recorded incarnation.
-    let holders = others.filter(|acker| holds(observed, *acker, primary));
-    (holders.count() >= k).then(|| without(observed, &locked_out))
+    let holders = others.filter(|acker| has_received_all(observed, *acker, primary));
+    (holders.count() >= k).then(|| record_without_member(observed, &locked_out))
 }
 
 /// Records K without the member (step 4).
-fn without(observed: &Observed, locked_out: &LockedOut) -> Record {
+fn record_without_member(observed: &Observed, locked_out: &FencedAtSource) -> Record {
     let mut next = observed.record.next();
     next.transition = None;
     next.ackers.retain(|acker| acker != locked_out.member());
     next
 }
 
-fn replace(observed: &Observed, transition: &Transition, out: Ordinal) -> Option<Record> {
+fn finish_replacement(
+    observed: &Observed,
+    transition: &Transition,
+    out: Ordinal,
+) -> Option<Record> {
     let record = &observed.record;
-    if standing(observed, out) != Standing::Reincarnated {
-        return Some(given_up(observed));
+    if classify_replica(observed, out) != ReplicaState::Reincarnated {
+        return Some(abort_transition(observed));
     }
     let primary = observed.primary_server()?;
     // Step 2: the position must have been read at or after the transition's version.
-    if primary.as_of_version < transition.since || !holds(observed, out, primary) {
+    if primary.as_of_version < transition.since || !has_received_all(observed, out, primary) {
         return None;
     }
     // Step 3. Other restarted members count as holders even with ACKs off: their old incarnation is
     // in no quorum, and they are replaced next.
     let others = record.ackers.iter().map(|member| member.ordinal);
     let holders = 1 + others
-        .filter(|acker| *acker != out && holds(observed, *acker, primary))
+        .filter(|acker| *acker != out && has_received_all(observed, *acker, primary))
         .count();
     // With |K| < k, this epoch has no acknowledged commits. The watermark covers earlier ones.
     let k = record.k as usize;
     (holders >= k || record.ackers.len() < k)
-        .then(|| replaced(observed, out))
+        .then(|| record_with_replacement(observed, out))
         .flatten()
 }
 
 /// Records K with the member's new identity (step 4).
-fn replaced(observed: &Observed, out: Ordinal) -> Option<Record> {
+fn record_with_replacement(observed: &Observed, out: Ordinal) -> Option<Record> {
     let agent = observed.agent(out)?;
     let uuid = agent.server()?.uuid;
     let member = Member {
@@ -237,7 +259,7 @@ fn replaced(observed: &Observed, out: Ordinal) -> Option<Record> {
     };
     let mut next = observed.record.next();
     next.transition = None;
-    next.deposed.retain(|deposed| deposed.uuid != uuid);
+    next.deposed.retain(|former| former.uuid != uuid);
     next.ackers.retain(|acker| acker.ordinal != out);
     next.ackers.push(member);
     next.ackers.sort();
@@ -246,27 +268,29 @@ fn replaced(observed: &Observed, out: Ordinal) -> Option<Record> {
 
 /// Whether the primary needs a command, to lock the member's account (section 14) and report its
 /// position after the fence.
-pub(super) fn needs_order(observed: &Observed) -> bool {
-    let (Some(transition), Some(primary)) = (removing(observed), observed.primary_server()) else {
+pub(super) fn needs_command(observed: &Observed) -> bool {
+    let (Some(transition), Some(primary)) =
+        (active_reconfiguration(observed), observed.primary_server())
+    else {
         return false;
     };
     let locks = |out: &Ordinal| {
         let member = observed.record.acker(*out);
         transition.to.is_none()
             && member.is_some_and(|member| {
-                LockedOut::proven_by(observed, member, transition.since).is_err()
+                FencedAtSource::proven_by(observed, member, transition.since).is_err()
             })
     };
     primary.as_of_version < transition.since || transition.out.iter().any(locks)
 }
 
 /// Describes what a removal in progress is waiting for.
-pub(crate) fn waits_for(observed: &Observed, ordinal: Ordinal) -> Option<RemovalWait> {
-    let transition = removing(observed)?;
+pub(crate) fn removal_wait_reason(observed: &Observed, ordinal: Ordinal) -> Option<RemovalWait> {
+    let transition = active_reconfiguration(observed)?;
     let member = observed.record.acker(ordinal)?;
-    if !observed.record.leaves(ordinal) {
+    if !observed.record.is_removing(ordinal) {
         return None;
     }
-    let wait = LockedOut::proven_by(observed, member, transition.since).err();
+    let wait = FencedAtSource::proven_by(observed, member, transition.since).err();
     Some(wait.unwrap_or(RemovalWait::OthersCatchingUp))
 }

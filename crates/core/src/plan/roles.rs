@@ -9,13 +9,13 @@
 //! - It stops receiving read traffic one pass later, so that the primary Service changes first.
 
 use crate::action::Action;
-use crate::by_hand;
-use crate::observed::{Access, Instance, Observed, Role, Seen, Server};
-use crate::record::{Ordinal, Step, Transition};
-use crate::waits::reads_are_let_through;
+use crate::observed::{ClientAccess, Instance, Observed, Role, Seen, Server};
+use crate::record::{Ordinal, Transition, TransitionPhase};
+use crate::requests::manual_fence;
+use crate::waits::may_serve_reads_early;
 
 /// The label changes to make. An empty record changes none, because it may have been lost (R4).
-pub(super) fn changes(observed: &Observed) -> Vec<Action> {
+pub(super) fn label_changes(observed: &Observed) -> Vec<Action> {
     if observed.record.version == 0 {
         return Vec::new();
     }
@@ -23,70 +23,74 @@ pub(super) fn changes(observed: &Observed) -> Vec<Action> {
         .instances
         .iter()
         .filter_map(|(ordinal, instance)| {
-            let has = instance.pod.present()?.role;
-            let role = match (has, wanted(observed, *ordinal, instance, has)) {
+            let current = instance.pod.present()?.role;
+            let role = match (current, desired_role(observed, *ordinal, instance, current)) {
                 (Some(Role::Replica), Some(Role::Primary)) => Some(Role::Promoted),
                 (_, role) => role,
             };
-            (has != role).then_some(Action::Role { of: *ordinal, role })
+            (current != role).then_some(Action::SetRoleLabel {
+                ordinal: *ordinal,
+                role,
+            })
         })
         .collect()
 }
 
 /// The first instance with an incorrect role label.
-pub(crate) fn first_wrong(observed: &Observed) -> Option<Ordinal> {
-    changes(observed)
+pub(crate) fn first_mislabeled(observed: &Observed) -> Option<Ordinal> {
+    label_changes(observed)
         .into_iter()
         .find_map(|action| match action {
-            Action::Role { of, .. } => Some(of),
-            Action::Record(_)
-            | Action::Order { .. }
-            | Action::LeadWriters { .. }
+            Action::SetRoleLabel { ordinal, .. } => Some(ordinal),
+            Action::WriteRecord(_)
+            | Action::SendCommand { .. }
+            | Action::SetFallbackEndpoint { .. }
             | Action::CreateInstance { .. }
             | Action::DeletePod { .. }
-            | Action::KeepVolume { .. }
-            | Action::UseVolume { .. }
-            | Action::DeleteVolume(_) => None,
+            | Action::RetainPvc { .. }
+            | Action::ReusePvc { .. }
+            | Action::DeletePvc(_) => None,
         })
 }
 
 /// The desired label. An unreachable instance may still serve clients, so it keeps its label unless
 /// the record contradicts it. A replica keeps it for `silenceSeconds`.
-fn wanted(
+fn desired_role(
     observed: &Observed,
     ordinal: Ordinal,
     instance: &Instance,
-    has: Option<Role>,
+    current: Option<Role>,
 ) -> Option<Role> {
-    let Seen::Unknown(silence) = &instance.agent else {
-        if is_about_to_open(observed, ordinal) {
+    let Seen::Unknown(failure) = &instance.agent else {
+        if is_about_to_enable_writes(observed, ordinal) {
             return Some(Role::Primary);
         }
-        let kept = match has {
+        let kept = match current {
             Some(Role::Primary | Role::Promoted) => {
-                holds_the_place(observed, ordinal).then_some(Role::Primary)
+                keeps_primary_label(observed, ordinal).then_some(Role::Primary)
             }
             Some(Role::Replica) => is_being_promoted(observed, ordinal).then_some(Role::Replica),
             None => None,
         };
-        return kept.or_else(|| verified(observed, ordinal));
+        return kept.or_else(|| verified_role(observed, ordinal));
     };
     let is_primary = observed.record.primary_ordinal() == Some(ordinal);
-    match has {
+    match current {
         None => None,
         Some(Role::Primary | Role::Promoted) => {
-            (is_primary && !observed.record.leaves_primary()).then_some(Role::Primary)
+            (is_primary && !observed.record.is_replacing_primary()).then_some(Role::Primary)
         }
         Some(Role::Replica) => {
-            let brief = silence.milliseconds < observed.spec.silence_milliseconds;
-            (!is_primary && brief && !by_hand::is_out(observed, ordinal)).then_some(Role::Replica)
+            let brief = failure.milliseconds < observed.spec.silence_milliseconds;
+            (!is_primary && brief && !manual_fence::is_active(observed, ordinal))
+                .then_some(Role::Replica)
         }
     }
 }
 
 /// Whether an instance keeps the primary label while not serving: the recorded primary does, and so
 /// does its predecessor until the successor is labeled.
-fn holds_the_place(observed: &Observed, ordinal: Ordinal) -> bool {
+fn keeps_primary_label(observed: &Observed, ordinal: Ordinal) -> bool {
     let record = &observed.record;
     let Some(primary) = record.primary_ordinal() else {
         return false;
@@ -95,23 +99,24 @@ fn holds_the_place(observed: &Observed, ordinal: Ordinal) -> bool {
         return true;
     }
     let next = observed.instances.get(&primary);
-    let next_has_it = next
+    let successor_labeled = next
         .and_then(|next| next.pod.present())
-        .is_some_and(|pod| pod.role.is_some_and(Role::takes_writes));
-    let promoting = |t: &Transition| t.step == Step::Promoting && t.from == Some(ordinal);
+        .is_some_and(|pod| pod.role.is_some_and(Role::receives_writes));
+    let promoting =
+        |t: &Transition| t.step == TransitionPhase::Promoting && t.from == Some(ordinal);
     let closed = observed
         .server(ordinal)
-        .is_none_or(|server| server.access == Access::Closed);
-    record.transition.as_ref().is_some_and(promoting) && !next_has_it && closed
+        .is_none_or(|server| server.access == ClientAccess::Closed);
+    record.transition.as_ref().is_some_and(promoting) && !successor_labeled && closed
 }
 
 /// Whether the new primary is only waiting for replicas. Labeling it now lets the Service update
 /// while logins are rejected anyway.
-fn is_about_to_open(observed: &Observed, ordinal: Ordinal) -> bool {
+fn is_about_to_enable_writes(observed: &Observed, ordinal: Ordinal) -> bool {
     let is_closed_source =
-        |server: &Server| server.access == Access::Closed && server.replication.is_none();
+        |server: &Server| server.access == ClientAccess::Closed && server.replication.is_none();
     observed.record.primary_ordinal() == Some(ordinal)
-        && observed.record.opens_primary()
+        && observed.record.is_promoting()
         && observed.primary_server().is_some_and(is_closed_source)
 }
 
@@ -119,23 +124,23 @@ fn is_about_to_open(observed: &Observed, ordinal: Ordinal) -> bool {
 /// readers reconnect to another replica.
 fn is_being_promoted(observed: &Observed, ordinal: Ordinal) -> bool {
     observed.record.primary_ordinal() == Some(ordinal)
-        && observed.record.opens_primary()
-        && verified(observed, ordinal).is_none()
+        && observed.record.is_promoting()
+        && verified_role(observed, ordinal).is_none()
 }
 
 /// The role that the instance's observed state confirms.
-pub(crate) fn verified(observed: &Observed, ordinal: Ordinal) -> Option<Role> {
+pub(crate) fn verified_role(observed: &Observed, ordinal: Ordinal) -> Option<Role> {
     let server = observed.server(ordinal)?;
     let primary = observed.record.primary.as_ref()?;
     if primary.ordinal == ordinal {
         let open = match server.access {
-            Access::Writes => true,
+            ClientAccess::Writes => true,
             // Writes fail with a read-only error.
-            Access::Reads => reads_are_let_through(observed),
-            Access::Closed | Access::Opening => false,
+            ClientAccess::Reads => may_serve_reads_early(observed),
+            ClientAccess::Closed | ClientAccess::Opening => false,
         };
         let serves = server.uuid == primary.uuid && open;
-        return (serves && !observed.record.leaves_primary()).then_some(Role::Primary);
+        return (serves && !observed.record.is_replacing_primary()).then_some(Role::Primary);
     }
     serves_reads(observed, ordinal, server).then_some(Role::Replica)
 }
@@ -149,20 +154,22 @@ fn serves_reads(observed: &Observed, ordinal: Ordinal, server: &Server) -> bool 
     let Some(replication) = &server.replication else {
         return false;
     };
-    let between = observed
+    let in_transition = observed
         .record
         .transition
         .as_ref()
         .is_some_and(|transition| match transition.step {
-            Step::Fencing | Step::Demoting => replication.source == Some(primary.uuid),
-            Step::Promoting => observed.record.acker(ordinal).is_some(),
-            Step::Removing => false,
+            TransitionPhase::Fencing | TransitionPhase::Demoting => {
+                replication.source == Some(primary.uuid)
+            }
+            TransitionPhase::Promoting => observed.record.acker(ordinal).is_some(),
+            TransitionPhase::Removing => false,
         });
-    let attached = server.follows(primary.uuid).is_some();
-    server.access == Access::Reads
-        && !by_hand::is_out(observed, ordinal)
-        && !observed.is_stuck(ordinal)
+    let attached = server.replication_from(primary.uuid).is_some();
+    server.access == ClientAccess::Reads
+        && !manual_fence::is_active(observed, ordinal)
+        && !observed.is_unresponsive(ordinal)
         && replication.applier_error.is_none()
         && server.filtered.is_none()
-        && (attached || between)
+        && (attached || in_transition)
 }

@@ -1,39 +1,41 @@
 //! Retains, reuses and deletes PVCs. A PVC is deleted only after the HA record lists it as pending
 //! deletion.
 
-use super::{Steps, leave};
+use super::{PlanBuilder, scale_down};
 use crate::action::Action;
-use crate::disposal::{Deletable, Disposal, disposal, kept_for_seconds};
 use crate::message::Render;
-use crate::observed::{Claim, KeptBecause, LeftVolume, Mysqld, Observed, Seen};
+use crate::observed::{Mysqld, Observed, Pvc, RetentionReason, Seen, UnusedPvc};
 use crate::reason::{PvcRetentionCause, StorageReason};
-use crate::record::{GivenUp, Ordinal, Record};
+use crate::record::{Ordinal, PendingPvcDeletion, Record};
+use crate::storage::retention::{
+    Deletable, RetentionDecision, retention_decision, retention_seconds,
+};
 
 /// Records a scaled-down PVC as pending deletion before its Pod is deleted (R1). The same write
 /// raises the generation, so that a scale-up uses a new volume.
-pub(super) fn give_up(observed: &Observed) -> Option<Record> {
-    let (ordinal, claim) = undecided(observed)
-        .find(|(ordinal, _)| disposal(observed, *ordinal) == Disposal::Delete)?;
-    let mut next = observed.on_new_volume(ordinal)?;
-    next.given_up.push(GivenUp {
+pub(super) fn schedule_deletion(observed: &Observed) -> Option<Record> {
+    let (ordinal, pvc) = pvcs_awaiting_decision(observed)
+        .find(|(ordinal, _)| retention_decision(observed, *ordinal) == RetentionDecision::Delete)?;
+    let mut next = observed.record_with_new_volume(ordinal)?;
+    next.given_up.push(PendingPvcDeletion {
         instance: ordinal,
-        generation: claim.generation,
-        volume: claim.uid.clone(),
+        generation: pvc.generation,
+        volume: pvc.uid.clone(),
     });
     Some(next)
 }
 
 /// Records the oldest expired replaced PVC as pending deletion. PVCs expire one at a time, because
 /// this runs only while `Healthy` and a pending deletion ends that.
-pub(super) fn expired(observed: &Observed) -> Option<Record> {
-    let left = observed.left.present()?.iter();
-    let due = left.filter_map(|volume| {
-        let age = volume.kept.as_ref()?.age_seconds?;
-        (age >= kept_for_seconds(observed, volume)?).then_some((age, volume))
+pub(super) fn schedule_expired_deletion(observed: &Observed) -> Option<Record> {
+    let unused = observed.unused_pvcs.present()?.iter();
+    let due = unused.filter_map(|volume| {
+        let age = volume.retention.as_ref()?.age_seconds?;
+        (age >= retention_seconds(observed, volume)?).then_some((age, volume))
     });
     let (_, oldest) = due.max_by_key(|(age, _)| *age)?;
     let mut next = observed.record.next();
-    next.given_up.push(GivenUp {
+    next.given_up.push(PendingPvcDeletion {
         instance: oldest.ordinal,
         generation: oldest.generation,
         volume: oldest.uid.clone(),
@@ -42,48 +44,49 @@ pub(super) fn expired(observed: &Observed) -> Option<Record> {
 }
 
 /// Drops pending deletions whose PVC is gone, terminating or now retained by a user.
-pub(super) fn forget(observed: &Observed) -> Option<Record> {
-    let Seen::Present(left) = &observed.left else {
+pub(super) fn prune_pending_deletions(observed: &Observed) -> Option<Record> {
+    let Seen::Present(unused) = &observed.unused_pvcs else {
         return None;
     };
     let in_use = |uid: &str| {
         let mut instances = observed.instances.values();
-        instances.any(|instance| match &instance.claim {
-            Seen::Present(claim) => claim.uid == uid,
+        instances.any(|instance| match &instance.pvc {
+            Seen::Present(pvc) => pvc.uid == uid,
             Seen::Absent => false,
             Seen::Unknown(_) => true,
         })
     };
-    let is_left = |uid: &str| {
-        let mut left = left.iter();
-        left.any(|volume| volume.uid == uid && !volume.is_kept_by_hand())
+    let is_unused = |uid: &str| {
+        let mut unused = unused.iter();
+        unused.any(|volume| volume.uid == uid && !volume.is_manually_retained())
     };
-    let is_there = |uid: &str| is_left(uid) || in_use(uid);
+    let exists = |uid: &str| is_unused(uid) || in_use(uid);
     let mut next = observed.record.next();
-    next.given_up.retain(|given_up| is_there(&given_up.volume));
+    next.given_up
+        .retain(|pending_deletion| exists(&pending_deletion.volume));
     (next.given_up != observed.record.given_up).then_some(next)
 }
 
 /// The stopped surplus instances whose PVC still needs a retention decision.
-fn undecided(observed: &Observed) -> impl Iterator<Item = (Ordinal, &Claim)> {
-    leave::leaving(observed).filter_map(|ordinal| {
+fn pvcs_awaiting_decision(observed: &Observed) -> impl Iterator<Item = (Ordinal, &Pvc)> {
+    scale_down::removable_instances(observed).filter_map(|ordinal| {
         let instance = observed.instances.get(&ordinal)?;
         let stopped = instance
             .agent
             .present()
-            .is_none_or(|agent| matches!(agent.mysqld, Mysqld::Gated { .. }));
-        let claim = instance.claim.present()?;
-        let decided = is_decided(observed, &instance.claim);
-        (stopped && !decided && instance.pod.present().is_some()).then_some((ordinal, claim))
+            .is_none_or(|agent| matches!(agent.mysqld, Mysqld::Stopped { .. }));
+        let pvc = instance.pvc.present()?;
+        let decided = is_retention_decided(observed, &instance.pvc);
+        (stopped && !decided && instance.pod.present().is_some()).then_some((ordinal, pvc))
     })
 }
 
 /// Whether the PVC is retained, pending deletion, terminating or gone, so that the scale-down can
 /// proceed to the Pod.
-pub(super) fn is_decided(observed: &Observed, claim: &Seen<Claim>) -> bool {
-    match claim {
-        Seen::Present(claim) => {
-            claim.kept || claim.deleting || observed.record.given_up(&claim.uid).is_some()
+pub(super) fn is_retention_decided(observed: &Observed, pvc: &Seen<Pvc>) -> bool {
+    match pvc {
+        Seen::Present(pvc) => {
+            pvc.retained || pvc.deleting || observed.record.pending_deletion(&pvc.uid).is_some()
         }
         Seen::Absent => true,
         Seen::Unknown(_) => false,
@@ -91,64 +94,64 @@ pub(super) fn is_decided(observed: &Observed, claim: &Seen<Claim>) -> bool {
 }
 
 /// Plans retention annotations and PVC deletions.
-pub(super) fn plan(observed: &Observed) -> Steps {
-    let mut steps = Steps::default();
-    for (ordinal, claim) in undecided(observed) {
-        if let Disposal::Keep { gtids, why } = disposal(observed, ordinal) {
-            steps.push(Action::KeepVolume {
+pub(super) fn plan(observed: &Observed) -> PlanBuilder {
+    let mut steps = PlanBuilder::default();
+    for (ordinal, pvc) in pvcs_awaiting_decision(observed) {
+        if let RetentionDecision::Retain { gtids, reason } = retention_decision(observed, ordinal) {
+            steps.push(Action::RetainPvc {
                 ordinal,
-                generation: claim.generation,
-                uid: claim.uid.clone(),
+                generation: pvc.generation,
+                uid: pvc.uid.clone(),
                 gtids,
-                why: why.render(observed),
+                reason: reason.render(observed),
             });
         }
     }
     for (ordinal, instance) in &observed.instances {
-        if let Some(claim) = instance.claim.present().filter(|claim| claim.marked)
-            && !observed.is_extra(*ordinal)
+        if let Some(pvc) = instance.pvc.present().filter(|pvc| pvc.marked)
+            && !observed.is_surplus(*ordinal)
         {
-            steps.push(Action::UseVolume {
+            steps.push(Action::ReusePvc {
                 ordinal: *ordinal,
-                generation: claim.generation,
-                uid: claim.uid.clone(),
+                generation: pvc.generation,
+                uid: pvc.uid.clone(),
             });
         }
     }
-    for volume in observed.left.present().into_iter().flatten() {
-        steps.others.extend(left(observed, volume));
+    for volume in observed.unused_pvcs.present().into_iter().flatten() {
+        steps.actions.extend(unused_pvc_action(observed, volume));
     }
     steps
 }
 
-fn left(observed: &Observed, volume: &LeftVolume) -> Option<Action> {
-    if observed.record.given_up(&volume.uid).is_some() && !volume.is_kept_by_hand() {
-        return Deletable::proven_by(observed, volume).map(Action::DeleteVolume);
+fn unused_pvc_action(observed: &Observed, volume: &UnusedPvc) -> Option<Action> {
+    if observed.record.pending_deletion(&volume.uid).is_some() && !volume.is_manually_retained() {
+        return Deletable::proven_by(observed, volume).map(Action::DeletePvc);
     }
-    let LeftVolume {
+    let UnusedPvc {
         ordinal,
         generation,
         uid,
-        kept,
+        retention,
     } = volume;
     let newest = observed.record.generation(*ordinal);
-    let why = match (*generation < newest, observed.is_extra(*ordinal)) {
-        (true, _) => KeptBecause::Replaced(newest).to_string(),
+    let reason = match (*generation < newest, observed.is_surplus(*ordinal)) {
+        (true, _) => RetentionReason::Replaced(newest).to_string(),
         (false, true) => PvcRetentionCause::NotCompared.render(observed),
         (false, false) => PvcRetentionCause::Unused.render(observed),
     };
-    kept.is_none().then(|| Action::KeepVolume {
+    retention.is_none().then(|| Action::RetainPvc {
         ordinal: *ordinal,
         generation: *generation,
         uid: uid.clone(),
         gtids: None,
-        why,
+        reason,
     })
 }
 
 /// Describes the first PVC that is pending deletion.
-pub(crate) fn is_being_deleted(observed: &Observed) -> Option<StorageReason> {
-    let GivenUp {
+pub(crate) fn pending_deletion_reason(observed: &Observed) -> Option<StorageReason> {
+    let PendingPvcDeletion {
         instance,
         generation,
         volume: _,

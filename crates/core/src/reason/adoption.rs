@@ -2,7 +2,7 @@
 
 use gtid::{GtidSet, Uuid};
 
-use crate::observed::LeftVolume;
+use crate::observed::UnusedPvc;
 use crate::record::{Member, Ordinal};
 
 /// Why an instance cannot report the newest HA record it has seen. Rendered as a predicate.
@@ -37,7 +37,7 @@ pub enum AdoptionBlocker {
         primary: Ordinal,
         gtids: GtidSet,
     },
-    UnreadVolume(LeftVolume),
+    UnreadVolume(UnusedPvc),
     Conflict {
         instances: Vec<Ordinal>,
         version: u64,
@@ -58,7 +58,7 @@ pub enum AdoptionReason {
     ForeignVolume(Ordinal),
     UnexpectedData(Ordinal),
     NewerVersion { instance: Ordinal, version: u64 },
-    NewerVolume { volume: LeftVolume, is_needed: bool },
+    NewerVolume { volume: UnusedPvc, is_needed: bool },
     CannotReconstruct(AdoptionBlocker),
     CannotAdopt(AdoptionBlocker),
     Adopting { primary: Ordinal, version: u64 },

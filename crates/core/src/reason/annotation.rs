@@ -3,8 +3,8 @@
 use gtid::{GtidSet, Uuid};
 
 use super::{AdoptionBlocker, PromotionBlocker};
-use crate::consent::{Asked, Kind};
 use crate::record::{Member, Ordinal};
+use crate::requests::approval::{AnnotationKind, ApprovalKind};
 use crate::situation::Situation;
 
 /// A recovery action that needs the user's approval.
@@ -65,7 +65,7 @@ pub enum ApprovalBlocker {
     OmitsAcknowledged(GtidSet),
     Target(Ordinal, TargetBlocker),
     BetterCandidate {
-        kind: Kind,
+        kind: ApprovalKind,
         option: PromotionOption,
         additional: GtidSet,
     },
@@ -88,7 +88,7 @@ pub enum ApprovalBlocker {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AnnotationProblem {
     UnknownKey(String),
-    Approval(Kind, ApprovalBlocker),
+    Approval(ApprovalKind, ApprovalBlocker),
     FenceTargetNotFound(String),
     FenceOnlyInstance(Ordinal),
     SwitchoverIdReused {
@@ -102,14 +102,14 @@ pub enum AnnotationProblem {
 
 impl AnnotationProblem {
     /// Returns the kind of request that the ignored annotation makes.
-    pub fn request_kind(&self) -> Asked {
+    pub fn request_kind(&self) -> AnnotationKind {
         match self {
-            Self::UnknownKey(_) => Asked::Unknown,
-            Self::Approval(kind, _) => Asked::Consent(*kind),
-            Self::FenceTargetNotFound(_) | Self::FenceOnlyInstance(_) => Asked::Fence,
+            Self::UnknownKey(_) => AnnotationKind::Unknown,
+            Self::Approval(kind, _) => AnnotationKind::Approval(*kind),
+            Self::FenceTargetNotFound(_) | Self::FenceOnlyInstance(_) => AnnotationKind::Fence,
             Self::SwitchoverIdReused { .. }
             | Self::SwitchoverTargetNotFound(_)
-            | Self::SwitchoverMalformed(_) => Asked::Switchover,
+            | Self::SwitchoverMalformed(_) => AnnotationKind::Switchover,
         }
     }
 }

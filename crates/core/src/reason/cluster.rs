@@ -2,7 +2,7 @@
 
 use gtid::GtidSet;
 
-use crate::observed::Drift;
+use crate::observed::SettingDrift;
 use crate::record::Ordinal;
 use crate::situation::Situation;
 
@@ -60,7 +60,7 @@ pub enum PendingChange {
 /// A change made directly in MySQL, bypassing the operator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ExternalChange {
-    Setting(Ordinal, Drift),
+    Setting(Ordinal, SettingDrift),
     SemiSyncWeakened {
         actual: u32,
     },

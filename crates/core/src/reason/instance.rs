@@ -1,7 +1,7 @@
 //! Reasons about individual instances.
 
 use crate::record::Ordinal;
-use crate::standing::Standing;
+use crate::replication::replica_state::ReplicaState;
 
 /// A state of an instance that normally ends without intervention. Rendered as a predicate.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,7 +28,7 @@ pub enum PodFailure {
 /// A problem with one instance.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum InstanceReason {
-    State(Ordinal, Standing),
+    State(Ordinal, ReplicaState),
     JobFailed(Ordinal, String),
     NoHeartbeat(Ordinal),
     Lagging {

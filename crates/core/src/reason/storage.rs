@@ -2,8 +2,8 @@
 
 use gtid::GtidSet;
 
-use crate::flush::Flush;
 use crate::record::Ordinal;
+use crate::storage::fsync_latency::FsyncLatency;
 
 /// A problem with a volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -13,12 +13,12 @@ pub enum StorageReason {
     NoReplicaWithSpace,
     SlowPrimary {
         instance: Ordinal,
-        latency: Flush,
+        latency: FsyncLatency,
         alternative: Option<Ordinal>,
     },
     SlowReplica {
         instance: Ordinal,
-        latency: Flush,
+        latency: FsyncLatency,
     },
     PendingDeletion {
         instance: Ordinal,

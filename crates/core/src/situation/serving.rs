@@ -3,19 +3,20 @@
 
 use std::fmt;
 
-use super::{Diagnosis, Situation, hindrances};
-use crate::flush::commits_hang;
-use crate::observed::{Access, Observed, Reads, Server, WhenShort};
+use super::{Diagnosis, Situation, join_blockers};
+use crate::observed::{ClientAccess, Observed, ReadPolicy, ReplicaShortagePolicy, Server};
 use crate::reason::{OpeningReason, PrimaryReason, Reason, ServingReason, StorageReason};
 use crate::record::Ordinal;
-use crate::semisync::{
-    ackers_before_raising, acknowledging, attached, everything_held, heard, k_wanted, may_be_enough,
+use crate::replication::semisync::{
+    active_ackers, attached_ackers, desired_acks, is_fully_replicated, may_have_enough_ackers,
+    min_ackers_to_raise_acks, responsive_ackers,
 };
-use crate::steady;
+use crate::situation::degraded_reasons;
+use crate::storage::fsync_latency::fsync_stalls_commits;
 
 impl Situation {
     /// Whether the primary is running and not being replaced. Instances are removed only then.
-    pub(crate) fn serves(self) -> bool {
+    pub(crate) fn has_stable_primary(self) -> bool {
         match self {
             Self::Opening
             | Self::WritesWaiting
@@ -42,7 +43,7 @@ impl Situation {
     }
 
     /// The stable name used in the status, condition reasons, metrics and docs.
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Deleting => "Deleting",
             Self::StatusBehind => "StatusBehind",
@@ -70,44 +71,47 @@ impl Situation {
 }
 
 impl fmt::Display for Situation {
-    fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
-        to.write_str(self.word())
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.as_str())
     }
 }
 
 /// Describes read access on a primary that does not accept writes yet (section 9).
-fn readers(observed: &Observed, access: Access) -> Option<OpeningReason> {
+fn read_access_note(observed: &Observed, access: ClientAccess) -> Option<OpeningReason> {
     match (observed.spec.reads, access) {
-        (Reads::Strict, _) => Some(OpeningReason::ReadsBlocked),
-        (Reads::Available, Access::Reads) => Some(OpeningReason::ReadsAllowed),
-        (Reads::Available, Access::Closed | Access::Writes | Access::Opening) => None,
+        (ReadPolicy::Strict, _) => Some(OpeningReason::ReadsBlocked),
+        (ReadPolicy::Available, ClientAccess::Reads) => Some(OpeningReason::ReadsAllowed),
+        (
+            ReadPolicy::Available,
+            ClientAccess::Closed | ClientAccess::Writes | ClientAccess::Opening,
+        ) => None,
     }
 }
 
 /// Describes a full primary volume and whether a switchover is possible.
-fn no_room(observed: &Observed, primary: Ordinal) -> Diagnosis {
-    let hindrance = crate::plan::switchover_hindrance(observed);
-    let next = match (hindrance, crate::plan::hands_over_when_full(observed)) {
+fn disk_full_reason(observed: &Observed, primary: Ordinal) -> Diagnosis {
+    let blocker = crate::plan::switchover_hindrance(observed);
+    let next = match (blocker, crate::plan::needs_disk_full_switchover(observed)) {
         (Some(blocked), _) => Reason::from(blocked),
         (None, true) => StorageReason::SwitchingToFreeSpace.into(),
         (None, false) => StorageReason::NoReplicaWithSpace.into(),
     };
     Diagnosis::new(Situation::DiskFull, StorageReason::PrimaryFull(primary))
         .with([next])
-        .with(hindrances(observed))
+        .with(join_blockers(observed))
 }
 
 /// Explains why a running primary does not accept writes yet.
-fn opening(observed: &Observed, server: &Server) -> Diagnosis {
-    let attached = attached(observed).len();
-    let (k, wanted) = (observed.record.k, k_wanted(observed.spec.replicas));
-    let why = match (
-        k > 0 || wanted == 0,
+fn judge_opening(observed: &Observed, server: &Server) -> Diagnosis {
+    let attached = attached_ackers(observed).len();
+    let (k, desired) = (observed.record.k, desired_acks(observed.spec.replicas));
+    let reason = match (
+        k > 0 || desired == 0,
         attached >= k as usize,
-        everything_held(observed, server),
+        is_fully_replicated(observed, server),
     ) {
         (false, _, _) => OpeningReason::SemiSyncPending {
-            desired: wanted,
+            desired,
             connected: attached,
         },
         (true, false, _) => OpeningReason::TooFewReplicas {
@@ -116,81 +120,84 @@ fn opening(observed: &Observed, server: &Server) -> Diagnosis {
         (true, true, false) => OpeningReason::ReplicasCatchingUp,
         (true, true, true) => OpeningReason::EnablingWrites,
     };
-    Diagnosis::new(Situation::Opening, why)
-        .with(readers(observed, server.access))
-        .with(hindrances(observed))
+    Diagnosis::new(Situation::Opening, reason)
+        .with(read_access_note(observed, server.access))
+        .with(join_blockers(observed))
 }
 
 /// Describes waiting commits while attached members receive no heartbeats.
-fn cut_off(observed: &Observed) -> ServingReason {
-    let heard = heard(observed);
-    let ackers = acknowledging(observed).into_iter();
-    ServingReason::Partitioned(ackers.filter(|acker| !heard.contains(acker)).collect())
+fn partition_reason(observed: &Observed) -> ServingReason {
+    let responsive = responsive_ackers(observed);
+    let ackers = active_ackers(observed).into_iter();
+    ServingReason::Partitioned(ackers.filter(|acker| !responsive.contains(acker)).collect())
 }
 
 /// Warns that k is still 0 in a multi-instance cluster. After a change from `Continue` to `Block`,
 /// commits wait only once replicas are attached, because the record looks like a scale-up from one
 /// instance.
-fn still_alone(observed: &Observed) -> Option<ServingReason> {
-    if observed.record.k > 0 || k_wanted(observed.spec.replicas) == 0 {
+fn semi_sync_off_warning(observed: &Observed) -> Option<ServingReason> {
+    if observed.record.k > 0 || desired_acks(observed.spec.replicas) == 0 {
         return None;
     }
     Some(ServingReason::SemiSyncPending {
-        required: ackers_before_raising(observed),
+        required: min_ackers_to_raise_acks(observed),
     })
 }
 
 /// Classifies a cluster whose recorded primary is running.
-pub(super) fn serving(observed: &Observed) -> Diagnosis {
+pub(super) fn judge_running_primary(observed: &Observed) -> Diagnosis {
     let (Some(primary), Some(server)) = (&observed.record.primary, observed.primary_server())
     else {
         return Diagnosis::new(Situation::PrimaryUnclear, PrimaryReason::NotObserved);
     };
     let with_causes = |situation, summary: ServingReason| {
         Diagnosis::new(situation, summary)
-            .with(steady::missing_ackers(observed))
-            .with(hindrances(observed))
+            .with(degraded_reasons::missing_ackers(observed))
+            .with(join_blockers(observed))
     };
-    let attached = attached(observed).len();
+    let attached = attached_ackers(observed).len();
     let k = observed.record.k;
-    if server.access != Access::Writes {
-        return opening(observed, server);
+    if server.access != ClientAccess::Writes {
+        return judge_opening(observed, server);
     }
-    if observed.is_full(primary.ordinal) {
-        return no_room(observed, primary.ordinal);
+    if observed.is_disk_full(primary.ordinal) {
+        return disk_full_reason(observed, primary.ordinal);
     }
-    if commits_hang(observed) {
+    if fsync_stalls_commits(observed) {
         return with_causes(Situation::WritesWaiting, ServingReason::SlowVolume);
     }
-    let acknowledging = acknowledging(observed).len();
-    if k == 0 && observed.spec.when_short == WhenShort::Continue && observed.record.epoch > 1 {
-        let wanted = k_wanted(observed.spec.replicas);
-        if wanted > 0 {
+    let acknowledging = active_ackers(observed).len();
+    if k == 0
+        && observed.spec.when_short == ReplicaShortagePolicy::Continue
+        && observed.record.epoch > 1
+    {
+        let desired = desired_acks(observed.spec.replicas);
+        if desired > 0 {
             let summary = ServingReason::Unprotected {
-                desired: wanted,
+                desired,
                 connected: acknowledging,
             };
             return with_causes(Situation::Unprotected, summary);
         }
     }
-    if !may_be_enough(observed, acknowledging) {
+    if !may_have_enough_ackers(observed, acknowledging) {
         let summary = ServingReason::TooFewReplicas {
             connected: acknowledging,
         };
         return with_causes(Situation::WritesWaiting, summary);
     }
-    if !may_be_enough(observed, heard(observed).len()) {
-        return Diagnosis::new(Situation::WritesWaiting, cut_off(observed));
+    if !may_have_enough_ackers(observed, responsive_ackers(observed).len()) {
+        return Diagnosis::new(Situation::WritesWaiting, partition_reason(observed));
     }
     if server.stalled {
         return Diagnosis::new(
             Situation::WritesWaiting,
-            ServingReason::Stalled(heard(observed)),
+            ServingReason::Stalled(responsive_ackers(observed)),
         );
     }
-    match steady::first_shortcoming(observed) {
+    match degraded_reasons::first_degraded_reason(observed) {
         Some(reasons) => {
-            let unprotected = still_alone(observed).map(Reason::from);
+            let unprotected = semi_sync_off_warning(observed).map(Reason::from);
             Diagnosis {
                 situation: Situation::Degraded,
                 reasons: unprotected.into_iter().chain(reasons).collect(),

@@ -1,31 +1,31 @@
 //! A simple cluster model: an [`Observed`] that is updated by executing plans and advancing time.
 
-mod physics;
+mod instance;
 
 use gtid::{GtidSet, Uuid};
+use instance::{crash_mysqld, next_gtid, run_agent_command, tick_agent};
 use katazuke_core::observed::{
-    Access, Agent, Claim, Instance, Mysqld, Observed, Pod, Refusal, RelayLog, Request, Seen,
-    Server, Silence, Volume,
+    Agent, ClientAccess, Instance, Mysqld, ObservationFailure, Observed, Pod, Pvc, RejectedCommand,
+    RelayLogDurability, Seen, Server, SwitchoverRequest, Volume,
 };
-use katazuke_core::record::Acknowledge;
-use katazuke_core::semisync::may_replicate;
-use katazuke_core::waits::Since;
-use katazuke_core::{Action, Directive, Ordinal, Plan, Situation, judge, notation, plan};
-use physics::{gate, next_gtid, obey, tick_agent};
+use katazuke_core::record::DurabilityLevel;
+use katazuke_core::replication::semisync::allowed_replicas;
+use katazuke_core::waits::WaitTimers;
+use katazuke_core::{Action, AgentCommand, Ordinal, Plan, Situation, judge, notation, plan};
 
-pub(crate) struct World {
-    pub(crate) seen: Observed,
+pub(crate) struct ClusterModel {
+    pub(crate) observed: Observed,
     acknowledged: GtidSet,
     down: Vec<(Ordinal, Agent)>,
     uuids: u32,
     now_milliseconds: u64,
-    waits: Since,
+    waits: WaitTimers,
     /// A long transaction on the primary blocks any freeze.
     long_transaction: bool,
     /// Replicas receive transactions but do not apply them.
     stalled: bool,
     /// The number of rejected freeze commands.
-    pub(crate) freezes_refused: u32,
+    pub(crate) freezes_rejected: u32,
     trace: Vec<String>,
 }
 
@@ -35,68 +35,69 @@ fn uuid_number(number: u32) -> Uuid {
         .unwrap()
 }
 
-impl World {
-    pub(crate) fn new(replicas: u32) -> World {
-        let mut seen = notation::observed(&format!("spec: replicas={replicas}")).unwrap();
+impl ClusterModel {
+    pub(crate) fn new(replicas: u32) -> ClusterModel {
+        let mut observed = notation::parse_snapshot(&format!("spec: replicas={replicas}")).unwrap();
         for ordinal in (0..replicas).map(Ordinal) {
-            let claim = Claim {
+            let pvc = Pvc {
                 uid: format!("claim-{ordinal}"),
                 generation: 0,
                 served: false,
-                kept: false,
+                retained: false,
                 marked: false,
                 deleting: false,
             };
             let instance = Instance {
                 pod: Seen::Absent,
-                claim: Seen::Present(claim),
+                pvc: Seen::Present(pvc),
                 agent: Seen::Absent,
-                refusal: None,
+                rejection: None,
             };
-            seen.instances.insert(ordinal, instance);
+            observed.instances.insert(ordinal, instance);
         }
-        World {
-            seen,
+        ClusterModel {
+            observed,
             acknowledged: GtidSet::new(),
             down: Vec::new(),
             uuids: 0,
             now_milliseconds: 0,
-            waits: Since::default(),
+            waits: WaitTimers::default(),
             long_transaction: false,
             stalled: false,
-            freezes_refused: 0,
+            freezes_rejected: 0,
             trace: Vec::new(),
         }
     }
 
-    pub(crate) fn healthy(replicas: u32) -> World {
-        let mut world = World::new(replicas);
+    pub(crate) fn healthy(replicas: u32) -> ClusterModel {
+        let mut world = ClusterModel::new(replicas);
         world.run_until_healthy();
         world
     }
 
     pub(crate) fn primary(&self) -> u32 {
-        self.seen.record.primary_ordinal().unwrap().0
+        self.observed.record.primary_ordinal().unwrap().0
     }
 
-    pub(crate) fn serves(&self) -> bool {
-        let attached = katazuke_core::semisync::attached(&self.seen).len();
-        self.seen
+    pub(crate) fn accepts_writes(&self) -> bool {
+        let attached = katazuke_core::replication::semisync::attached_ackers(&self.observed).len();
+        self.observed
             .primary_server()
-            .is_some_and(|server| server.access == Access::Writes)
-            && attached >= self.seen.record.k as usize
-            && self.seen.record.transition.is_none()
+            .is_some_and(|server| server.access == ClientAccess::Writes)
+            && attached >= self.observed.record.k as usize
+            && self.observed.record.transition.is_none()
     }
 
     /// Runs until healthy, then checks that the cluster stays settled and has lost no write.
     pub(crate) fn run_until_healthy(&mut self) {
         self.run_until(|world| {
-            judge(&world.seen).situation == Situation::Healthy && world.seen.request_is_done()
+            judge(&world.observed).situation == Situation::Healthy
+                && world.observed.request_is_done()
         });
         for _ in 0..5 {
             self.tick();
-            let judgement = judge(&self.seen);
-            let next = plan(&self.seen, &judgement);
+            let judgement = judge(&self.observed);
+            let next = plan(&self.observed, &judgement);
             assert_eq!(
                 next,
                 Plan::Settled,
@@ -105,17 +106,17 @@ impl World {
                 self.trace.join("\n")
             );
         }
-        let server = self.seen.primary_server().unwrap();
+        let server = self.observed.primary_server().unwrap();
         let lost = self.acknowledged.subtract(&server.executed);
         assert!(lost.is_empty(), "lost {lost}\n{}", self.trace.join("\n"));
         let executed = server.executed.clone();
-        for instance in self.seen.instances.values() {
+        for instance in self.observed.instances.values() {
             let server = instance.agent.present().and_then(Agent::server).unwrap();
             assert_eq!(server.executed, executed, "{}", self.trace.join("\n"));
         }
     }
 
-    pub(crate) fn run_until(&mut self, done: impl Fn(&World) -> bool) {
+    pub(crate) fn run_until(&mut self, done: impl Fn(&ClusterModel) -> bool) {
         for _ in 0..200 {
             if done(self) {
                 return;
@@ -124,7 +125,7 @@ impl World {
         }
         panic!(
             "condition not met after 200 passes: {:?}\n{}",
-            judge(&self.seen),
+            judge(&self.observed),
             self.trace.join("\n")
         );
     }
@@ -137,31 +138,32 @@ impl World {
 
     fn pass(&mut self) {
         self.tick();
-        let judgement = judge(&self.seen);
-        let next = plan(&self.seen, &judgement);
+        let judgement = judge(&self.observed);
+        let next = plan(&self.observed, &judgement);
         // The operator carries this between passes in the status.
-        self.seen.by_hand.out = katazuke_core::by_hand::out(&self.seen);
-        self.waits.count(&self.seen, self.now_milliseconds);
+        self.observed.manual_fences.active =
+            katazuke_core::requests::manual_fence::fenced_instances(&self.observed);
+        self.waits.update(&self.observed, self.now_milliseconds);
         let line = format!(
             "{:?}: {}\n{}",
             judgement.situation,
             judgement.why,
-            notation::plan("shop", &next)
+            notation::format_plan("shop", &next)
         );
         if self.trace.last() != Some(&line) {
             self.trace.push(line);
         }
         if let Plan::Do(actions) = next {
             for action in actions {
-                self.act(action);
+                self.execute(action);
             }
         }
     }
 
     // Faults and user requests.
 
-    pub(crate) fn long_transaction(&mut self, runs: bool) {
-        self.long_transaction = runs;
+    pub(crate) fn long_transaction(&mut self, is_running: bool) {
+        self.long_transaction = is_running;
     }
 
     pub(crate) fn stall_appliers(&mut self, stalled: bool) {
@@ -169,7 +171,7 @@ impl World {
     }
 
     pub(crate) fn write(&mut self, count: u64) {
-        let serves = self.serves();
+        let serves = self.accepts_writes();
         let ordinal = Ordinal(self.primary());
         for _ in 0..count {
             let server = self.server(ordinal);
@@ -193,7 +195,7 @@ impl World {
     }
 
     pub(crate) fn kill_mysqld(&mut self, ordinal: u32) {
-        gate(self.agent(Ordinal(ordinal)));
+        crash_mysqld(self.agent(Ordinal(ordinal)));
     }
 
     /// Simulates a second crash after recovery committed the waiting transactions.
@@ -201,7 +203,7 @@ impl World {
         let Volume::Data(data) = &mut self.agent(Ordinal(ordinal)).volume else {
             panic!("shop-{ordinal} has no data")
         };
-        for file in &mut data.tail {
+        for file in &mut data.last_binlogs {
             file.in_use = false;
         }
     }
@@ -209,12 +211,12 @@ impl World {
     pub(crate) fn lose_node(&mut self, ordinal: u32) {
         let ordinal = Ordinal(ordinal);
         let mut agent = self.agent(ordinal).clone();
-        gate(&mut agent);
+        crash_mysqld(&mut agent);
         agent.incarnation = "2".to_owned();
         self.down.push((ordinal, agent));
-        self.instance(ordinal).agent = Seen::Unknown(Silence {
+        self.instance(ordinal).agent = Seen::Unknown(ObservationFailure {
             milliseconds: 0,
-            why: "no answer".to_owned(),
+            reason: "no answer".to_owned(),
         });
     }
 
@@ -228,19 +230,19 @@ impl World {
         self.instance(ordinal).agent = Seen::Present(agent);
     }
 
-    pub(crate) fn leave(&mut self, ordinal: u32) {
+    pub(crate) fn terminate_pod(&mut self, ordinal: u32) {
         self.agent(Ordinal(ordinal)).terminating = true;
     }
 
     pub(crate) fn replace_pod(&mut self, ordinal: u32) {
         let agent = self.agent(Ordinal(ordinal));
-        gate(agent);
+        crash_mysqld(agent);
         agent.terminating = false;
         agent.incarnation = "2".to_owned();
     }
 
-    pub(crate) fn request(&mut self, id: &str, to: Option<u32>) {
-        self.seen.request = Some(Request {
+    pub(crate) fn request_switchover(&mut self, id: &str, to: Option<u32>) {
+        self.observed.request = Some(SwitchoverRequest {
             id: id.to_owned(),
             to: to.map(Ordinal),
         });
@@ -248,18 +250,18 @@ impl World {
 
     /// Sets the `fenced` annotation to this instance, or clears it.
     pub(crate) fn fence(&mut self, ordinal: Option<u32>) {
-        self.seen.by_hand.fenced = ordinal.map(Ordinal).into_iter().collect();
+        self.observed.manual_fences.requested = ordinal.map(Ordinal).into_iter().collect();
     }
 
     pub(crate) fn is_stopped(&self, ordinal: u32) -> bool {
-        let agent = self.seen.agent(Ordinal(ordinal));
-        agent.is_some_and(|agent| matches!(agent.mysqld, Mysqld::Gated { .. }))
+        let agent = self.observed.agent(Ordinal(ordinal));
+        agent.is_some_and(|agent| matches!(agent.mysqld, Mysqld::Stopped { .. }))
     }
 
     // Model internals.
 
     fn instance(&mut self, ordinal: Ordinal) -> &mut Instance {
-        self.seen.instances.get_mut(&ordinal).unwrap()
+        self.observed.instances.get_mut(&ordinal).unwrap()
     }
 
     fn agent(&mut self, ordinal: Ordinal) -> &mut Agent {
@@ -272,110 +274,110 @@ impl World {
     fn server(&mut self, ordinal: Ordinal) -> &mut Server {
         match &mut self.agent(ordinal).mysqld {
             Mysqld::Running(server) => server,
-            Mysqld::Gated { .. } | Mysqld::Starting => panic!("shop-{ordinal} is not running"),
+            Mysqld::Stopped { .. } | Mysqld::Starting => panic!("shop-{ordinal} is not running"),
         }
     }
 
     /// Advances time by one second and replicates to the attached replicas.
     fn tick(&mut self) {
         self.now_milliseconds += 1_000;
-        self.seen.waits = self.waits.so_far(self.now_milliseconds);
+        self.observed.waits = self.waits.elapsed(self.now_milliseconds);
         let sources: Vec<Server> = self
-            .seen
+            .observed
             .instances
             .values()
             .filter_map(|i| i.agent.present().and_then(Agent::server).cloned())
             .collect();
-        for instance in self.seen.instances.values_mut() {
+        for instance in self.observed.instances.values_mut() {
             match &mut instance.agent {
-                Seen::Unknown(silence) => silence.milliseconds += 1_000,
+                Seen::Unknown(failure) => failure.milliseconds += 1_000,
                 Seen::Absent => {}
                 Seen::Present(agent) => tick_agent(agent, &sources, !self.stalled),
             }
         }
     }
 
-    fn act(&mut self, action: Action) {
+    fn execute(&mut self, action: Action) {
         match action {
-            Action::Record(record) => {
-                assert_eq!(record.version, self.seen.record.version + 1);
-                self.seen.record = *record;
-                for instance in self.seen.instances.values_mut() {
-                    instance.refusal = None;
+            Action::WriteRecord(record) => {
+                assert_eq!(record.version, self.observed.record.version + 1);
+                self.observed.record = *record;
+                for instance in self.observed.instances.values_mut() {
+                    instance.rejection = None;
                 }
             }
-            Action::Role { of, role } => {
+            Action::SetRoleLabel { ordinal: of, role } => {
                 if let Seen::Present(pod) = &mut self.instance(of).pod {
                     pod.role = role;
                 }
             }
-            Action::LeadWriters { to } => {
-                if let Some(route) = &mut self.seen.writers_led_to {
-                    route.ours = to;
+            Action::SetFallbackEndpoint { to } => {
+                if let Some(route) = &mut self.observed.primary_endpoints {
+                    route.fallback = to;
                 }
             }
             Action::CreateInstance {
                 ordinal,
                 generation,
-            } => self.create(ordinal, generation),
+            } => self.create_instance(ordinal, generation),
             Action::DeletePod { ordinal, .. } => {
                 self.instance(ordinal).pod = Seen::Absent;
                 self.instance(ordinal).agent = Seen::Absent;
             }
-            Action::KeepVolume { ordinal, .. } => self.mark(ordinal, true),
-            Action::UseVolume { ordinal, .. } => self.mark(ordinal, false),
-            Action::DeleteVolume(volume) => {
+            Action::RetainPvc { ordinal, .. } => self.set_pvc_retained(ordinal, true),
+            Action::ReusePvc { ordinal, .. } => self.set_pvc_retained(ordinal, false),
+            Action::DeletePvc(volume) => {
                 panic!("unexpected PVC deletion: {volume:?}")
             }
-            Action::Order { to, directive, .. } => self.order(to, directive),
+            Action::SendCommand { to, command, .. } => self.send_command(to, command),
         }
     }
 
-    fn mark(&mut self, ordinal: Ordinal, kept: bool) {
-        if let Seen::Present(claim) = &mut self.instance(ordinal).claim {
-            claim.kept = kept;
+    fn set_pvc_retained(&mut self, ordinal: Ordinal, kept: bool) {
+        if let Seen::Present(pvc) = &mut self.instance(ordinal).pvc {
+            pvc.retained = kept;
         }
     }
 
-    fn create(&mut self, ordinal: Ordinal, generation: u32) {
+    fn create_instance(&mut self, ordinal: Ordinal, generation: u32) {
         let instance = self.instance(ordinal);
-        instance.claim = Seen::Present(Claim {
+        instance.pvc = Seen::Present(Pvc {
             uid: format!("claim-{ordinal}-{generation}"),
             generation,
             served: false,
-            kept: false,
+            retained: false,
             marked: false,
             deleting: false,
         });
         instance.pod = Seen::Present(Pod {
             uid: format!("pod-{ordinal}"),
             deleting: false,
-            ended: false,
+            terminated: false,
             role: None,
             outdated: false,
-            trouble: None,
-            trouble_reason: None,
+            problem: None,
+            problem_reason: None,
         });
-        let template = notation::observed("shop-0: empty").unwrap();
+        let template = notation::parse_snapshot("shop-0: empty").unwrap();
         let Some(Seen::Present(mut agent)) =
             template.instances.into_values().next().map(|i| i.agent)
         else {
             panic!("the template has no agent")
         };
-        agent.settled_milliseconds = 0;
+        agent.unchanged_milliseconds = 0;
         instance.agent = Seen::Present(agent);
     }
 
-    fn order(&mut self, to: Ordinal, directive: Directive) {
-        let (version, enforce) = (self.seen.record.version, self.seen.record.enforce);
-        let donor = match &directive {
-            Directive::Clone { donor, .. } => Some(self.server(*donor).executed.clone()),
+    fn send_command(&mut self, to: Ordinal, command: AgentCommand) {
+        let (version, enforce) = (self.observed.record.version, self.observed.record.enforce);
+        let donor = match &command {
+            AgentCommand::Clone { donor, .. } => Some(self.server(*donor).executed.clone()),
             _ => None,
         };
         self.uuids += 1;
-        let fresh = uuid_number(self.uuids);
-        let open_to = may_replicate(&self.seen, to).into_iter().collect();
-        let refuses = self.long_transaction && matches!(directive, Directive::Freeze { .. });
+        let new_uuid = uuid_number(self.uuids);
+        let open_to = allowed_replicas(&self.observed, to).into_iter().collect();
+        let rejects = self.long_transaction && matches!(command, AgentCommand::Freeze { .. });
         let Seen::Present(agent) = &mut self.instance(to).agent else {
             return;
         };
@@ -384,31 +386,31 @@ impl World {
             "a stale command reached shop-{to}"
         );
         agent.seen_version = version;
-        if refuses {
-            self.freezes_refused += 1;
-            self.instance(to).refusal = Some(Refusal {
-                act: directive.name().to_owned(),
+        if rejects {
+            self.freezes_rejected += 1;
+            self.instance(to).rejection = Some(RejectedCommand {
+                command: command.name().to_owned(),
                 version,
                 message: "after 5 s: session 7".to_owned(),
             });
             return;
         }
-        obey(agent, directive, version, fresh, donor);
+        run_agent_command(agent, command, version, new_uuid, donor);
         if let Mysqld::Running(server) = &mut agent.mysqld {
             server.relay_log = match enforce {
-                Acknowledge::Received => RelayLog::Written,
-                Acknowledge::Fsynced => RelayLog::Fsynced,
+                DurabilityLevel::Received => RelayLogDurability::Written,
+                DurabilityLevel::Fsynced => RelayLogDurability::Fsynced,
             };
-            server.open_to = Some(open_to);
+            server.unlocked_accounts = Some(open_to);
         }
     }
 }
 
-trait Requested {
+trait SwitchoverStatus {
     fn request_is_done(&self) -> bool;
 }
 
-impl Requested for Observed {
+impl SwitchoverStatus for Observed {
     fn request_is_done(&self) -> bool {
         self.request
             .as_ref()

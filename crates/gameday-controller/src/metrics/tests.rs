@@ -6,9 +6,9 @@ use serde_json::json;
 
 use super::*;
 
-const PAGE: &str = include_str!("../../../../docs/metrics.md");
+const METRICS_DOC: &str = include_str!("../../../../docs/metrics.md");
 
-fn run(name: &str, status: &serde_json::Value) -> GameDayRun {
+fn run_with_status(name: &str, status: &serde_json::Value) -> GameDayRun {
     let drills = json!([{"name": "kill", "scenario": "KillMysqld"}]);
     serde_json::from_value(json!({
         "apiVersion": "mysql.katazuke.dev/v1alpha1", "kind": "GameDayRun",
@@ -19,7 +19,7 @@ fn run(name: &str, status: &serde_json::Value) -> GameDayRun {
     .unwrap()
 }
 
-fn finished(name: &str, hour: u8, verdict: &str) -> GameDayRun {
+fn finished_run(name: &str, hour: u8, verdict: &str) -> GameDayRun {
     let at = format!("2026-01-06T0{hour}:00:00Z");
     let writes = json!({"attempted": 9, "acknowledged": 8, "unknown": 1, "unavailableMilliseconds": 1500, "lost": 2});
     let drill = json!({
@@ -30,13 +30,13 @@ fn finished(name: &str, hour: u8, verdict: &str) -> GameDayRun {
     let status = json!({
         "phase": "Finished", "verdict": verdict, "finishedAt": at, "writes": writes, "drills": [drill],
     });
-    run(name, &status)
+    run_with_status(name, &status)
 }
 
 /// A run with one active and one reverted fault.
-fn under_way() -> GameDayRun {
+fn active_run() -> GameDayRun {
     let at = "2026-01-06T09:00:00Z";
-    run(
+    run_with_status(
         "weekly-4",
         &json!({"phase": "Injecting", "drills": [{
             "name": "kill", "scenario": "KillMysqld", "primaryBefore": "shop-0", "epochBefore": 1,
@@ -49,7 +49,7 @@ fn under_way() -> GameDayRun {
 }
 
 /// A GameDay that missed a run on the day before all other runs. Only `weekly` has run since.
-fn missed(name: &str) -> GameDay {
+fn missed_game_day(name: &str) -> GameDay {
     let drills = json!([{"name": "kill", "scenario": "KillMysqld"}]);
     serde_json::from_value(json!({
         "apiVersion": "mysql.katazuke.dev/v1alpha1", "kind": "GameDay",
@@ -60,25 +60,25 @@ fn missed(name: &str) -> GameDay {
     .unwrap()
 }
 
-fn filled() -> Arc<Metrics> {
+fn populated_metrics() -> Arc<Metrics> {
     let metrics = Metrics::new();
     let (store, mut writer) = reflector::store();
     for run in [
-        finished("weekly-3", 3, "Fail"),
-        finished("weekly-1", 1, "Pass"),
-        finished("weekly-2", 2, "Pass"),
+        finished_run("weekly-3", 3, "Fail"),
+        finished_run("weekly-1", 1, "Pass"),
+        finished_run("weekly-2", 2, "Pass"),
         // An aborted run does not resolve the earlier failure.
-        finished("weekly-5", 5, "Aborted"),
-        under_way(),
+        finished_run("weekly-5", 5, "Aborted"),
+        active_run(),
     ] {
         writer.apply_watcher_event(&Event::Apply(run));
     }
     let (days, mut writer) = reflector::store();
     for name in ["weekly", "monthly"] {
-        writer.apply_watcher_event(&Event::Apply(missed(name)));
+        writer.apply_watcher_event(&Event::Apply(missed_game_day(name)));
     }
-    metrics.runs.follow(Some((store, days)));
-    metrics.asked(&Method::DELETE, "pods");
+    metrics.cache.set_stores(Some((store, days)));
+    metrics.on_write_request(&Method::DELETE, "pods");
     let labels = ErrorLabels {
         step: "act",
         reason: "Agent",
@@ -88,11 +88,11 @@ fn filled() -> Arc<Metrics> {
 }
 
 #[test]
-fn what_is_told_of_runs_is_what_they_say() {
-    let text = filled().text();
-    let told = text.lines().filter(|line| line.contains("cluster="));
+fn run_metrics_reflect_status() {
+    let text = populated_metrics().encode_text();
+    let reported = text.lines().filter(|line| line.contains("cluster="));
     assert_eq!(
-        told.collect::<Vec<_>>(),
+        reported.collect::<Vec<_>>(),
         [
             r#"katazuke_gameday_runs{namespace="db",cluster="shop",verdict="Aborted"} 1"#,
             r#"katazuke_gameday_runs{namespace="db",cluster="shop",verdict="Fail"} 1"#,
@@ -111,9 +111,9 @@ fn what_is_told_of_runs_is_what_they_say() {
 /// A failure is reported until the same drills pass. A Refused or Aborted run can replace a Pass,
 /// unless a user stopped it, but not a failure.
 #[test]
-fn only_a_run_that_passes_with_the_same_drills_takes_back_what_was_found() {
-    let of = |verdict: &str, drill: &str| {
-        let mut run = finished("weekly-1", 1, verdict);
+fn only_passing_same_drills_resolves_failure() {
+    let run_with = |verdict: &str, drill: &str| {
+        let mut run = finished_run("weekly-1", 1, verdict);
         let status = run.status.as_mut().unwrap();
         drill.clone_into(&mut status.drills[0].name);
         if matches!(verdict, "Fail" | "Invalid") {
@@ -126,58 +126,61 @@ fn only_a_run_that_passes_with_the_same_drills_takes_back_what_was_found() {
         run
     };
     let stopped = |verdict: &str| {
-        let mut run = of(verdict, "kill");
+        let mut run = run_with(verdict, "kill");
         run.spec.stop = true;
         run
     };
     for (before, after, last) in [
-        ("Fail", of("Pass", "kill"), Verdict::Pass),
-        ("Fail", of("Pass", "settings"), Verdict::Fail),
-        ("Invalid", of("Pass", "settings"), Verdict::Invalid),
-        ("Invalid", of("Fail", "settings"), Verdict::Fail),
-        ("Pass", of("Refused", "kill"), Verdict::Refused),
-        ("Fail", of("Refused", "kill"), Verdict::Fail),
-        ("Pass", of("Aborted", "kill"), Verdict::Aborted),
-        ("Fail", of("Aborted", "kill"), Verdict::Fail),
+        ("Fail", run_with("Pass", "kill"), Verdict::Pass),
+        ("Fail", run_with("Pass", "settings"), Verdict::Fail),
+        ("Invalid", run_with("Pass", "settings"), Verdict::Invalid),
+        ("Invalid", run_with("Fail", "settings"), Verdict::Fail),
+        ("Pass", run_with("Refused", "kill"), Verdict::Refused),
+        ("Fail", run_with("Refused", "kill"), Verdict::Fail),
+        ("Pass", run_with("Aborted", "kill"), Verdict::Aborted),
+        ("Fail", run_with("Aborted", "kill"), Verdict::Fail),
         ("Pass", stopped("Refused"), Verdict::Pass),
         ("Pass", stopped("Aborted"), Verdict::Pass),
     ] {
         let mut after = after;
         after.metadata.name = Some("weekly-2".to_owned());
-        let runs = [after.clone(), of(before, "kill")].map(Arc::new);
-        let told = told(&runs, &[]);
-        let told = told.values().next().and_then(|told| told.last.as_ref());
-        let told = told.map(|it| it.verdict);
-        assert_eq!(told, Some(last), "{before}, then {after:?}");
+        let runs = [after.clone(), run_with(before, "kill")].map(Arc::new);
+        let reported = aggregate_by_cluster(&runs, &[]);
+        let reported = reported
+            .values()
+            .next()
+            .and_then(|reported| reported.last.as_ref());
+        let reported = reported.map(|it| it.verdict);
+        assert_eq!(reported, Some(last), "{before}, then {after:?}");
     }
 }
 
 #[test]
-fn the_page_lists_every_metric_of_game_days_and_no_other() {
-    let text = filled().text();
+fn docs_list_exactly_the_exported_metrics() {
+    let text = populated_metrics().encode_text();
     let kinds = text.lines().filter_map(|line| line.strip_prefix("# TYPE "));
-    let mut given: Vec<String> = kinds
+    let mut exported: Vec<String> = kinds
         .map(|family| match family.split_once(' ').unwrap() {
             (name, "counter") => format!("| `{name}_total` | counter "),
             (name, kind) => format!("| `{name}` | {kind} "),
         })
         .collect();
-    let listed = PAGE
+    let listed = METRICS_DOC
         .lines()
         .filter(|line| line.starts_with("| `katazuke_gameday_"));
     let mut listed: Vec<String> = listed
         .map(|row| row.split_inclusive('|').take(3).collect::<String>())
         .map(|row| row.trim_end_matches('|').to_owned())
         .collect();
-    given.sort();
+    exported.sort();
     listed.sort();
-    assert_eq!(given, listed);
+    assert_eq!(exported, listed);
 }
 
 #[test]
 fn metrics_match_baseline() {
     compat::assert_lines(
         "metrics/gameday.txt",
-        compat::describe::metrics(&filled().text()),
+        compat::describe::metrics(&populated_metrics().encode_text()),
     );
 }

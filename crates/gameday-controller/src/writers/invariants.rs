@@ -1,87 +1,95 @@
 //! Checks the invariants of a run against its write history and each server's final rows. Data that
 //! could not be read makes a check inconclusive.
 
-use api::{Invariant, Writes};
-use gameday::observed::Found;
+use api::{Invariant, WriteStatistics};
+use gameday::observed::VerificationResult;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use verify::{Copy, History, Report, Standing, judge, terms};
+use verify::{
+    CatchUpState, ServerReadResult, VerifyReport, WriteHistory, build_verify_report, primary_terms,
+};
 
 /// Checks all invariants, most important first. `changes` is the number of primary changes during
 /// the writes, if known.
-pub(crate) fn found(
-    history: &History,
-    copies: &[Copy],
+pub(crate) fn check_invariants(
+    history: &WriteHistory,
+    copies: &[ServerReadResult],
     changes: Option<u64>,
-    writes: Writes,
-) -> Found {
-    let report = judge(history, copies);
-    let lost = nothing_lost(&report);
-    Found {
-        writes: Writes {
+    writes: WriteStatistics,
+) -> VerificationResult {
+    let report = build_verify_report(history, copies);
+    let lost = check_no_lost_writes(&report);
+    VerificationResult {
+        writes: WriteStatistics {
             // Report no count if the check was inconclusive.
             lost: lost.holds.map(|_| report.lost as u64),
             ..writes
         },
         invariants: vec![
             lost,
-            nothing_from_nowhere(&report),
-            one_server_at_a_time(history, &report, changes),
-            all_agree(copies),
+            check_no_unexpected_rows(&report),
+            check_no_split_brain(history, &report, changes),
+            check_instances_match(copies),
         ],
     }
 }
 
-fn invariant(name: &str, holds: Option<bool>, why: String) -> Invariant {
+fn invariant_result(name: &str, holds: Option<bool>, message: String) -> Invariant {
     Invariant {
         name: name.to_owned(),
         holds,
-        why,
+        why: message,
         since: None,
     }
 }
 
 /// Returns the reason that some writes could not be verified.
-fn unclear(report: &Report) -> Option<String> {
+fn incomplete_verification_reason(report: &VerifyReport) -> Option<String> {
     let unread = report.instances.iter().find_map(|instance| {
-        let why = instance.not_compared.as_ref()?;
-        Some(format!("{}: {why}", instance.address))
+        let message = instance.not_compared.as_ref()?;
+        Some(format!("{}: {message}", instance.address))
     });
     unread.or_else(|| report.notes.first().cloned())
 }
 
-fn nothing_lost(report: &Report) -> Invariant {
+fn check_no_lost_writes(report: &VerifyReport) -> Invariant {
     let ok = report.ok;
-    let (holds, why) = match (report.lost_writes.first(), unclear(report)) {
+    let (holds, message) = match (
+        report.lost_writes.first(),
+        incomplete_verification_reason(report),
+    ) {
         (Some(first), _) => {
             let lost = report.lost;
-            let why = format!("{lost} of {ok} acknowledged writes were lost. Example: {first}");
-            (Some(false), why)
+            let message = format!("{lost} of {ok} acknowledged writes were lost. Example: {first}");
+            (Some(false), message)
         }
-        (None, Some(why)) => {
-            let why = format!(
+        (None, Some(message)) => {
+            let message = format!(
                 "No loss was found among {ok} acknowledged writes, but verification is \
-                 incomplete: {why}"
+                 incomplete: {message}"
             );
-            (None, why)
+            (None, message)
         }
         (None, None) => {
             let servers = report.instances.len().saturating_sub(1);
-            let why =
+            let message =
                 format!("All {ok} acknowledged writes are present on all {servers} instances.");
-            (Some(true), why)
+            (Some(true), message)
         }
     };
     let first = report.lost_writes.first();
     let since = first.and_then(|first| first.answered_at.parse::<Timestamp>().ok());
     Invariant {
         since: since.map(Time),
-        ..invariant("NoAcknowledgedLost", holds, why)
+        ..invariant_result("NoAcknowledgedLost", holds, message)
     }
 }
 
-fn nothing_from_nowhere(report: &Report) -> Invariant {
-    let (holds, why) = match (report.never_attempted_writes.first(), unclear(report)) {
+fn check_no_unexpected_rows(report: &VerifyReport) -> Invariant {
+    let (holds, message) = match (
+        report.never_attempted_writes.first(),
+        incomplete_verification_reason(report),
+    ) {
         (Some(first), _) => {
             let rows = report.never_attempted;
             (
@@ -89,24 +97,28 @@ fn nothing_from_nowhere(report: &Report) -> Invariant {
                 format!("Found {rows} rows that match no attempted write. Example ID: {first}"),
             )
         }
-        (None, Some(why)) => (None, format!("Verification is incomplete: {why}")),
+        (None, Some(message)) => (None, format!("Verification is incomplete: {message}")),
         (None, None) => {
-            let tried = report.attempted;
+            let attempted = report.attempted;
             (
                 Some(true),
-                format!("Every row matches one of the {tried} attempted writes."),
+                format!("Every row matches one of the {attempted} attempted writes."),
             )
         }
     };
-    invariant("NothingFromNowhere", holds, why)
+    invariant_result("NothingFromNowhere", holds, message)
 }
 
 /// Detects split-brain: either two writes share a sequence position, or the acknowledging server
 /// changed more often than the primary.
-fn one_server_at_a_time(history: &History, report: &Report, changes: Option<u64>) -> Invariant {
-    let turns = terms(history).len();
+fn check_no_split_brain(
+    history: &WriteHistory,
+    report: &VerifyReport,
+    changes: Option<u64>,
+) -> Invariant {
+    let term_count = primary_terms(history).len();
     let primaries = changes.map(|changes| changes.saturating_add(1));
-    let (holds, why) = match (report.forks.first(), primaries) {
+    let (holds, message) = match (report.forks.first(), primaries) {
         (Some(fork), _) => {
             let forked = report.forked;
             (
@@ -117,14 +129,14 @@ fn one_server_at_a_time(history: &History, report: &Report, changes: Option<u64>
                 ),
             )
         }
-        (None, Some(primaries)) if turns as u64 > primaries => {
-            let why = format!(
+        (None, Some(primaries)) if term_count as u64 > primaries => {
+            let message = format!(
                 "The server acknowledging writes changed {} times, but the primary changed only \
                  {} times.",
-                turns - 1,
+                term_count - 1,
                 primaries - 1
             );
-            (Some(false), why)
+            (Some(false), message)
         }
         (None, _) if report.ok == 0 => (None, "No write was acknowledged.".to_owned()),
         (None, None) => (
@@ -132,72 +144,78 @@ fn one_server_at_a_time(history: &History, report: &Report, changes: Option<u64>
             "No writes conflict, but the number of primary changes is unknown.".to_owned(),
         ),
         (None, Some(_)) => {
-            let why =
-                format!("No writes conflict, and {turns} servers acknowledged writes in sequence.");
-            (Some(true), why)
+            let message = format!(
+                "No writes conflict, and {term_count} servers acknowledged writes in sequence."
+            );
+            (Some(true), message)
         }
     };
-    invariant("OneServerAtATime", holds, why)
+    invariant_result("OneServerAtATime", holds, message)
 }
 
 /// Checks that every caught-up instance has exactly the primary's rows, acknowledged or not.
-fn all_agree(copies: &[Copy]) -> Invariant {
+fn check_instances_match(copies: &[ServerReadResult]) -> Invariant {
     let name = "InstancesAgree";
     let Some((Ok(primary), instances)) = copies
         .split_first()
-        .map(|(primary, instances)| (&primary.reading, instances))
+        .map(|(primary, instances)| (&primary.snapshot, instances))
     else {
-        return invariant(
+        return invariant_result(
             name,
             None,
             "Failed to read the test rows from the primary.".to_owned(),
         );
     };
-    let mut unclear = None;
-    for Copy {
+    let mut inconclusive = None;
+    for ServerReadResult {
         address,
-        standing,
-        reading,
-        beyond,
+        catch_up_state,
+        snapshot,
+        extra_writes,
     } in instances
     {
-        match (reading, standing) {
-            (Err(why), _) | (Ok(_), Standing::Behind(why)) => {
-                unclear = unclear.or(Some(format!("Failed to verify {address}: {why}")));
+        match (snapshot, catch_up_state) {
+            (Err(message), _) | (Ok(_), CatchUpState::Behind(message)) => {
+                inconclusive =
+                    inconclusive.or(Some(format!("Failed to verify {address}: {message}")));
             }
-            (Ok(reading), Standing::CaughtUp | Standing::Endpoint) => {
-                let lacks = primary.ids.difference(&reading.ids).count();
-                if lacks > 0 {
-                    let why =
-                        format!("Instance {address} lacks {lacks} rows that the primary has.");
-                    return invariant(name, Some(false), why);
+            (Ok(snapshot), CatchUpState::CaughtUp | CatchUpState::Endpoint) => {
+                let missing = primary.ids.difference(&snapshot.ids).count();
+                if missing > 0 {
+                    let message =
+                        format!("Instance {address} lacks {missing} rows that the primary has.");
+                    return invariant_result(name, Some(false), message);
                 }
-                match beyond.as_ref().map(|beyond| (beyond.len(), beyond.first())) {
+                match extra_writes
+                    .as_ref()
+                    .map(|extra_writes| (extra_writes.len(), extra_writes.first()))
+                {
                     Ok((rows, Some(first))) => {
-                        let why = format!(
+                        let message = format!(
                             "Instance {address} has {rows} rows that the primary lacks. Example \
                              ID: {first}"
                         );
-                        return invariant(name, Some(false), why);
+                        return invariant_result(name, Some(false), message);
                     }
                     Ok((_, None)) => {}
-                    Err(why) => {
-                        let why = format!(
+                    Err(message) => {
+                        let message = format!(
                             "Instance {address} has extra rows, and rechecking them on the \
-                             primary failed: {why}"
+                             primary failed: {message}"
                         );
-                        unclear = unclear.or(Some(why));
+                        inconclusive = inconclusive.or(Some(message));
                     }
                 }
             }
         }
     }
     let (rows, count) = (primary.ids.len(), instances.len());
-    let all = format!("All {count} instances have the same {rows} rows as the primary.");
-    invariant(
+    let success_message =
+        format!("All {count} instances have the same {rows} rows as the primary.");
+    invariant_result(
         name,
-        unclear.is_none().then_some(true),
-        unclear.unwrap_or(all),
+        inconclusive.is_none().then_some(true),
+        inconclusive.unwrap_or(success_message),
     )
 }
 

@@ -4,7 +4,7 @@
 
 mod invariants;
 mod mysql;
-mod tally;
+mod stats;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -12,25 +12,28 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use gameday::observed::{Found, Tally, Writer};
+use gameday::observed::{VerificationResult, WriteStats, WriterStatus};
 use jiff::Timestamp;
 use tokio::sync::{mpsc, watch};
 use tokio_util::task::AbortOnDropHandle;
-use verify::{Account, Attempt, Copy, History, Keeper, More, read_as_far};
+use verify::{
+    FlushMode, HistoryRecorder, MysqlCredentials, ServerReadResult, WriteAttempt, WriteHistory,
+    read_partial_history,
+};
 
 use crate::context::Clock;
 
-pub use mysql::MySql;
+pub use mysql::MySqlDatabase;
 
 /// How long to wait for the final epoch, which the reconciler normally supplies every second.
-const TOLD_WITHIN: Duration = Duration::from_secs(30);
+const FINAL_EPOCH_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The interval between attempts to create the test tables.
-const AGAIN: Duration = Duration::from_secs(2);
+const CREATE_TABLES_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The cluster and credentials for test writes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Target {
+pub struct WriterTarget {
     /// The cluster's namespace.
     pub namespace: String,
     /// The cluster's name.
@@ -38,169 +41,189 @@ pub struct Target {
     /// The number of instances.
     pub instances: u32,
     /// The application's account.
-    pub account: Account,
+    pub account: MysqlCredentials,
     /// The application's database.
     pub database: String,
     /// The PEM CA certificate that verifies the servers.
-    pub authority: String,
+    pub ca_pem: String,
 }
 
 /// The database operations of a test writer.
-pub trait Database: Send + Sync {
+pub trait WorkloadDatabase: Send + Sync {
     /// Creates the test tables, replacing any leftovers.
-    fn make(&self, at: Target) -> BoxFuture<'static, Result<(), String>>;
+    fn create_tables(&self, at: WriterTarget) -> BoxFuture<'static, Result<(), String>>;
     /// Writes until stopped and sends the outcome of every attempt to the channel.
-    fn write(
+    fn run_writes(
         &self,
-        at: Target,
-        record: mpsc::UnboundedSender<Attempt>,
+        at: WriterTarget,
+        record: mpsc::UnboundedSender<WriteAttempt>,
         stopped: watch::Receiver<bool>,
     ) -> BoxFuture<'static, ()>;
     /// Reads all rows through the primary Service, then from each instance.
-    fn read(&self, at: Target, history: Arc<History>) -> BoxFuture<'static, Vec<Copy>>;
+    fn read_rows(
+        &self,
+        at: WriterTarget,
+        history: Arc<WriteHistory>,
+    ) -> BoxFuture<'static, Vec<ServerReadResult>>;
     /// Drops the test tables.
-    fn remove(&self, at: Target) -> BoxFuture<'static, Result<(), String>>;
+    fn drop_tables(&self, at: WriterTarget) -> BoxFuture<'static, Result<(), String>>;
 }
 
 /// The test writers, by run UID.
-pub(crate) struct Writers {
-    database: Arc<dyn Database>,
+pub(crate) struct WriterRegistry {
+    database: Arc<dyn WorkloadDatabase>,
     clock: Clock,
     /// The directory of history files, if they are persisted.
-    records: Option<PathBuf>,
+    history_dir: Option<PathBuf>,
     /// Held while a recovered history is in memory. After a crash, loading all of them at once
     /// could exhaust memory.
-    recalling: Arc<tokio::sync::Mutex<()>>,
-    all: Mutex<BTreeMap<String, Writing>>,
+    recovery_lock: Arc<tokio::sync::Mutex<()>>,
+    handles: Mutex<BTreeMap<String, WriterHandle>>,
 }
 
 /// A running writer. Dropping the handle aborts its task.
-struct Writing {
-    state: Arc<Mutex<State>>,
+struct WriterHandle {
+    state: Arc<Mutex<WriterTaskState>>,
     stop: watch::Sender<bool>,
     _task: AbortOnDropHandle<()>,
 }
 
-struct State {
-    stage: Stage,
+struct WriterTaskState {
+    phase: WriterPhase,
     /// The cluster's epoch when the writer started.
     epoch_before: Option<u64>,
     /// The cluster's epoch after the last write completed.
-    epoch_after: watch::Sender<EpochAfter>,
+    epoch_after: watch::Sender<FinalEpoch>,
     /// Writing had already stopped at the previous verification request.
-    is_known_to_rest: bool,
+    was_stopped: bool,
     /// The target for verification. The instance count or password may have changed by then.
-    compared_with: Target,
+    verification_target: WriterTarget,
 }
 
 #[derive(Clone, Copy)]
-enum EpochAfter {
-    NotYet,
+enum FinalEpoch {
+    Pending,
     /// The cluster was observed, though its epoch may be unknown.
     Seen(Option<u64>),
 }
 
-enum Stage {
+enum WriterPhase {
     /// Creating the test tables, with the last error if any.
-    Begins(Option<String>),
-    Writes(Keeper),
-    Compares,
-    Compared(Found),
+    Starting(Option<String>),
+    Running(HistoryRecorder),
+    Verifying,
+    Verified(VerificationResult),
     /// The history was lost, so the writes cannot be verified.
-    Forgot,
+    HistoryLost,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Writers {
-    pub(crate) fn new(database: Arc<dyn Database>, clock: Clock, records: Option<PathBuf>) -> Self {
+impl WriterRegistry {
+    pub(crate) fn new(
+        database: Arc<dyn WorkloadDatabase>,
+        clock: Clock,
+        history_dir: Option<PathBuf>,
+    ) -> Self {
         Self {
             database,
             clock,
-            records,
-            recalling: Arc::default(),
-            all: Mutex::default(),
+            history_dir,
+            recovery_lock: Arc::default(),
+            handles: Mutex::default(),
         }
     }
 
     /// Returns a writer's state, with statistics from `since` onward.
-    pub(crate) fn look(&self, run: &str, since: Option<Timestamp>) -> Writer {
-        let all = lock(&self.all);
-        let Some(writing) = all.get(run) else {
-            return Writer::Absent;
+    pub(crate) fn status(&self, run: &str, since: Option<Timestamp>) -> WriterStatus {
+        let all = lock(&self.handles);
+        let Some(handle) = all.get(run) else {
+            return WriterStatus::Absent;
         };
-        let state = lock(&writing.state);
-        match &state.stage {
-            Stage::Begins(why) => Writer::Begins(why.clone()),
-            Stage::Writes(keeper) => {
-                Writer::Writes(tally::tally(keeper.history(), since, self.clock.now()))
-            }
-            Stage::Compares => Writer::Writes(Tally::default()),
-            Stage::Compared(found) => Writer::Compared(found.clone()),
-            Stage::Forgot => Writer::Absent,
+        let state = lock(&handle.state);
+        match &state.phase {
+            WriterPhase::Starting(reason) => WriterStatus::Starting(reason.clone()),
+            WriterPhase::Running(recorder) => WriterStatus::Running(stats::compute_write_stats(
+                recorder.history(),
+                since,
+                self.clock.now(),
+            )),
+            WriterPhase::Verifying => WriterStatus::Running(WriteStats::default()),
+            WriterPhase::Verified(result) => WriterStatus::Verified(result.clone()),
+            WriterPhase::HistoryLost => WriterStatus::Absent,
         }
     }
 
     /// Returns the writer's credentials. A verification request may update them.
-    pub(crate) fn account(&self, run: &str) -> Option<Account> {
-        let all = lock(&self.all);
+    pub(crate) fn account(&self, run: &str) -> Option<MysqlCredentials> {
+        let all = lock(&self.handles);
         let state = lock(&all.get(run)?.state);
-        Some(state.compared_with.account.clone())
+        Some(state.verification_target.account.clone())
     }
 
     /// Whether a history file exists without a running writer.
-    pub(crate) fn recalls(&self, run: &str) -> bool {
-        !lock(&self.all).contains_key(run) && self.path(run).is_some_and(|path| path.exists())
+    pub(crate) fn has_orphaned_history(&self, run: &str) -> bool {
+        !lock(&self.handles).contains_key(run)
+            && self.history_path(run).is_some_and(|path| path.exists())
     }
 
     /// Starts a writer, unless the run has one with an intact history.
-    pub(crate) fn start(&self, run: &str, target: Target, epoch: Option<u64>) {
-        let mut all = lock(&self.all);
-        let remembers = |writing: &Writing| !matches!(lock(&writing.state).stage, Stage::Forgot);
-        if !all.get(run).is_some_and(remembers) {
-            let work = self.work(run, target, epoch);
-            all.insert(run.to_owned(), work.begin(Work::write));
+    pub(crate) fn start(&self, run: &str, target: WriterTarget, epoch: Option<u64>) {
+        let mut all = lock(&self.handles);
+        let has_history =
+            |handle: &WriterHandle| !matches!(lock(&handle.state).phase, WriterPhase::HistoryLost);
+        if !all.get(run).is_some_and(has_history) {
+            let task = self.new_task(run, target, epoch);
+            all.insert(run.to_owned(), task.spawn(WriterTask::write_and_verify));
         }
     }
 
     /// Stops the writer and starts verification, against the updated target if one is given.
     /// Returns false if the run has no writer.
-    pub(crate) fn compare(&self, run: &str, epoch: Option<u64>, now: Option<&Target>) -> bool {
-        let all = lock(&self.all);
-        let Some(writing) = all.get(run) else {
+    pub(crate) fn request_verification(
+        &self,
+        run: &str,
+        epoch: Option<u64>,
+        current_target: Option<&WriterTarget>,
+    ) -> bool {
+        let all = lock(&self.handles);
+        let Some(handle) = all.get(run) else {
             return false;
         };
-        let mut state = lock(&writing.state);
+        let mut state = lock(&handle.state);
         // Accept only an epoch read after writing stopped. An earlier one could miss a primary
         // change before the last write.
-        if state.is_known_to_rest {
-            state.epoch_after.send_replace(EpochAfter::Seen(epoch));
+        if state.was_stopped {
+            state.epoch_after.send_replace(FinalEpoch::Seen(epoch));
         }
-        state.is_known_to_rest = matches!(state.stage, Stage::Compares);
-        if let Some(now) = now {
-            state.compared_with.clone_from(now);
+        state.was_stopped = matches!(state.phase, WriterPhase::Verifying);
+        if let Some(current_target) = current_target {
+            state.verification_target.clone_from(current_target);
         }
         drop(state);
-        writing.stop.send_replace(true);
+        handle.stop.send_replace(true);
         true
     }
 
     /// Verifies the history file left by a previous writer.
-    pub(crate) fn recall(&self, run: &str, target: Target) {
-        let work = self.work(run, target, None);
-        lock(&self.all).insert(run.to_owned(), work.begin(Work::recall));
+    pub(crate) fn verify_stored_history(&self, run: &str, target: WriterTarget) {
+        let task = self.new_task(run, target, None);
+        lock(&self.handles).insert(
+            run.to_owned(),
+            task.spawn(WriterTask::verify_stored_history),
+        );
     }
 
-    pub(crate) async fn remove_tables(&self, target: Target) -> Result<(), String> {
-        self.database.remove(target).await
+    pub(crate) async fn drop_tables(&self, target: WriterTarget) -> Result<(), String> {
+        self.database.drop_tables(target).await
     }
 
     /// Aborts the writer and removes its history file.
-    pub(crate) fn forget(&self, run: &str) {
-        drop(lock(&self.all).remove(run));
-        if let Some(path) = self.path(run).filter(|path| path.exists())
+    pub(crate) fn remove_writer(&self, run: &str) {
+        drop(lock(&self.handles).remove(run));
+        if let Some(path) = self.history_path(run).filter(|path| path.exists())
             && let Err(error) = std::fs::remove_file(&path)
         {
             tracing::warn!(%error, path = %path.display(), "failed to remove write history");
@@ -208,36 +231,41 @@ impl Writers {
     }
 
     /// Aborts the writers of all runs except these, and removes their history files.
-    pub(crate) fn keep_only(&self, runs: &BTreeSet<String>) {
-        lock(&self.all).retain(|run, _| runs.contains(run));
-        let folder = self.records.iter().filter_map(|path| path.read_dir().ok());
-        for file in folder.flatten().flatten() {
+    pub(crate) fn retain_runs(&self, runs: &BTreeSet<String>) {
+        lock(&self.handles).retain(|run, _| runs.contains(run));
+        let directory = self
+            .history_dir
+            .iter()
+            .filter_map(|path| path.read_dir().ok());
+        for file in directory.flatten().flatten() {
             let name = file.file_name();
-            let run = name.to_str().and_then(|name| name.strip_suffix(SUFFIX));
+            let run = name
+                .to_str()
+                .and_then(|name| name.strip_suffix(HISTORY_FILE_SUFFIX));
             if let Some(run) = run.filter(|run| !runs.contains(*run)) {
-                self.forget(run);
+                self.remove_writer(run);
             }
         }
     }
 
-    fn path(&self, run: &str) -> Option<PathBuf> {
-        let folder = self.records.as_ref()?;
-        Some(folder.join(format!("{run}{SUFFIX}")))
+    fn history_path(&self, run: &str) -> Option<PathBuf> {
+        let directory = self.history_dir.as_ref()?;
+        Some(directory.join(format!("{run}{HISTORY_FILE_SUFFIX}")))
     }
 
-    fn work(&self, run: &str, target: Target, epoch_before: Option<u64>) -> Work {
-        let state = State {
-            stage: Stage::Begins(None),
+    fn new_task(&self, run: &str, target: WriterTarget, epoch_before: Option<u64>) -> WriterTask {
+        let state = WriterTaskState {
+            phase: WriterPhase::Starting(None),
             epoch_before,
-            epoch_after: watch::Sender::new(EpochAfter::NotYet),
-            is_known_to_rest: false,
-            compared_with: target.clone(),
+            epoch_after: watch::Sender::new(FinalEpoch::Pending),
+            was_stopped: false,
+            verification_target: target.clone(),
         };
-        Work {
+        WriterTask {
             database: self.database.clone(),
             clock: self.clock.clone(),
-            path: self.path(run),
-            recalling: self.recalling.clone(),
+            path: self.history_path(run),
+            recovery_lock: self.recovery_lock.clone(),
             target,
             state: Arc::new(Mutex::new(state)),
         }
@@ -245,134 +273,143 @@ impl Writers {
 }
 
 /// The file name suffix of a write history.
-pub(crate) const SUFFIX: &str = ".writes.jsonl";
+pub(crate) const HISTORY_FILE_SUFFIX: &str = ".writes.jsonl";
 
 /// The background task of one writer.
-struct Work {
-    database: Arc<dyn Database>,
+struct WriterTask {
+    database: Arc<dyn WorkloadDatabase>,
     clock: Clock,
     path: Option<PathBuf>,
-    recalling: Arc<tokio::sync::Mutex<()>>,
-    target: Target,
-    state: Arc<Mutex<State>>,
+    recovery_lock: Arc<tokio::sync::Mutex<()>>,
+    target: WriterTarget,
+    state: Arc<Mutex<WriterTaskState>>,
 }
 
-impl Work {
-    fn begin<F>(self, work: impl FnOnce(Self, watch::Receiver<bool>) -> F) -> Writing
+impl WriterTask {
+    fn spawn<F>(self, body: impl FnOnce(Self, watch::Receiver<bool>) -> F) -> WriterHandle
     where
         F: Future<Output = ()> + Send + 'static,
     {
         let state = self.state.clone();
         let (stop, stopped) = watch::channel(false);
-        let task = tokio::spawn(work(self, stopped));
-        Writing {
+        let task = tokio::spawn(body(self, stopped));
+        WriterHandle {
             state,
             stop,
             _task: AbortOnDropHandle::new(task),
         }
     }
 
-    fn set(&self, stage: Stage) -> Stage {
-        std::mem::replace(&mut lock(&self.state).stage, stage)
+    fn set_phase(&self, phase: WriterPhase) -> WriterPhase {
+        std::mem::replace(&mut lock(&self.state).phase, phase)
     }
 
-    async fn write(self, mut stopped: watch::Receiver<bool>) {
-        while let Err(why) = self.database.make(self.target.clone()).await {
-            self.set(Stage::Begins(Some(why)));
+    async fn write_and_verify(self, mut stopped: watch::Receiver<bool>) {
+        while let Err(reason) = self.database.create_tables(self.target.clone()).await {
+            self.set_phase(WriterPhase::Starting(Some(reason)));
             tokio::select! {
-                () = tokio::time::sleep(AGAIN) => {}
+                () = tokio::time::sleep(CREATE_TABLES_RETRY_INTERVAL) => {}
                 _ = stopped.wait_for(|stopped| *stopped) => return,
             }
         }
-        let Some(keeper) = self.keeper() else { return };
-        self.set(Stage::Writes(keeper));
-        let (record, attempts) = mpsc::unbounded_channel();
-        let writing = self.database.write(self.target.clone(), record, stopped);
-        tokio::join!(writing, self.keep(attempts));
-        let Stage::Writes(keeper) = self.set(Stage::Compares) else {
-            self.set(Stage::Forgot);
+        let Some(recorder) = self.open_history() else {
             return;
         };
-        match keeper.end() {
-            Ok(history) => self.compare(history).await,
-            Err(error) => self.forget(&error),
+        self.set_phase(WriterPhase::Running(recorder));
+        let (record, attempts) = mpsc::unbounded_channel();
+        let workload = self
+            .database
+            .run_writes(self.target.clone(), record, stopped);
+        tokio::join!(workload, self.record_attempts(attempts));
+        let WriterPhase::Running(recorder) = self.set_phase(WriterPhase::Verifying) else {
+            self.set_phase(WriterPhase::HistoryLost);
+            return;
+        };
+        match recorder.finish() {
+            Ok(history) => self.verify_history(history).await,
+            Err(error) => self.mark_history_lost(&error),
         }
     }
 
     /// Opens the history, falling back to memory if the file cannot be created.
-    fn keeper(&self) -> Option<Keeper> {
-        let begun = tally::micros(self.clock.now());
-        let begin = |path| Keeper::begin(path, Some(self.target.place()), begun);
-        let kept = begin(self.path.as_deref()).or_else(|error| {
+    fn open_history(&self) -> Option<HistoryRecorder> {
+        let started = stats::to_unix_micros(self.clock.now());
+        let begin =
+            |path| HistoryRecorder::start(path, Some(self.target.table_location()), started);
+        let result = begin(self.path.as_deref()).or_else(|error| {
             tracing::warn!(
-                error = verify::chain(&error),
+                error = verify::format_error_chain(&error),
                 "failed to create the write history file; keeping the history in memory"
             );
             begin(None)
         });
-        kept.map_err(|error| self.forget(&error)).ok()
+        result.map_err(|error| self.mark_history_lost(&error)).ok()
     }
 
-    fn forget(&self, error: &verify::KeepError) {
+    fn mark_history_lost(&self, error: &verify::HistoryFileError) {
         tracing::error!(
-            error = verify::chain(error),
+            error = verify::format_error_chain(error),
             "write history lost; the run cannot be verified"
         );
-        self.set(Stage::Forgot);
+        self.set_phase(WriterPhase::HistoryLost);
     }
 
     /// Records attempts until all senders are dropped. Appends only reach the page cache, so they
     /// do not stall the runtime.
-    async fn keep(&self, mut attempts: mpsc::UnboundedReceiver<Attempt>) {
+    async fn record_attempts(&self, mut attempts: mpsc::UnboundedReceiver<WriteAttempt>) {
         while let Some(attempt) = attempts.recv().await {
             let more = match attempts.is_empty() {
-                true => More::Later,
-                false => More::Waits,
+                true => FlushMode::Immediate,
+                false => FlushMode::Buffered,
             };
-            let kept = match &mut lock(&self.state).stage {
-                Stage::Writes(keeper) => keeper.keep(attempt, more),
-                Stage::Begins(_) | Stage::Compares | Stage::Compared(_) | Stage::Forgot => return,
+            let result = match &mut lock(&self.state).phase {
+                WriterPhase::Running(recorder) => recorder.record(attempt, more),
+                WriterPhase::Starting(_)
+                | WriterPhase::Verifying
+                | WriterPhase::Verified(_)
+                | WriterPhase::HistoryLost => return,
             };
-            if let Err(error) = kept {
-                return self.forget(&error);
+            if let Err(error) = result {
+                return self.mark_history_lost(&error);
             }
         }
     }
 
-    async fn compare(self, history: History) {
+    async fn verify_history(self, history: WriteHistory) {
         let history = Arc::new(history);
-        let at = lock(&self.state).compared_with.clone();
-        let copies = self.database.read(at, history.clone()).await;
-        let changes = self.changes_of_primary().await;
-        let Tally { writes, .. } = tally::tally(&history, None, self.clock.now());
-        self.set(Stage::Compared(invariants::found(
+        let target = lock(&self.state).verification_target.clone();
+        let copies = self.database.read_rows(target, history.clone()).await;
+        let changes = self.count_primary_changes().await;
+        let WriteStats { writes, .. } =
+            stats::compute_write_stats(&history, None, self.clock.now());
+        self.set_phase(WriterPhase::Verified(invariants::check_invariants(
             &history, &copies, changes, writes,
         )));
     }
 
     /// The number of primary changes during the writes, if known.
-    async fn changes_of_primary(&self) -> Option<u64> {
+    async fn count_primary_changes(&self) -> Option<u64> {
         let (before, mut after) = {
             let state = lock(&self.state);
             (state.epoch_before?, state.epoch_after.subscribe())
         };
-        let is_seen = |after: &EpochAfter| matches!(after, EpochAfter::Seen(_));
-        let told = tokio::time::timeout(TOLD_WITHIN, after.wait_for(is_seen)).await;
-        match *told.ok()?.ok()? {
-            EpochAfter::Seen(after) => Some(after?.saturating_sub(before)),
-            EpochAfter::NotYet => None,
+        let is_seen = |after: &FinalEpoch| matches!(after, FinalEpoch::Seen(_));
+        let received = tokio::time::timeout(FINAL_EPOCH_TIMEOUT, after.wait_for(is_seen)).await;
+        match *received.ok()?.ok()? {
+            FinalEpoch::Seen(after) => Some(after?.saturating_sub(before)),
+            FinalEpoch::Pending => None,
         }
     }
 
     /// Loads and verifies the history file left by a previous process.
-    async fn recall(self, _: watch::Receiver<bool>) {
-        self.set(Stage::Compares);
-        let recalling = self.recalling.clone();
-        let _turn = recalling.lock().await;
-        match self.path.as_deref().map(read_as_far) {
-            Some(Ok(history)) => self.compare(history).await,
-            Some(Err(error)) => self.forget(&error),
-            None => drop(self.set(Stage::Forgot)),
+    async fn verify_stored_history(self, _: watch::Receiver<bool>) {
+        self.set_phase(WriterPhase::Verifying);
+        let recovery_lock = self.recovery_lock.clone();
+        let _guard = recovery_lock.lock().await;
+        match self.path.as_deref().map(read_partial_history) {
+            Some(Ok(history)) => self.verify_history(history).await,
+            Some(Err(error)) => self.mark_history_lost(&error),
+            None => drop(self.set_phase(WriterPhase::HistoryLost)),
         }
     }
 }

@@ -7,97 +7,120 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use tokio::sync::{mpsc, watch};
 use verify::{
-    Address, Attempt, Copy, Endpoint, History, MYSQL_PORT, Place, Tls, Work, chain, make_anew,
-    read_everywhere, remove, wall_micros,
+    MYSQL_PORT, MysqlEndpoint, ServerAddress, ServerReadResult, TableLocation, TlsMode,
+    WorkloadConfig, WriteAttempt, WriteHistory, drop_workload_tables, format_error_chain,
+    read_all_servers, recreate_tables, wall_micros,
 };
 
-use super::{Database, Target};
+use super::{WorkloadDatabase, WriterTarget};
 
 /// The write rate is low: the goal is to measure availability, not to generate load.
 const CLIENTS: u32 = 4;
-const PAUSE: Duration = Duration::from_millis(200);
-const PROBE_EVERY: Duration = Duration::from_millis(100);
+const WRITE_INTERVAL: Duration = Duration::from_millis(200);
+const PROBE_INTERVAL: Duration = Duration::from_millis(100);
 /// Limits the probes in flight while the primary is unresponsive.
-const PROBES_AT_ONCE: usize = 20;
+const MAX_CONCURRENT_PROBES: usize = 20;
 /// Long enough to outlast a change of primary.
-const MAKE: Duration = Duration::from_secs(20);
+const CREATE_TABLES_TIMEOUT: Duration = Duration::from_secs(20);
 /// The time allowed for reading the primary, and for each instance to catch up with it.
-const SETTLE: Duration = Duration::from_mins(2);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_mins(2);
 /// Kept short because it delays the deletion of a run.
-const REMOVE: Duration = Duration::from_secs(10);
-const PREFIX: &str = "katazuke_gameday";
+const DROP_TABLES_TIMEOUT: Duration = Duration::from_secs(10);
+const TABLE_PREFIX: &str = "katazuke_gameday";
 
 /// The database implementation for real MySQL servers.
 #[derive(Debug, Clone, Copy)]
-pub struct MySql;
+pub struct MySqlDatabase;
 
-impl Target {
+impl WriterTarget {
     /// The location of the test tables, which one run at a time uses.
-    pub(super) fn place(&self) -> Place {
-        Place {
+    pub(super) fn table_location(&self) -> TableLocation {
+        TableLocation {
             schema: self.database.clone(),
-            made: false,
-            prefix: PREFIX.to_owned(),
+            owns_schema: false,
+            prefix: TABLE_PREFIX.to_owned(),
         }
     }
 
-    fn endpoint(&self, host: String) -> Endpoint {
-        let address = Address {
+    fn endpoint(&self, host: String) -> MysqlEndpoint {
+        let address = ServerAddress {
             host,
             port: MYSQL_PORT,
         };
-        let tls = Tls::VerifiedBy(self.authority.clone());
-        Endpoint::new(address, &self.account, &tls, None)
+        let tls = TlsMode::VerifyWithCaPem(self.ca_pem.clone());
+        MysqlEndpoint::new(address, &self.account, &tls, None)
     }
 
-    fn primary(&self) -> Endpoint {
+    fn primary_endpoint(&self) -> MysqlEndpoint {
         let host = manifests::names::primary_host(&self.namespace, &self.cluster);
         self.endpoint(host)
     }
 }
 
-impl Database for MySql {
-    fn make(&self, at: Target) -> BoxFuture<'static, Result<(), String>> {
+impl WorkloadDatabase for MySqlDatabase {
+    fn create_tables(&self, target: WriterTarget) -> BoxFuture<'static, Result<(), String>> {
         Box::pin(async move {
-            let made = make_anew(&at.primary(), &at.place(), MAKE).await;
-            made.map_err(|error| chain(&error))
+            let created = recreate_tables(
+                &target.primary_endpoint(),
+                &target.table_location(),
+                CREATE_TABLES_TIMEOUT,
+            )
+            .await;
+            created.map_err(|error| format_error_chain(&error))
         })
     }
 
-    fn write(
+    fn run_writes(
         &self,
-        at: Target,
-        record: mpsc::UnboundedSender<Attempt>,
+        target: WriterTarget,
+        record: mpsc::UnboundedSender<WriteAttempt>,
         stopped: watch::Receiver<bool>,
     ) -> BoxFuture<'static, ()> {
-        let work = Work {
-            endpoint: at.primary(),
-            tables: at.place().tables(),
+        let workload = WorkloadConfig {
+            endpoint: target.primary_endpoint(),
+            tables: target.table_location().tables(),
             clients: CLIENTS,
-            pause: PAUSE,
-            probe_every: PROBE_EVERY,
-            probes_at_once: PROBES_AT_ONCE,
+            pause: WRITE_INTERVAL,
+            probe_interval: PROBE_INTERVAL,
+            max_concurrent_probes: MAX_CONCURRENT_PROBES,
             // Time-based IDs do not collide with those of earlier runs.
             first_id: wall_micros(),
-            gtids: true,
+            track_gtids: true,
         };
-        Box::pin(verify::write(work, record, stopped))
+        Box::pin(verify::run_write_workload(workload, record, stopped))
     }
 
-    fn read(&self, at: Target, history: Arc<History>) -> BoxFuture<'static, Vec<Copy>> {
+    fn read_rows(
+        &self,
+        target: WriterTarget,
+        history: Arc<WriteHistory>,
+    ) -> BoxFuture<'static, Vec<ServerReadResult>> {
         Box::pin(async move {
-            let hosts = (0..at.instances)
-                .map(|one| manifests::names::advertised(&at.namespace, &at.cluster, one));
-            let instances: Vec<Endpoint> = hosts.map(|host| at.endpoint(host)).collect();
-            let tables = at.place().tables();
-            read_everywhere(&at.primary(), &instances, &history, &tables, SETTLE).await
+            let hosts = (0..target.instances).map(|ordinal| {
+                manifests::names::instance_host(&target.namespace, &target.cluster, ordinal)
+            });
+            let instances: Vec<MysqlEndpoint> = hosts.map(|host| target.endpoint(host)).collect();
+            let tables = target.table_location().tables();
+            read_all_servers(
+                &target.primary_endpoint(),
+                &instances,
+                &history,
+                &tables,
+                CATCH_UP_TIMEOUT,
+            )
+            .await
         })
     }
 
-    fn remove(&self, at: Target) -> BoxFuture<'static, Result<(), String>> {
+    fn drop_tables(&self, target: WriterTarget) -> BoxFuture<'static, Result<(), String>> {
         Box::pin(async move {
-            let removed = remove(&at.primary(), &at.place(), REMOVE).await;
-            removed.map_err(|error| chain(&error))
+            let removed = drop_workload_tables(
+                &target.primary_endpoint(),
+                &target.table_location(),
+                DROP_TABLES_TIMEOUT,
+            )
+            .await;
+            removed.map_err(|error| format_error_chain(&error))
         })
     }
 }

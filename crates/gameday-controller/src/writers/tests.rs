@@ -6,30 +6,30 @@ use super::*;
 
 /// Counts concurrent verifications.
 #[derive(Default)]
-struct Counting {
-    now: Arc<AtomicUsize>,
-    most: Arc<AtomicUsize>,
+struct CountingDatabase {
+    active: Arc<AtomicUsize>,
+    peak: Arc<AtomicUsize>,
 }
 
-impl Database for Counting {
-    fn make(&self, _: Target) -> BoxFuture<'static, Result<(), String>> {
+impl WorkloadDatabase for CountingDatabase {
+    fn create_tables(&self, _: WriterTarget) -> BoxFuture<'static, Result<(), String>> {
         Box::pin(async { Ok(()) })
     }
 
     /// Writes once before and once after a primary change, then stops.
-    fn write(
+    fn run_writes(
         &self,
-        _: Target,
-        record: mpsc::UnboundedSender<Attempt>,
+        _: WriterTarget,
+        record: mpsc::UnboundedSender<WriteAttempt>,
         _: watch::Receiver<bool>,
     ) -> BoxFuture<'static, ()> {
         for id in 1..3 {
-            let _sent = record.send(Attempt {
+            let _sent = record.send(WriteAttempt {
                 id,
-                client: verify::PROBE,
+                client: verify::PROBE_CLIENT,
                 started_micros: id,
                 ended_micros: id,
-                answer: verify::Answer::Acknowledged {
+                answer: verify::WriteOutcome::Acknowledged {
                     server: format!("shop-{id}"),
                     gtid: None,
                 },
@@ -39,72 +39,79 @@ impl Database for Counting {
         Box::pin(async {})
     }
 
-    fn read(&self, _: Target, _: Arc<History>) -> BoxFuture<'static, Vec<Copy>> {
-        let (now, most) = (self.now.clone(), self.most.clone());
+    fn read_rows(
+        &self,
+        _: WriterTarget,
+        _: Arc<WriteHistory>,
+    ) -> BoxFuture<'static, Vec<ServerReadResult>> {
+        let (active, peak) = (self.active.clone(), self.peak.clone());
         Box::pin(async move {
-            let others = now.fetch_add(1, Ordering::Relaxed);
-            most.fetch_max(others + 1, Ordering::Relaxed);
-            tokio::time::sleep(AGAIN).await;
-            now.fetch_sub(1, Ordering::Relaxed);
+            let others = active.fetch_add(1, Ordering::Relaxed);
+            peak.fetch_max(others + 1, Ordering::Relaxed);
+            tokio::time::sleep(CREATE_TABLES_RETRY_INTERVAL).await;
+            active.fetch_sub(1, Ordering::Relaxed);
             Vec::new()
         })
     }
 
-    fn remove(&self, _: Target) -> BoxFuture<'static, Result<(), String>> {
+    fn drop_tables(&self, _: WriterTarget) -> BoxFuture<'static, Result<(), String>> {
         Box::pin(async { Ok(()) })
     }
 }
 
-fn target() -> Target {
-    Target {
+fn target() -> WriterTarget {
+    WriterTarget {
         namespace: "db".to_owned(),
         cluster: "shop".to_owned(),
         instances: 3,
-        account: Account {
+        account: MysqlCredentials {
             user: "app".to_owned(),
             password: String::new(),
         },
         database: "app".to_owned(),
-        authority: String::new(),
+        ca_pem: String::new(),
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn records_are_read_back_one_after_the_other() {
+async fn recovers_histories_sequentially() {
     let folder = tempfile::tempdir().unwrap();
     let runs = ["one", "two", "three"];
-    let database = Counting::default();
-    let most = database.most.clone();
+    let database = CountingDatabase::default();
+    let peak = database.peak.clone();
     let records = Some(folder.path().to_owned());
-    let writers = Writers::new(Arc::new(database), Clock::real(), records);
+    let writers = WriterRegistry::new(Arc::new(database), Clock::system(), records);
     for run in runs {
-        let path = writers.path(run).unwrap();
-        drop(Keeper::begin(Some(&path), None, 0).unwrap());
-        assert!(writers.recalls(run));
-        writers.recall(run, target());
+        let path = writers.history_path(run).unwrap();
+        drop(HistoryRecorder::start(Some(&path), None, 0).unwrap());
+        assert!(writers.has_orphaned_history(run));
+        writers.verify_stored_history(run, target());
     }
-    tokio::time::sleep(AGAIN * 4).await;
+    tokio::time::sleep(CREATE_TABLES_RETRY_INTERVAL * 4).await;
     for run in runs {
-        let writer = writers.look(run, None);
-        assert!(matches!(writer, Writer::Compared(_)), "{run}: {writer:?}");
+        let writer = writers.status(run, None);
+        assert!(
+            matches!(writer, WriterStatus::Verified(_)),
+            "{run}: {writer:?}"
+        );
     }
-    assert_eq!(most.load(Ordering::Relaxed), 1);
+    assert_eq!(peak.load(Ordering::Relaxed), 1);
 }
 
 /// An epoch read before the last write completed may miss a primary change.
 #[tokio::test(start_paused = true)]
-async fn a_primary_that_changes_at_the_very_end_is_no_second_one() {
-    let writers = Writers::new(Arc::new(Counting::default()), Clock::real(), None);
+async fn late_primary_change_is_not_split_brain() {
+    let writers = WriterRegistry::new(Arc::new(CountingDatabase::default()), Clock::system(), None);
     writers.start("one", target(), Some(5));
-    tokio::time::sleep(AGAIN / 2).await;
+    tokio::time::sleep(CREATE_TABLES_RETRY_INTERVAL / 2).await;
     for epoch in [5, 6] {
-        assert!(writers.compare("one", Some(epoch), None));
+        assert!(writers.request_verification("one", Some(epoch), None));
     }
-    tokio::time::sleep(AGAIN).await;
-    let Writer::Compared(found) = writers.look("one", None) else {
-        panic!("{:?}", writers.look("one", None));
+    tokio::time::sleep(CREATE_TABLES_RETRY_INTERVAL).await;
+    let WriterStatus::Verified(found) = writers.status("one", None) else {
+        panic!("{:?}", writers.status("one", None));
     };
     let mut invariants = found.invariants.iter();
-    let one = invariants.find(|it| it.name == "OneServerAtATime").unwrap();
-    assert_eq!(one.holds, Some(true), "{}", one.why);
+    let invariant = invariants.find(|it| it.name == "OneServerAtATime").unwrap();
+    assert_eq!(invariant.holds, Some(true), "{}", invariant.why);
 }

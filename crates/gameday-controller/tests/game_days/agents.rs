@@ -5,9 +5,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use dial::{Carrier, Dialer, Dialling};
+use dial::{DialFuture, Dialer, Transport};
 use fake_api::FakeApi;
-use fake_api::border::Border;
+use fake_api::crash::CrashInjector;
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
@@ -19,12 +19,12 @@ use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use serde_json::json;
 use tokio::time::Instant;
-use wire::{Fault, FaultReply, FaultRequest, Faults, Injection, Outcome};
+use wire::{AgentFault, CommandOutcome, FaultInjection, FaultReply, FaultRequest, FaultStatus};
 
-use super::ground::{Cluster, GROUP, NAMESPACE, is_told};
+use super::environment::{FakeCluster, GROUP, NAMESPACE, is_fault_recorded};
 
 /// Creates the objects that permit game days.
-pub(crate) fn allow(api: &FakeApi) {
+pub(crate) fn allow_game_days(api: &FakeApi) {
     let label = json!({manifests::labels::GAME_DAYS: manifests::labels::GAME_DAYS_ALLOWED});
     let namespace = json!({
         "apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE, "labels": label},
@@ -40,14 +40,14 @@ pub(crate) fn allow(api: &FakeApi) {
                 "gameDays": {"blastClassMax": 3}},
         }),
     );
-    let made = rcgen::generate_simple_self_signed(["katazuke-gameday".to_owned()]).unwrap();
-    let (certificate, key) = (made.cert.pem(), made.signing_key.serialize_pem());
-    let armed = [
+    let generated = rcgen::generate_simple_self_signed(["katazuke-gameday".to_owned()]).unwrap();
+    let (certificate, key) = (generated.cert.pem(), generated.signing_key.serialize_pem());
+    let credentials = [
         ("ca.crt", &certificate),
         ("tls.crt", &certificate),
         ("tls.key", &key),
     ];
-    secret(api, "shop-gameday", &armed);
+    put_secret(api, "shop-gameday", &credentials);
     let app = "app".to_owned();
     let account = [
         ("user", &app),
@@ -55,10 +55,10 @@ pub(crate) fn allow(api: &FakeApi) {
         ("database", &app),
         ("ca.crt", &app),
     ];
-    secret(api, "shop-app", &account);
+    put_secret(api, "shop-app", &account);
 }
 
-fn secret(api: &FakeApi, name: &str, parts: &[(&str, &String)]) {
+fn put_secret(api: &FakeApi, name: &str, parts: &[(&str, &String)]) {
     let parts = parts.iter();
     let parts = parts.map(|(key, text)| ((*key).to_owned(), ByteString(text.as_bytes().to_vec())));
     let mut secret = Secret {
@@ -71,137 +71,139 @@ fn secret(api: &FakeApi, name: &str, parts: &[(&str, &String)]) {
 }
 
 /// Connects one controller process to the fake agents.
-pub(crate) struct Streets {
+pub(crate) struct FakeAgentDialer {
     pub(crate) api: FakeApi,
-    pub(crate) cluster: Arc<Mutex<Cluster>>,
-    pub(crate) border: Border,
+    pub(crate) cluster: Arc<Mutex<FakeCluster>>,
+    pub(crate) border: CrashInjector,
 }
 
-impl Dialer for Streets {
-    fn dial(&self, _: SocketAddr, name: ServerName<'static>, _: Arc<ClientConfig>) -> Dialling {
+impl Dialer for FakeAgentDialer {
+    fn dial(&self, _: SocketAddr, name: ServerName<'static>, _: Arc<ClientConfig>) -> DialFuture {
         let name = name.to_str().into_owned();
         let (instance, _) = name.split_once('.').unwrap();
-        let agent = Agent {
+        let agent = FakeAgent {
             api: self.api.clone(),
             cluster: self.cluster.clone(),
             border: self.border.clone(),
             instance: instance.to_owned(),
         };
         Box::pin(async move {
-            let (ours, theirs) = tokio::io::duplex(1 << 16);
-            tokio::spawn(agent.serve(ours));
-            Ok(Box::new(theirs) as Box<dyn Carrier>)
+            let (server_stream, client_stream) = tokio::io::duplex(1 << 16);
+            tokio::spawn(agent.serve(server_stream));
+            Ok(Box::new(client_stream) as Box<dyn Transport>)
         })
     }
 }
 
 #[derive(Clone)]
-struct Agent {
+struct FakeAgent {
     api: FakeApi,
-    cluster: Arc<Mutex<Cluster>>,
-    border: Border,
+    cluster: Arc<Mutex<FakeCluster>>,
+    border: CrashInjector,
     instance: String,
 }
 
-impl Agent {
+impl FakeAgent {
     async fn serve(self, stream: tokio::io::DuplexStream) {
         let service = service_fn(move |request| {
             let this = self.clone();
-            async move { Ok::<_, std::io::Error>(this.answer(request).await) }
+            async move { Ok::<_, std::io::Error>(this.handle_request(request).await) }
         });
         let server = hyper::server::conn::http2::Builder::new(TokioExecutor::new());
         let _ended = server.serve_connection(TokioIo::new(stream), service).await;
     }
 
-    async fn answer(self, request: Request<Incoming>) -> Response<Full<Bytes>> {
+    async fn handle_request(self, request: Request<Incoming>) -> Response<Full<Bytes>> {
         assert_eq!(request.uri().path(), wire::PATH_FAULTS);
         let body = request.into_body().collect().await.unwrap().to_bytes();
-        let asked: FaultRequest = serde_json::from_slice(&body).unwrap();
-        let word = match &asked {
+        let fault_request: FaultRequest = serde_json::from_slice(&body).unwrap();
+        let kind = match &fault_request {
             FaultRequest::Look => "Look",
             FaultRequest::Inject(_) => "Inject",
             FaultRequest::Undo => "Undo",
         };
-        let what = || format!("AGENT {} {word}", self.instance);
-        let passage = self.border.arrive(what).await;
-        if self.cluster.lock().unwrap().servers[self.at()].is_mute {
+        let what = || format!("AGENT {} {kind}", self.instance);
+        let passage = self.border.before_call(what).await;
+        if self.cluster.lock().unwrap().servers[self.ordinal()].is_unresponsive {
             std::future::pending::<()>().await;
         }
-        let outcome = match asked {
-            FaultRequest::Look => Outcome::Done,
-            FaultRequest::Undo => self.undo(),
+        let outcome = match fault_request {
+            FaultRequest::Look => CommandOutcome::Done,
+            FaultRequest::Undo => self.revert(),
             FaultRequest::Inject(injection) => self.inject(injection),
         };
         let faults = self.faults();
-        self.border.leave(passage).await;
+        self.border.after_call(passage).await;
         let reply = FaultReply { outcome, faults };
         Response::new(Full::new(serde_json::to_vec(&reply).unwrap().into()))
     }
 
-    fn at(&self) -> usize {
+    fn ordinal(&self) -> usize {
         self.instance.rsplit_once('-').unwrap().1.parse().unwrap()
     }
 
-    fn undo(&self) -> Outcome {
-        let server = &mut self.cluster.lock().unwrap().servers[self.at()];
+    fn revert(&self) -> CommandOutcome {
+        let server = &mut self.cluster.lock().unwrap().servers[self.ordinal()];
         let undone = server.active.take();
-        server.over.extend(undone.map(|(id, _, _)| id));
-        Outcome::Done
+        server.ended.extend(undone.map(|(id, _, _)| id));
+        CommandOutcome::Done
     }
 
     /// Like the real agent, rejects a fault that targets another mysqld process.
-    fn inject(&self, injection: Injection) -> Outcome {
-        let Injection {
+    fn inject(&self, injection: FaultInjection) -> CommandOutcome {
+        let FaultInjection {
             id, server, fault, ..
         } = injection;
-        let told = is_told(&self.api, &self.instance, &server, None);
-        let (at, mut cluster) = (self.at(), self.cluster.lock().unwrap());
-        if !told {
-            cluster.untold.push(id.clone());
+        let recorded = is_fault_recorded(&self.api, &self.instance, &server, None);
+        let (at, mut cluster) = (self.ordinal(), self.cluster.lock().unwrap());
+        if !recorded {
+            cluster.unrecorded.push(id.clone());
         }
-        let hit = &mut cluster.servers[at];
-        let was = hit.over.contains(&id) || hit.active.as_ref().is_some_and(|it| it.0 == id);
-        if was || cluster.never_bites {
-            return Outcome::Done;
+        let target = &mut cluster.servers[at];
+        let is_duplicate =
+            target.ended.contains(&id) || target.active.as_ref().is_some_and(|it| it.0 == id);
+        if is_duplicate || cluster.ignores_faults {
+            return CommandOutcome::Done;
         }
-        let hit = &mut cluster.servers[at];
-        if format!("life-{}", hit.life) != server {
-            return Outcome::Refused {
-                refusal: wire::Refusal::NotMe,
+        let target = &mut cluster.servers[at];
+        if format!("life-{}", target.process_generation) != server {
+            return CommandOutcome::Refused {
+                refusal: wire::RejectionReason::NotMe,
                 message: format!("{server} is not here"),
             };
         }
         match fault {
-            Fault::Kill | Fault::Stop => {
-                hit.over.push(id);
+            AgentFault::Kill | AgentFault::Stop => {
+                target.ended.push(id);
                 cluster.restart(at);
             }
-            Fault::Freeze { .. }
-            | Fault::Slow { .. }
-            | Fault::Fill { .. }
-            | Fault::Silence { .. }
-            | Fault::Cut { .. }
-            | Fault::Change { .. } => {
+            AgentFault::Freeze { .. }
+            | AgentFault::Slow { .. }
+            | AgentFault::Fill { .. }
+            | AgentFault::Silence { .. }
+            | AgentFault::Cut { .. }
+            | AgentFault::Change { .. } => {
                 let until = Instant::now() + Duration::from_secs(fault.seconds().into());
-                hit.active = Some((id, fault, until));
+                target.active = Some((id, fault, until));
             }
         }
         let line = format!("{fault:?} {}", self.instance);
-        cluster.broken.push(line);
-        Outcome::Done
+        cluster.injected.push(line);
+        CommandOutcome::Done
     }
 
-    fn faults(&self) -> Faults {
+    fn faults(&self) -> FaultStatus {
         let cluster = self.cluster.lock().unwrap();
-        let server = &cluster.servers[self.at()];
+        let server = &cluster.servers[self.ordinal()];
         let now = Instant::now();
         let active = server.active.iter().map(|(id, _, _)| id.clone());
-        Faults {
-            server: (server.back_at <= now).then(|| format!("life-{}", server.life)),
+        FaultStatus {
+            server: (server.available_at <= now)
+                .then(|| format!("life-{}", server.process_generation)),
             active: active.collect(),
-            over: server.over.clone(),
-            neglected: Vec::new(),
-            unwilling: None,
+            finished: server.ended.clone(),
+            self_reverted: Vec::new(),
+            blocked_reason: None,
         }
     }
 }

@@ -1,79 +1,84 @@
 //! Crashes the controller before and after each side effect, then starts a replacement. No fault
 //! may be repeated, unrecorded or left active.
 
-use fake_api::border::Side;
+use fake_api::crash::CrashTiming;
 use serde_json::Value;
 
-use super::ground::World;
-use super::life::Life;
-use super::runs::{freeze, kill};
+use super::controller_process::ControllerProcess;
+use super::environment::TestEnvironment;
+use super::runs::{freeze_drills, kill_drills};
 
 /// Excludes reads, which change nothing, and Lease updates, which belong to no run.
-fn is_deed(call: &str) -> bool {
-    let looks = ["GET ", "WATCH "];
-    let is_look = looks.iter().any(|verb| call.starts_with(verb)) || call.ends_with(" Look");
-    !is_look && !call.contains(" leases/")
+fn is_side_effect(call: &str) -> bool {
+    let reads = ["GET ", "WATCH "];
+    let is_read = reads.iter().any(|verb| call.starts_with(verb)) || call.ends_with(" Look");
+    !is_read && !call.contains(" leases/")
 }
 
-struct End {
+struct RunOutcome {
     verdict: Value,
     /// The side effects of the first controller process.
     calls: Vec<String>,
 }
 
-async fn run(drills: &Value, crash: Option<(usize, Side)>) -> End {
-    let world = World::begin();
-    let mut life = Life::begin(&world, "gameday-0");
-    let border = life.border.clone();
-    if let Some((deed, side)) = crash {
-        border.crash_at_one_of(is_deed, deed, side);
+async fn run_with_crash(drills: &Value, crash: Option<(usize, CrashTiming)>) -> RunOutcome {
+    let world = TestEnvironment::start();
+    let mut controller = ControllerProcess::start(&world, "gameday-0");
+    let border = controller.border.clone();
+    if let Some((step, side)) = crash {
+        border.crash_at_matching(is_side_effect, step, side);
     }
-    world.run("weekly-1", drills);
-    let is_over = |world: &World| border.is_over() || world.is_over("weekly-1");
-    world.until("a crash or completion", is_over).await;
-    if border.is_over() {
-        life = Life::begin(&world, "gameday-1");
+    world.create_run("weekly-1", drills);
+    let is_over =
+        |world: &TestEnvironment| border.is_terminated() || world.is_finalized("weekly-1");
+    world.wait_until("a crash or completion", is_over).await;
+    if border.is_terminated() {
+        controller = ControllerProcess::start(&world, "gameday-1");
     }
     world
-        .until("the run finishes", |world| world.is_over("weekly-1"))
+        .wait_until("the run finishes", |world| world.is_finalized("weekly-1"))
         .await;
-    drop(life);
+    drop(controller);
     let cluster = world.cluster();
-    assert_eq!(cluster.untold, Vec::<String>::new(), "{crash:?}");
-    assert!(cluster.broken.len() <= 1, "{crash:?}: {:?}", cluster.broken);
-    assert!(!cluster.is_broken() && !cluster.tables, "{crash:?}");
-    End {
+    assert_eq!(cluster.unrecorded, Vec::<String>::new(), "{crash:?}");
+    assert!(
+        cluster.injected.len() <= 1,
+        "{crash:?}: {:?}",
+        cluster.injected
+    );
+    assert!(!cluster.has_active_fault() && !cluster.tables, "{crash:?}");
+    RunOutcome {
         verdict: world.status("weekly-1")["verdict"].clone(),
         calls: border
             .calls()
             .into_iter()
-            .filter(|call| is_deed(call))
+            .filter(|call| is_side_effect(call))
             .collect(),
     }
 }
 
-async fn dies_everywhere(drills: Value) {
-    let whole = run(&drills, None).await;
-    assert_eq!(whole.verdict, "Pass");
-    println!("{:#?}", whole.calls);
+async fn crash_at_every_step(drills: Value) {
+    let uninterrupted = run_with_crash(&drills, None).await;
+    assert_eq!(uninterrupted.verdict, "Pass");
+    println!("{:#?}", uninterrupted.calls);
     let mut verdicts = Vec::new();
-    for deed in 0..whole.calls.len() {
-        for side in [Side::Before, Side::After] {
-            verdicts.push(run(&drills, Some((deed, side))).await.verdict);
+    for step in 0..uninterrupted.calls.len() {
+        for side in [CrashTiming::Before, CrashTiming::After] {
+            verdicts.push(run_with_crash(&drills, Some((step, side))).await.verdict);
         }
     }
-    let count = |verdict: &str| verdicts.iter().filter(|one| **one == verdict).count();
+    let count = |verdict: &str| verdicts.iter().filter(|actual| **actual == verdict).count();
     let (passed, aborted) = (count("Pass"), count("Aborted"));
     println!("{passed} passed, {aborted} aborted, of {}", verdicts.len());
     assert!(aborted > 5 && passed > 5, "{verdicts:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_controller_that_dies_while_it_kills_kills_once() {
-    dies_everywhere(kill()).await;
+async fn controller_crash_does_not_repeat_kill() {
+    crash_at_every_step(kill_drills()).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_controller_that_dies_while_something_is_frozen_leaves_nothing_frozen() {
-    dies_everywhere(freeze()).await;
+async fn controller_crash_leaves_no_instance_frozen() {
+    crash_at_every_step(freeze_drills()).await;
 }

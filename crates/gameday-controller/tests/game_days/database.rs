@@ -6,19 +6,22 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use gameday_controller::writers::{Database, Target};
+use gameday_controller::writers::{WorkloadDatabase, WriterTarget};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
-use verify::{Answer, Attempt, Copy, History, PROBE, Reading, Standing};
+use verify::{
+    CatchUpState, PROBE_CLIENT, ServerReadResult, TableSnapshot, WriteAttempt, WriteHistory,
+    WriteOutcome,
+};
 
-use super::ground::Cluster;
+use super::environment::FakeCluster;
 
-const PROBE_EVERY: Duration = Duration::from_millis(100);
+const PROBE_INTERVAL: Duration = Duration::from_millis(100);
 
-pub(crate) struct Rows(pub(crate) Arc<Mutex<Cluster>>);
+pub(crate) struct FakeDatabase(pub(crate) Arc<Mutex<FakeCluster>>);
 
-impl Database for Rows {
-    fn make(&self, _: Target) -> BoxFuture<'static, Result<(), String>> {
+impl WorkloadDatabase for FakeDatabase {
+    fn create_tables(&self, _: WriterTarget) -> BoxFuture<'static, Result<(), String>> {
         let cluster = self.0.clone();
         Box::pin(async move {
             let mut cluster = cluster.lock().unwrap();
@@ -28,50 +31,54 @@ impl Database for Rows {
         })
     }
 
-    fn write(
+    fn run_writes(
         &self,
-        _: Target,
-        record: mpsc::UnboundedSender<Attempt>,
+        _: WriterTarget,
+        record: mpsc::UnboundedSender<WriteAttempt>,
         stopped: watch::Receiver<bool>,
     ) -> BoxFuture<'static, ()> {
         let cluster = self.0.clone();
         Box::pin(async move {
-            let begun = Instant::now();
+            let started = Instant::now();
             for id in 1.. {
                 if *stopped.borrow() {
                     return;
                 }
-                let at = u64::try_from(begun.elapsed().as_micros()).unwrap();
+                let at = u64::try_from(started.elapsed().as_micros()).unwrap();
                 let answer = write(&mut cluster.lock().unwrap(), id);
-                let _sent = record.send(Attempt {
+                let _sent = record.send(WriteAttempt {
                     id,
-                    client: PROBE,
+                    client: PROBE_CLIENT,
                     started_micros: at,
                     ended_micros: at,
                     answer,
                     link: None,
                 });
-                tokio::time::sleep(PROBE_EVERY).await;
+                tokio::time::sleep(PROBE_INTERVAL).await;
             }
         })
     }
 
     /// Honors the target's instance count and credentials.
-    fn read(&self, at: Target, _: Arc<History>) -> BoxFuture<'static, Vec<Copy>> {
+    fn read_rows(
+        &self,
+        at: WriterTarget,
+        _: Arc<WriteHistory>,
+    ) -> BoxFuture<'static, Vec<ServerReadResult>> {
         let cluster = self.0.clone();
         Box::pin(async move {
             let cluster = cluster.lock().unwrap();
             let names = cluster.servers.iter().map(|server| server.name.clone());
             let hosts: Vec<String> = names.chain(["shop-primary".to_owned()]).collect();
-            let copy = |address: &str, standing| Copy {
+            let copy = |address: &str, catch_up_state| ServerReadResult {
                 address: address.to_owned(),
-                standing,
-                reading: if at.account.password != cluster.password {
+                catch_up_state,
+                snapshot: if at.account.password != cluster.password {
                     Err("access denied".to_owned())
                 } else if !hosts.iter().any(|host| host == address) {
                     Err("no such host".to_owned())
                 } else {
-                    Ok(Reading {
+                    Ok(TableSnapshot {
                         server: address.to_owned(),
                         executed: String::new(),
                         checksum: None,
@@ -79,28 +86,28 @@ impl Database for Rows {
                         entries: Vec::new(),
                     })
                 },
-                beyond: Ok(BTreeSet::new()),
+                extra_writes: Ok(BTreeSet::new()),
             };
             let instances = (0..at.instances)
-                .map(|ordinal| copy(&format!("shop-{ordinal}"), Standing::CaughtUp));
-            let primary = copy("shop-primary", Standing::Endpoint);
+                .map(|ordinal| copy(&format!("shop-{ordinal}"), CatchUpState::CaughtUp));
+            let primary = copy("shop-primary", CatchUpState::Endpoint);
             std::iter::once(primary).chain(instances).collect()
         })
     }
 
-    fn remove(&self, _: Target) -> BoxFuture<'static, Result<(), String>> {
+    fn drop_tables(&self, _: WriterTarget) -> BoxFuture<'static, Result<(), String>> {
         self.0.lock().unwrap().tables = false;
         Box::pin(async { Ok(()) })
     }
 }
 
-fn write(cluster: &mut Cluster, id: u64) -> Answer {
-    if !cluster.takes_writes() {
-        let why = "no answer".to_owned();
-        return Answer::Unknown { why };
+fn write(cluster: &mut FakeCluster, id: u64) -> WriteOutcome {
+    if !cluster.is_writable() {
+        let reason = "no answer".to_owned();
+        return WriteOutcome::Unknown { why: reason };
     }
     cluster.rows.push(id);
-    Answer::Acknowledged {
+    WriteOutcome::Acknowledged {
         server: cluster.primary(),
         gtid: None,
     }

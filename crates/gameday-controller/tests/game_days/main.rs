@@ -6,12 +6,12 @@
     reason = "clippy does not recognize test helpers as test code"
 )]
 
+mod aborts;
 mod agents;
+mod controller_process;
 mod crashes;
 mod database;
-mod days;
-mod ends;
-mod ground;
-mod life;
+mod environment;
 mod operator;
 mod runs;
+mod scheduling;

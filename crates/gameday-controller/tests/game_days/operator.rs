@@ -9,24 +9,24 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use manifests::OPERATOR_SERVICE_ACCOUNT;
 use serde_json::{Value, json};
 use tokio::time::Instant;
-use wire::operator_fault::{ALLOWED, ASKED, CONFIG_MAP, TOLD};
-use wire::{Faults, Injection, OperatorFault};
+use wire::operator_fault::{ALLOWED_KEY, CONFIG_MAP, REQUEST_KEY, STATUS_KEY};
+use wire::{FaultInjection, FaultStatus, OperatorFault};
 
-use super::ground::{MORNING, World, is_told};
-use super::life::Life;
+use super::controller_process::ControllerProcess;
+use super::environment::{START_TIME, TestEnvironment, is_fault_recorded};
 
 #[derive(Default)]
-pub(crate) struct Operator {
+pub(crate) struct FakeOperator {
     /// Increases with each new leader.
-    life: u32,
+    process_generation: u32,
     active: Option<(String, OperatorFault, Instant)>,
-    over: Vec<String>,
+    ended: Vec<String>,
 }
 
 /// Enables operator faults for the cluster.
-pub(crate) fn allow(api: &FakeApi) {
+pub(crate) fn allow_operator_faults(api: &FakeApi) {
     let map = json!({
-        "apiVersion": "v1", "kind": "ConfigMap", "data": {ALLOWED: "db/mall\ndb/shop\n"},
+        "apiVersion": "v1", "kind": "ConfigMap", "data": {ALLOWED_KEY: "db/mall\ndb/shop\n"},
         "metadata": {"name": CONFIG_MAP, "namespace": "ops"},
     });
     api.put("v1", "configmaps", map);
@@ -38,39 +38,40 @@ pub(crate) fn allow(api: &FakeApi) {
     api.put("coordination.k8s.io/v1", "leases", lease);
 }
 
-impl Operator {
+impl FakeOperator {
     /// Returns any newly started fault, and whether a run recorded it.
-    pub(crate) fn look(&mut self, api: &FakeApi) -> Option<(String, bool)> {
-        let asked = asked(api);
-        let is_asked = |id: &str| asked.as_ref().is_some_and(|asked| asked.id == id);
+    pub(crate) fn poll_fault_request(&mut self, api: &FakeApi) -> Option<(String, bool)> {
+        let request = fault_request(api);
+        let is_requested = |id: &str| request.as_ref().is_some_and(|request| request.id == id);
         let now = Instant::now();
-        let is_over = |(id, _, until): &mut (String, _, Instant)| *until <= now || !is_asked(id);
+        let is_over =
+            |(id, _, until): &mut (String, _, Instant)| *until <= now || !is_requested(id);
         if let Some((id, fault, _)) = self.active.take_if(is_over) {
-            self.over.push(id);
-            self.life += u32::from(fault == OperatorFault::LoseLease);
+            self.ended.push(id);
+            self.process_generation += u32::from(fault == OperatorFault::LoseLease);
         }
-        let begun = asked.filter(|asked| {
-            let is_known = self.active.is_some() || self.over.contains(&asked.id);
-            !is_known && asked.server == self.name()
+        let started = request.filter(|request| {
+            let is_known = self.active.is_some() || self.ended.contains(&request.id);
+            !is_known && request.server == self.name()
         });
-        let begun = begun.map(
-            |Injection {
+        let started = started.map(
+            |FaultInjection {
                  id, server, fault, ..
              }| {
                 let until = now + Duration::from_secs(fault.seconds().into());
                 self.active = Some((id, fault, until));
                 (
                     format!("{fault:?}"),
-                    is_told(api, "operator", &server, None),
+                    is_fault_recorded(api, "operator", &server, None),
                 )
             },
         );
-        self.tell(api);
-        begun
+        self.publish_faults(api);
+        started
     }
 
     /// Renews the Lease periodically, unless a fault prevents it.
-    pub(crate) fn renew(&self, api: &FakeApi, since: Duration) {
+    pub(crate) fn renew_lease(&self, api: &FakeApi, since: Duration) {
         let is_refused = self.active.as_ref().is_some_and(|(_, fault, _)| {
             matches!(
                 fault,
@@ -78,7 +79,7 @@ impl Operator {
             )
         });
         if !is_refused && since.as_secs().is_multiple_of(5) {
-            let now = MORNING.parse::<Timestamp>().unwrap() + since;
+            let now = START_TIME.parse::<Timestamp>().unwrap() + since;
             let now = Timestamp::from_second(now.as_second()).unwrap();
             api.change("leases", OPERATOR_SERVICE_ACCOUNT, |lease| {
                 lease["spec"]["renewTime"] = json!(MicroTime(now));
@@ -87,29 +88,29 @@ impl Operator {
     }
 
     fn name(&self) -> String {
-        format!("operator-{}", self.life)
+        format!("operator-{}", self.process_generation)
     }
 
-    fn tell(&self, api: &FakeApi) {
-        let faults = Faults {
+    fn publish_faults(&self, api: &FakeApi) {
+        let faults = FaultStatus {
             server: Some(self.name()),
             active: self.active.iter().map(|active| active.0.clone()).collect(),
-            over: self.over.clone(),
-            neglected: Vec::new(),
-            unwilling: None,
+            finished: self.ended.clone(),
+            self_reverted: Vec::new(),
+            blocked_reason: None,
         };
         api.change("configmaps", CONFIG_MAP, |map| {
-            map["data"][TOLD] = json!(json!(faults).to_string());
+            map["data"][STATUS_KEY] = json!(json!(faults).to_string());
         });
     }
 
     /// Whether the operator can recreate a Pod now. Triggers any pending crash fault.
-    pub(crate) fn makes_a_pod(&mut self) -> bool {
+    pub(crate) fn try_create_pod(&mut self) -> bool {
         match self.active.as_ref().map(|active| active.1) {
             Some(OperatorFault::FailApi { .. } | OperatorFault::ConflictApi { .. }) => false,
             Some(OperatorFault::CrashBeforeWrite | OperatorFault::CrashAfterWrite) => {
                 *self = Self {
-                    life: self.life + 1,
+                    process_generation: self.process_generation + 1,
                     ..Self::default()
                 };
                 true
@@ -119,16 +120,16 @@ impl Operator {
     }
 }
 
-fn asked(api: &FakeApi) -> Option<Injection<OperatorFault>> {
+fn fault_request(api: &FakeApi) -> Option<FaultInjection<OperatorFault>> {
     let map = api.get("configmaps", "ops", CONFIG_MAP)?;
-    let asked = map["data"][ASKED].as_str()?;
-    Some(serde_json::from_str(asked).unwrap())
+    let request = map["data"][REQUEST_KEY].as_str()?;
+    Some(serde_json::from_str(request).unwrap())
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_operator_is_broken_while_it_has_a_pod_to_make_anew() {
-    let world = World::begin();
-    let _life = Life::begin(&world, "gameday-0");
+async fn operator_faults_also_delete_replica_pod() {
+    let world = TestEnvironment::start();
+    let _controller = ControllerProcess::start(&world, "gameday-0");
     let drills = json!([
         {"name": "fail", "scenario": "FailApi", "lasts": "30s"},
         {"name": "slow", "scenario": "SlowApi", "lasts": "30s"},
@@ -136,17 +137,20 @@ async fn an_operator_is_broken_while_it_has_a_pod_to_make_anew() {
         {"name": "crash", "scenario": "CrashOperator"},
         {"name": "lease", "scenario": "LoseLease"},
     ]);
-    world.run("weekly-1", &drills);
+    world.create_run("weekly-1", &drills);
     world
-        .until("the run finishes", |world| world.is_over("weekly-1"))
+        .wait_until("the run finishes", |world| world.is_finalized("weekly-1"))
         .await;
     let status = world.status("weekly-1");
     assert_eq!(status["verdict"], "Pass", "{status:#}");
-    assert!(asked(&world.api).is_none(), "nothing is asked any more");
+    assert!(
+        fault_request(&world.api).is_none(),
+        "nothing is asked any more"
+    );
     let cluster = world.cluster();
-    assert_eq!(cluster.untold, Vec::<String>::new());
+    assert_eq!(cluster.unrecorded, Vec::<String>::new());
     assert_eq!(
-        cluster.broken,
+        cluster.injected,
         [
             "FailApi { seconds: 30 }",
             "delete shop-2",
@@ -163,49 +167,49 @@ async fn an_operator_is_broken_while_it_has_a_pod_to_make_anew() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_run_that_is_deleted_leaves_no_operator_broken() {
-    let world = World::begin();
-    let _life = Life::begin(&world, "gameday-0");
+async fn deleting_run_reverts_operator_fault() {
+    let world = TestEnvironment::start();
+    let _controller = ControllerProcess::start(&world, "gameday-0");
     let drills = json!([{"name": "fail", "scenario": "FailApi", "lasts": "2m"}]);
-    world.run("weekly-1", &drills);
-    let is_broken = |world: &World| world.cluster().operator.active.is_some();
-    world.until("a fault", is_broken).await;
-    let begun = Instant::now();
+    world.create_run("weekly-1", &drills);
+    let is_broken = |world: &TestEnvironment| world.cluster().operator.active.is_some();
+    world.wait_until("a fault", is_broken).await;
+    let started = Instant::now();
     world.api.delete("gamedayruns", "weekly-1");
-    let is_gone = |world: &World| world.status("weekly-1").is_null();
-    world.until("the run is deleted", is_gone).await;
-    assert!(!is_broken(&world) && begun.elapsed() < Duration::from_secs(30));
+    let is_gone = |world: &TestEnvironment| world.status("weekly-1").is_null();
+    world.wait_until("the run is deleted", is_gone).await;
+    assert!(!is_broken(&world) && started.elapsed() < Duration::from_secs(30));
 }
 
 /// Starts an operator fault, then removes the run's finalizer and deletes it.
-async fn vanished(fail: &Value) -> (World, Life) {
-    let world = World::begin();
-    let life = Life::begin(&world, "gameday-0");
-    world.run("weekly-1", fail);
-    let is_broken = |world: &World| world.cluster().operator.active.is_some();
-    world.until("a fault", is_broken).await;
+async fn force_delete_during_fault(fail: &Value) -> (TestEnvironment, ControllerProcess) {
+    let world = TestEnvironment::start();
+    let controller = ControllerProcess::start(&world, "gameday-0");
+    world.create_run("weekly-1", fail);
+    let is_broken = |world: &TestEnvironment| world.cluster().operator.active.is_some();
+    world.wait_until("a fault", is_broken).await;
     world.api.change("gamedayruns", "weekly-1", |run| {
         run["metadata"]["finalizers"] = json!([]);
     });
     world.api.delete("gamedayruns", "weekly-1");
-    (world, life)
+    (world, controller)
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_run_that_vanishes_writes_no_more_and_the_next_may_break_the_operator() {
+async fn force_deleted_run_stops_writing_and_unblocks_next_run() {
     let fail = json!([{"name": "fail", "scenario": "FailApi", "lasts": "30s"}]);
-    let (world, _life) = vanished(&fail).await;
-    world.pass(Duration::from_secs(15)).await;
+    let (world, _controller) = force_delete_during_fault(&fail).await;
+    world.advance(Duration::from_secs(15)).await;
     let written = world.cluster().rows.len();
-    world.pass(Duration::from_secs(15)).await;
+    world.advance(Duration::from_secs(15)).await;
     assert_eq!(world.cluster().rows.len(), written);
     // Also recreate a run under the same name while the watches are down.
-    let (another, _other_life) = vanished(&fail).await;
+    let (another, _other_life) = force_delete_during_fault(&fail).await;
     another.api.break_watches(0, true);
     for (world, next) in [(another, "weekly-1"), (world, "weekly-2")] {
-        world.run(next, &fail);
+        world.create_run(next, &fail);
         world
-            .until("the run finishes", |world| world.is_over(next))
+            .wait_until("the run finishes", |world| world.is_finalized(next))
             .await;
         let status = world.status(next);
         assert_eq!(status["verdict"], "Pass", "{next}: {status:#}");
@@ -213,16 +217,16 @@ async fn a_run_that_vanishes_writes_no_more_and_the_next_may_break_the_operator(
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_operator_that_nobody_lets_be_broken_is_left_alone() {
-    let world = World::begin();
+async fn refuses_operator_fault_unless_enabled() {
+    let world = TestEnvironment::start();
     world.api.delete("configmaps", CONFIG_MAP);
-    let _life = Life::begin(&world, "gameday-0");
-    world.run(
+    let _controller = ControllerProcess::start(&world, "gameday-0");
+    world.create_run(
         "weekly-1",
         &json!([{"name": "lease", "scenario": "LoseLease"}]),
     );
     world
-        .until("the run finishes", |world| world.is_over("weekly-1"))
+        .wait_until("the run finishes", |world| world.is_finalized("weekly-1"))
         .await;
     let status = world.status("weekly-1");
     assert_eq!(status["verdict"], "Refused", "{status:#}");

@@ -6,42 +6,42 @@ use fake_api::fault::Fault;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::ground::{NAMESPACE, World};
-use super::life::Life;
+use super::controller_process::ControllerProcess;
+use super::environment::{NAMESPACE, TestEnvironment};
 
-pub(crate) fn kill() -> Value {
+pub(crate) fn kill_drills() -> Value {
     json!([{"name": "kill", "scenario": "KillMysqld", "target": "Primary"}])
 }
 
-pub(crate) fn freeze() -> Value {
+pub(crate) fn freeze_drills() -> Value {
     json!([{"name": "freeze", "scenario": "FreezeMysqld", "lasts": "2m"}])
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_run_breaks_what_it_says_and_reports_what_came_of_it() {
-    let world = World::begin();
-    let _life = Life::begin(&world, "gameday-0");
+async fn run_injects_faults_and_reports_results() {
+    let world = TestEnvironment::start();
+    let _controller = ControllerProcess::start(&world, "gameday-0");
     let drills = json!([
         {"name": "restart", "scenario": "RestartEveryServer"},
         {"name": "kill", "scenario": "KillMysqld", "target": "Primary"},
         {"name": "freeze", "scenario": "FreezeMysqld", "lasts": "30s"},
     ]);
-    world.run("weekly-1", &drills);
+    world.create_run("weekly-1", &drills);
     world
-        .until("the run finishes", |world| world.is_over("weekly-1"))
+        .wait_until("the run finishes", |world| world.is_finalized("weekly-1"))
         .await;
     let status = world.status("weekly-1");
     assert_eq!(status["verdict"], "Pass", "{status:#}");
-    let (broken, untold, tables) = {
+    let (injected, unrecorded, tables) = {
         let cluster = world.cluster();
         (
-            cluster.broken.clone(),
-            cluster.untold.clone(),
+            cluster.injected.clone(),
+            cluster.unrecorded.clone(),
             cluster.tables,
         )
     };
     assert_eq!(
-        broken,
+        injected,
         [
             "delete shop-1",
             "delete shop-2",
@@ -50,9 +50,9 @@ async fn a_run_breaks_what_it_says_and_reports_what_came_of_it() {
             "Freeze { seconds: 30 } shop-0",
         ]
     );
-    assert_eq!((untold, tables), (Vec::<String>::new(), false));
+    assert_eq!((unrecorded, tables), (Vec::<String>::new(), false));
     assert_eq!(
-        world.told(),
+        world.events(),
         [
             "weekly-1 RunStarted: The run started and is waiting for a stable cluster.",
             "shop DrillStarted: Game day run weekly-1: Drill restart is injecting fault RestartEveryServer into shop-1.",
@@ -72,7 +72,7 @@ async fn a_run_breaks_what_it_says_and_reports_what_came_of_it() {
         ]
     );
     let report = || world.api.get("configmaps", NAMESPACE, "weekly-1-report");
-    world.until("the report", |_| report().is_some()).await;
+    world.wait_until("the report", |_| report().is_some()).await;
     let report = report().unwrap();
     assert_eq!(report["metadata"]["ownerReferences"][0]["name"], "weekly-1");
     let page = report["data"]["report.md"].as_str().unwrap();
@@ -80,13 +80,13 @@ async fn a_run_breaks_what_it_says_and_reports_what_came_of_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_does_not_bite_is_no_pass() {
-    let world = World::begin();
-    let _life = Life::begin(&world, "gameday-0");
-    world.cluster().never_bites = true;
-    world.run("weekly-1", &kill());
+async fn ineffective_fault_makes_run_invalid() {
+    let world = TestEnvironment::start();
+    let _controller = ControllerProcess::start(&world, "gameday-0");
+    world.cluster().ignores_faults = true;
+    world.create_run("weekly-1", &kill_drills());
     world
-        .until("the run finishes", |world| world.is_over("weekly-1"))
+        .wait_until("the run finishes", |world| world.is_finalized("weekly-1"))
         .await;
     let status = world.status("weekly-1");
     assert_eq!(status["verdict"], "Invalid");
@@ -98,121 +98,123 @@ async fn what_does_not_bite_is_no_pass() {
 
 /// The drill passes at first, but downtime counts against it until the next drill.
 #[tokio::test(start_paused = true)]
-async fn writes_that_are_away_after_a_drill_fail_the_run() {
-    let world = World::begin();
-    let _life = Life::begin(&world, "gameday-0");
+async fn write_downtime_after_drill_fails_run() {
+    let world = TestEnvironment::start();
+    let _controller = ControllerProcess::start(&world, "gameday-0");
     let drills = json!([
         {"name": "kill", "scenario": "KillMysqld", "target": "Primary"},
         {"name": "again", "scenario": "KillMysqld", "target": "Primary"},
     ]);
-    world.run("weekly-1", &drills);
+    world.create_run("weekly-1", &drills);
     world.api.change("gamedayruns", "weekly-1", |run| {
         run["spec"]["run"]["steadyFor"] = json!("1m");
     });
-    let passed = |world: &World| world.status("weekly-1")["drills"][0]["verdict"] == "Pass";
-    world.until("the first drill is over", passed).await;
+    let passed =
+        |world: &TestEnvironment| world.status("weekly-1")["drills"][0]["verdict"] == "Pass";
+    world.wait_until("the first drill is over", passed).await;
     for server in &mut world.cluster().servers {
-        server.back_at = Instant::now() + Duration::from_mins(25);
+        server.available_at = Instant::now() + Duration::from_mins(25);
     }
     world
-        .until("the run finishes", |world| world.is_over("weekly-1"))
+        .wait_until("the run finishes", |world| world.is_finalized("weekly-1"))
         .await;
     let status = world.status("weekly-1");
     assert_eq!(status["verdict"], "Fail", "{status:#}");
     assert_eq!(status["findings"][0]["drill"], "kill");
-    assert_eq!(world.cluster().broken.len(), 1);
+    assert_eq!(world.cluster().injected.len(), 1);
 }
 
 /// Verification must skip the removed fourth instance.
 #[tokio::test(start_paused = true)]
-async fn a_cluster_that_is_scaled_down_between_drills_is_compared_as_it_is() {
-    let world = World::begin();
+async fn verification_skips_scaled_down_instance() {
+    let world = TestEnvironment::start();
     world.scale(4);
-    let _life = Life::begin(&world, "gameday-0");
+    let _controller = ControllerProcess::start(&world, "gameday-0");
     let drills = json!([
         {"name": "kill", "scenario": "KillMysqld", "target": "Primary"},
         {"name": "again", "scenario": "KillMysqld", "target": "Primary"},
     ]);
-    world.run("weekly-1", &drills);
-    let passed = |world: &World| world.status("weekly-1")["drills"][0]["verdict"] == "Pass";
-    world.until("the first drill is over", passed).await;
+    world.create_run("weekly-1", &drills);
+    let passed =
+        |world: &TestEnvironment| world.status("weekly-1")["drills"][0]["verdict"] == "Pass";
+    world.wait_until("the first drill is over", passed).await;
     world.scale(3);
     world
-        .until("the run finishes", |world| world.is_over("weekly-1"))
+        .wait_until("the run finishes", |world| world.is_finalized("weekly-1"))
         .await;
     let status = world.status("weekly-1");
     assert_eq!(status["verdict"], "Pass", "{status:#}");
-    assert_eq!(world.cluster().broken.len(), 2);
+    assert_eq!(world.cluster().injected.len(), 2);
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_eviction_that_a_budget_refuses_is_told_and_tried_again() {
-    let world = World::begin();
-    let _life = Life::begin(&world, "gameday-0");
+async fn rejected_eviction_is_reported_and_retried() {
+    let world = TestEnvironment::start();
+    let _controller = ControllerProcess::start(&world, "gameday-0");
     let mut refused = 0;
     world.api.set_faults(Some(Box::new(move |call| {
         let evicts = call.plural == "pods" && call.method.as_str() == "POST";
         refused += u32::from(evicts);
-        (evicts && refused <= 3).then_some(Fault::Refuse(429))
+        (evicts && refused <= 3).then_some(Fault::Reject(429))
     })));
     let evict = json!([{"name": "evict", "scenario": "EvictPod", "target": "Replica"}]);
-    world.run("weekly-1", &evict);
+    world.create_run("weekly-1", &evict);
     world
-        .until("the run finishes", |world| world.is_over("weekly-1"))
+        .wait_until("the run finishes", |world| world.is_finalized("weekly-1"))
         .await;
     assert_eq!(world.status("weekly-1")["verdict"], "Pass");
-    assert_eq!(world.cluster().broken, ["delete shop-2"]);
-    let told = world.told();
+    assert_eq!(world.cluster().injected, ["delete shop-2"]);
+    let events = world.events();
     let refusal = "weekly-1 FaultRefused: The eviction was rejected and will be retried: failed to evict Pod shop-2: refused by the test";
-    assert!(told.iter().any(|line| line == refusal), "{told:#?}");
+    assert!(events.iter().any(|line| line == refusal), "{events:#?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn two_runs_for_one_cluster_are_one_after_the_other() {
-    let world = World::begin();
-    world.run("one", &freeze());
-    world.run("two", &kill());
-    let _life = Life::begin(&world, "gameday-0");
-    let begun = |run: &Value| !run["startedAt"].is_null();
+async fn runs_on_one_cluster_are_sequential() {
+    let world = TestEnvironment::start();
+    world.create_run("one", &freeze_drills());
+    world.create_run("two", &kill_drills());
+    let _controller = ControllerProcess::start(&world, "gameday-0");
+    let started = |run: &Value| !run["startedAt"].is_null();
     world
-        .until("the second begins", |world| begun(&world.status("two")))
+        .wait_until("the second begins", |world| started(&world.status("two")))
         .await;
     assert_eq!(world.status("one")["phase"], "Finished");
     world
-        .until("the run finishes", |world| world.is_over("two"))
+        .wait_until("the run finishes", |world| world.is_finalized("two"))
         .await;
-    let broken = world.cluster().broken.clone();
-    assert_eq!(broken, ["Freeze { seconds: 120 } shop-0", "Kill shop-1"]);
+    let injected = world.cluster().injected.clone();
+    assert_eq!(injected, ["Freeze { seconds: 120 } shop-0", "Kill shop-1"]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn nobody_waits_for_a_run_that_waits_for_approval() {
-    let world = World::begin();
-    world.run("asks", &kill());
+async fn unapproved_run_does_not_block_others() {
+    let world = TestEnvironment::start();
+    world.create_run("asks", &kill_drills());
     world.api.change("gamedayruns", "asks", |run| {
         run["spec"]["run"]["approval"] = json!("Manual");
     });
-    let _life = Life::begin(&world, "gameday-0");
-    let waits = |world: &World| world.status("asks")["phase"] == "Waiting";
-    world.until("the first waits", waits).await;
-    world.run("goes", &kill());
+    let _controller = ControllerProcess::start(&world, "gameday-0");
+    let waits = |world: &TestEnvironment| world.status("asks")["phase"] == "Waiting";
+    world.wait_until("the first waits", waits).await;
+    world.create_run("goes", &kill_drills());
     world
-        .until("the run finishes", |world| world.is_over("goes"))
+        .wait_until("the run finishes", |world| world.is_finalized("goes"))
         .await;
     assert_eq!(world.status("goes")["verdict"], "Pass");
     assert!(waits(&world));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_run_that_cannot_go_on_says_so_and_stops_no_other() {
-    let world = World::begin();
-    let _life = Life::begin(&world, "gameday-0");
+async fn reconcile_error_is_reported_and_isolated() {
+    let world = TestEnvironment::start();
+    let _controller = ControllerProcess::start(&world, "gameday-0");
     // Another cluster, with an invalid game day certificate.
     world.api.put(
-        super::ground::GROUP,
+        super::environment::GROUP,
         "mysqlclusters",
         json!({
-            "apiVersion": super::ground::GROUP, "kind": "MySQLCluster",
+            "apiVersion": super::environment::GROUP, "kind": "MySQLCluster",
             "metadata": {"name": "mall", "namespace": NAMESPACE},
             "spec": {"image": "mysql:9.7", "storage": {"size": "1Gi"}},
         }),
@@ -224,19 +226,19 @@ async fn a_run_that_cannot_go_on_says_so_and_stops_no_other() {
             "apiVersion": "v1", "kind": "Secret", "metadata": {"name": "mall-gameday", "namespace": NAMESPACE},
         }),
     );
-    world.run("bad", &kill());
+    world.create_run("bad", &kill_drills());
     world.api.change("gamedayruns", "bad", |run| {
         run["spec"]["run"]["cluster"] = json!("mall");
     });
-    world.run("good", &kill());
+    world.create_run("good", &kill_drills());
     world
-        .until("the run finishes", |world| world.is_over("good"))
+        .wait_until("the run finishes", |world| world.is_finalized("good"))
         .await;
     assert_eq!(world.status("good")["verdict"], "Pass");
-    let told = world.told();
-    let told = told.iter().filter(|line| line.starts_with("bad "));
+    let events = world.events();
+    let events = events.iter().filter(|line| line.starts_with("bad "));
     assert_eq!(
-        told.collect::<Vec<_>>(),
+        events.collect::<Vec<_>>(),
         [
             "bad PassFailed: Reconciliation failed and will be retried: invalid certificate in Secret mall-gameday: failed to configure TLS: no items found"
         ]

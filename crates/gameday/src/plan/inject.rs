@@ -1,37 +1,37 @@
 //! The Injecting phase: retries each recorded fault until its effect is observed. A successful
 //! response is not enough. A fault that has no effect in time makes the drill Invalid.
 
-use api::{DrillRecord, FaultRecord, GameDayRunStatus, Phase, Verdict};
+use api::{DrillRecord, FaultRecord, GameDayRunStatus, RunPhase, Verdict};
 use jiff::SignedDuration;
-use wire::{Fault, Injection, OperatorFault};
+use wire::{AgentFault, FaultInjection, OperatorFault};
 
-use super::{Next, end, now, recover};
+use super::{PhasePlan, finish, recover, status_timestamp};
 use crate::action::Action;
-use crate::drill::{Drill, How};
-use crate::guards;
-use crate::observed::{Agent, Cluster, Instance, Observed};
+use crate::drill::{Drill, InjectionMethod};
+use crate::observed::{AgentFaultStatus, Observed, ObservedCluster, ObservedInstance};
+use crate::safety;
 
 /// How long to retry an injection.
-const BITES_WITHIN: SignedDuration = SignedDuration::from_secs(30);
+const INJECTION_TIMEOUT: SignedDuration = SignedDuration::from_secs(30);
 
-pub(super) fn inject(
-    seen: &Observed,
-    cluster: &Cluster,
+pub(super) fn plan_injection(
+    observed: &Observed,
+    cluster: &ObservedCluster,
     drill: &Drill,
     mut status: GameDayRunStatus,
-) -> Next {
+) -> PhasePlan {
     let Some(record) = status.drills.last_mut() else {
-        return Next::look_again(status, seen);
+        return PhasePlan::requeue(status, observed);
     };
-    recover::mark(seen, cluster, record);
+    recover::record_recovery_milestones(observed, cluster, record);
     let name = record.name.clone();
     for fault in &mut record.faults {
-        let id = id(seen, &name, fault);
-        let bites = seen
+        let id = fault_id(observed, &name, fault);
+        let took_effect = observed
             .instance(&fault.instance)
-            .is_some_and(|instance| bites(drill.how, fault, &id, instance));
-        if fault.injected_at.is_none() && bites {
-            fault.injected_at = Some(now(seen));
+            .is_some_and(|instance| has_taken_effect(drill.method, fault, &id, instance));
+        if fault.injected_at.is_none() && took_effect {
+            fault.injected_at = Some(status_timestamp(observed));
         }
     }
     let missing = record
@@ -39,121 +39,142 @@ pub(super) fn inject(
         .iter()
         .find(|fault| fault.injected_at.is_none());
     let Some(fault) = missing else {
-        status.phase = Phase::Recovering;
-        return Next::look_again(status, seen);
+        status.phase = RunPhase::Recovering;
+        return PhasePlan::requeue(status, observed);
     };
-    if seen.now > fault.planned_at.0 + BITES_WITHIN {
-        let why = format!(
+    if observed.now > fault.planned_at.0 + INJECTION_TIMEOUT {
+        let reason = format!(
             "Drill {name} is inconclusive: its fault had no effect on {}.",
             fault.instance
         );
-        return end::because(seen, status, Verdict::Invalid, why);
+        return finish::end_with_verdict(observed, status, Verdict::Invalid, reason);
     }
-    match overtaken(seen, cluster, drill, record) {
-        Overtaken::No => {}
-        Overtaken::Unclear => return Next::look_again(status, seen),
-        Overtaken::By(why) => {
-            return end::early(
-                seen,
+    match detect_unrelated_failure(observed, cluster, drill, record) {
+        UnrelatedFailure::Absent => {}
+        UnrelatedFailure::Possible => return PhasePlan::requeue(status, observed),
+        UnrelatedFailure::Detected(reason) => {
+            return finish::abort_run(
+                observed,
                 status,
-                format!("Drill {name} was aborted before fault injection. {why}"),
+                format!("Drill {name} was aborted before fault injection. {reason}"),
             );
         }
     }
-    let action = action(drill.how, fault, id(seen, &name, fault), cluster);
-    Next::act(status, action)
+    let action = injection_action(
+        drill.method,
+        fault,
+        fault_id(observed, &name, fault),
+        cluster,
+    );
+    PhasePlan::with_action(status, action)
 }
 
 /// Whether the cluster changed between planning a wave of faults and its first observed effect.
-enum Overtaken {
-    No,
+enum UnrelatedFailure {
+    Absent,
     /// The cluster changed, but this wave may be the cause: an unreachable target may have received
     /// the request.
-    Unclear,
-    By(String),
+    Possible,
+    Detected(String),
 }
 
 /// A fault on top of an unrelated failure could exceed the allowed blast class: the target replica
 /// may be the primary by now. Once a wave takes effect, changes are attributed to it.
-fn overtaken(seen: &Observed, cluster: &Cluster, drill: &Drill, record: &DrillRecord) -> Overtaken {
+fn detect_unrelated_failure(
+    observed: &Observed,
+    cluster: &ObservedCluster,
+    drill: &Drill,
+    record: &DrillRecord,
+) -> UnrelatedFailure {
     let planned = record.faults.last().map(|fault| &fault.planned_at);
-    let is_hit = |fault: &FaultRecord| fault.injected_at.is_some();
+    let is_injected = |fault: &FaultRecord| fault.injected_at.is_some();
     let wave = record.faults.iter();
     let mut wave = wave.filter(|fault| Some(&fault.planned_at) == planned);
-    if wave.clone().any(is_hit) {
-        return Overtaken::No;
+    if wave.clone().any(is_injected) {
+        return UnrelatedFailure::Absent;
     }
-    let (before, now) = (record.primary_before.as_str(), cluster.primary.as_deref());
+    let (before, current) = (record.primary_before.as_str(), cluster.primary.as_deref());
     // The primary may legitimately change between the waves of a drill.
-    let is_another = now != Some(before) && !record.faults.iter().any(is_hit);
-    let another = is_another.then(|| {
-        let now = now.unwrap_or("none");
-        format!("The primary changed from {before} to {now}.")
+    let primary_changed = current != Some(before) && !record.faults.iter().any(is_injected);
+    let primary_change = primary_changed.then(|| {
+        let current = current.unwrap_or("none");
+        format!("The primary changed from {before} to {current}.")
     });
-    match another.or_else(|| guards::unsteady(seen, cluster)) {
-        None => Overtaken::No,
-        Some(why) if wave.all(|fault| is_untouched(drill.how, fault, seen)) => Overtaken::By(why),
-        Some(_) => Overtaken::Unclear,
+    match primary_change.or_else(|| safety::instability_reason(observed, cluster)) {
+        None => UnrelatedFailure::Absent,
+        Some(reason) if wave.all(|fault| is_known_not_injected(drill.method, fault, observed)) => {
+            UnrelatedFailure::Detected(reason)
+        }
+        Some(_) => UnrelatedFailure::Possible,
     }
 }
 
 /// Whether a fault with no observed effect is certain not to have been injected.
-fn is_untouched(how: How, fault: &FaultRecord, seen: &Observed) -> bool {
-    match how.of(&fault.instance) {
-        How::DeletePod | How::EvictPod => true,
-        How::Operator(_) => !seen.is_operator_asked,
-        How::Agent(_) => {
-            let instance = seen.instance(&fault.instance);
-            instance.is_some_and(|instance| instance.agent != Agent::Silent)
+fn is_known_not_injected(
+    method: InjectionMethod,
+    fault: &FaultRecord,
+    observed: &Observed,
+) -> bool {
+    match method.for_target(&fault.instance) {
+        InjectionMethod::DeletePod | InjectionMethod::EvictPod => true,
+        InjectionMethod::Operator(_) => !observed.is_operator_fault_requested,
+        InjectionMethod::Agent(_) => {
+            let instance = observed.instance(&fault.instance);
+            instance.is_some_and(|instance| instance.agent != AgentFaultStatus::Unreachable)
         }
     }
 }
 
 /// Returns a fault's ID, which is stable across retries.
-pub(super) fn id(seen: &Observed, drill: &str, fault: &FaultRecord) -> String {
-    format!("{}/{drill}/{}", seen.run.uid, fault.instance)
+pub(super) fn fault_id(observed: &Observed, drill: &str, fault: &FaultRecord) -> String {
+    format!("{}/{drill}/{}", observed.run.uid, fault.instance)
 }
 
 /// Whether a fault ID belongs to the run with this UID. Another run may be active on the same
 /// cluster while this one ends.
-pub fn is_of(run: &str, id: &str) -> bool {
+pub fn fault_belongs_to_run(run: &str, id: &str) -> bool {
     let rest = id.strip_prefix(run);
     rest.is_some_and(|rest| rest.starts_with('/'))
 }
 
-fn action(how: How, fault: &FaultRecord, id: String, cluster: &Cluster) -> Action {
-    let (instance, hits) = (fault.instance.clone(), fault.hits.clone());
+fn injection_action(
+    method: InjectionMethod,
+    fault: &FaultRecord,
+    id: String,
+    cluster: &ObservedCluster,
+) -> Action {
+    let (instance, target_id) = (fault.instance.clone(), fault.hits.clone());
     let cluster_uid = cluster.uid.clone();
-    match how.of(&instance) {
-        How::DeletePod => Action::DeletePod {
+    match method.for_target(&instance) {
+        InjectionMethod::DeletePod => Action::DeletePod {
             instance,
-            uid: hits,
+            uid: target_id,
         },
-        How::EvictPod => Action::EvictPod {
+        InjectionMethod::EvictPod => Action::EvictPod {
             instance,
-            uid: hits,
+            uid: target_id,
         },
-        How::Agent(fault) => Action::Inject {
+        InjectionMethod::Agent(fault) => Action::InjectFault {
             instance,
-            injection: Injection {
+            injection: FaultInjection {
                 id,
                 cluster_uid,
-                server: hits,
-                fault: of_size(fault, cluster.volume_bytes),
+                server: target_id,
+                fault: with_volume_size(fault, cluster.volume_bytes),
             },
         },
-        How::Operator(fault) => Action::AskOperator(Injection {
+        InjectionMethod::Operator(fault) => Action::RequestOperatorFault(FaultInjection {
             id,
             cluster_uid,
-            server: hits,
+            server: target_id,
             fault,
         }),
     }
 }
 
 /// Adds the cluster's volume size, which the drill does not specify, to a disk fill fault.
-const fn of_size(mut fault: Fault, size: u64) -> Fault {
-    if let Fault::Fill { volume_bytes, .. } = &mut fault {
+const fn with_volume_size(mut fault: AgentFault, size: u64) -> AgentFault {
+    if let AgentFault::Fill { volume_bytes, .. } = &mut fault {
         *volume_bytes = size;
     }
     fault
@@ -161,58 +182,83 @@ const fn of_size(mut fault: Fault, size: u64) -> Fault {
 
 /// Whether the fault's effect is visible, regardless of its cause. A process that is still shutting
 /// down counts.
-fn bites(how: How, fault: &FaultRecord, id: &str, instance: &Instance) -> bool {
-    let how = how.of(&fault.instance);
-    match (how, &instance.agent) {
-        (How::DeletePod | How::EvictPod, _) => {
+fn has_taken_effect(
+    method: InjectionMethod,
+    fault: &FaultRecord,
+    id: &str,
+    instance: &ObservedInstance,
+) -> bool {
+    let method = method.for_target(&fault.instance);
+    match (method, &instance.agent) {
+        (InjectionMethod::DeletePod | InjectionMethod::EvictPod, _) => {
             let pod = instance.pod.as_ref();
             pod.is_none_or(|pod| pod.uid != fault.hits || pod.is_deleted)
         }
-        (How::Agent(_) | How::Operator(_), Agent::Says(faults)) => {
+        (
+            InjectionMethod::Agent(_) | InjectionMethod::Operator(_),
+            AgentFaultStatus::Reachable(faults),
+        ) => {
             let is_active = faults.active.iter().any(|active| active == id);
-            let is_over = faults.over.iter().any(|over| over == id);
-            let is_gone = faults.server.as_deref() != Some(&fault.hits);
-            is_active || is_over || (ends_a_process(how) && is_gone)
+            let has_ended = faults.finished.iter().any(|over| over == id);
+            let process_exited = faults.server.as_deref() != Some(&fault.hits);
+            is_active || has_ended || (terminates_process(method) && process_exited)
         }
-        (How::Agent(_) | How::Operator(_), Agent::Silent) => false,
+        (
+            InjectionMethod::Agent(_) | InjectionMethod::Operator(_),
+            AgentFaultStatus::Unreachable,
+        ) => false,
     }
 }
 
 /// Whether the fault is no longer active, or the targeted Pod or process has been replaced.
-pub(super) fn is_over(how: How, fault: &FaultRecord, id: &str, instance: &Instance) -> bool {
-    let how = how.of(&fault.instance);
-    match (how, &instance.agent) {
-        (How::DeletePod | How::EvictPod, _) => {
+pub(super) fn has_fault_ended(
+    method: InjectionMethod,
+    fault: &FaultRecord,
+    id: &str,
+    instance: &ObservedInstance,
+) -> bool {
+    let method = method.for_target(&fault.instance);
+    match (method, &instance.agent) {
+        (InjectionMethod::DeletePod | InjectionMethod::EvictPod, _) => {
             let pod = instance.pod.as_ref();
             pod.is_some_and(|pod| pod.uid != fault.hits)
         }
-        (How::Agent(_) | How::Operator(_), Agent::Says(faults)) if ends_a_process(how) => {
+        (
+            InjectionMethod::Agent(_) | InjectionMethod::Operator(_),
+            AgentFaultStatus::Reachable(faults),
+        ) if terminates_process(method) => {
             let server = faults.server.as_ref();
             server.is_some_and(|server| *server != fault.hits)
         }
-        (How::Agent(_) | How::Operator(_), Agent::Says(faults)) => {
-            !faults.active.iter().any(|active| active == id)
-        }
-        (How::Agent(_) | How::Operator(_), Agent::Silent) => false,
+        (
+            InjectionMethod::Agent(_) | InjectionMethod::Operator(_),
+            AgentFaultStatus::Reachable(faults),
+        ) => !faults.active.iter().any(|active| active == id),
+        (
+            InjectionMethod::Agent(_) | InjectionMethod::Operator(_),
+            AgentFaultStatus::Unreachable,
+        ) => false,
     }
 }
 
 /// Such a fault ends when a replacement process is running.
-const fn ends_a_process(how: How) -> bool {
-    match how {
-        How::Agent(Fault::Kill | Fault::Stop)
-        | How::Operator(OperatorFault::CrashBeforeWrite | OperatorFault::CrashAfterWrite) => true,
-        How::DeletePod
-        | How::EvictPod
-        | How::Agent(
-            Fault::Freeze { .. }
-            | Fault::Slow { .. }
-            | Fault::Fill { .. }
-            | Fault::Silence { .. }
-            | Fault::Cut { .. }
-            | Fault::Change { .. },
+const fn terminates_process(method: InjectionMethod) -> bool {
+    match method {
+        InjectionMethod::Agent(AgentFault::Kill | AgentFault::Stop)
+        | InjectionMethod::Operator(
+            OperatorFault::CrashBeforeWrite | OperatorFault::CrashAfterWrite,
+        ) => true,
+        InjectionMethod::DeletePod
+        | InjectionMethod::EvictPod
+        | InjectionMethod::Agent(
+            AgentFault::Freeze { .. }
+            | AgentFault::Slow { .. }
+            | AgentFault::Fill { .. }
+            | AgentFault::Silence { .. }
+            | AgentFault::Cut { .. }
+            | AgentFault::Change { .. },
         )
-        | How::Operator(
+        | InjectionMethod::Operator(
             OperatorFault::FailApi { .. }
             | OperatorFault::SlowApi { .. }
             | OperatorFault::ConflictApi { .. }
@@ -222,9 +268,11 @@ const fn ends_a_process(how: How) -> bool {
 }
 
 /// Whether the operator failed to revert changed settings before the fault expired.
-pub(super) fn is_neglected(id: &str, instance: &Instance) -> bool {
+pub(super) fn has_unreverted_settings(id: &str, instance: &ObservedInstance) -> bool {
     match &instance.agent {
-        Agent::Says(faults) => faults.neglected.iter().any(|neglected| neglected == id),
-        Agent::Silent => false,
+        AgentFaultStatus::Reachable(faults) => {
+            faults.self_reverted.iter().any(|neglected| neglected == id)
+        }
+        AgentFaultStatus::Unreachable => false,
     }
 }

@@ -1,116 +1,126 @@
 //! The Recovering phase: records milestones, starts the next wave of faults and finally checks the
 //! hypothesis. No further faults are injected after a failed expectation.
 
-use api::{DrillRecord, GameDayRunStatus, Phase, PrimaryAfterwards, Verdict, Writes};
+use api::{DrillRecord, ExpectedPrimary, GameDayRunStatus, RunPhase, Verdict, WriteStatistics};
 use jiff::{SignedDuration, Timestamp};
 use wire::OperatorFault;
 
-use super::inject::{id, is_neglected, is_over};
-use super::{Next, end, now, whole};
-use crate::drill::{Drill, Expected, How, OPERATOR};
-use crate::observed::{Cluster, Observed, Writer};
-use crate::period::written;
-use crate::{guards, waves};
+use super::inject::{fault_id, has_fault_ended, has_unreverted_settings};
+use super::{PhasePlan, finish, status_timestamp, truncate_to_seconds};
+use crate::drill::{Drill, DrillExpectations, InjectionMethod, OPERATOR_TARGET};
+use crate::duration::format_duration;
+use crate::observed::{Observed, ObservedCluster, WriterStatus};
+use crate::{safety, targets};
 
 /// How long the cluster must stay Healthy to count as recovered.
-const SETTLED: SignedDuration = SignedDuration::from_secs(10);
+const MIN_HEALTHY_DURATION: SignedDuration = SignedDuration::from_secs(10);
 
-pub(super) fn recover(
-    seen: &Observed,
-    cluster: &Cluster,
+pub(super) fn plan_recovery(
+    observed: &Observed,
+    cluster: &ObservedCluster,
     drill: &Drill,
     mut status: GameDayRunStatus,
-) -> Next {
+) -> PhasePlan {
     let Some(record) = status.drills.last_mut() else {
-        return Next::look_again(status, seen);
+        return PhasePlan::requeue(status, observed);
     };
-    mark(seen, cluster, record);
+    record_recovery_milestones(observed, cluster, record);
     let name = record.name.clone();
     for fault in &mut record.faults {
-        let id = id(seen, &name, fault);
-        let is_over = seen
+        let id = fault_id(observed, &name, fault);
+        let has_ended = observed
             .instance(&fault.instance)
-            .is_some_and(|instance| is_over(drill.how, fault, &id, instance));
-        if fault.undone_at.is_none() && is_over {
-            fault.undone_at = Some(now(seen));
+            .is_some_and(|instance| has_fault_ended(drill.method, fault, &id, instance));
+        if fault.undone_at.is_none() && has_ended {
+            fault.undone_at = Some(status_timestamp(observed));
         }
     }
-    let lasting = record.faults.iter().find(|fault| fault.undone_at.is_none());
-    let trouble = match lasting {
+    let active = record.faults.iter().find(|fault| fault.undone_at.is_none());
+    let problem = match active {
         Some(fault) => Some(format!(
             "The fault of drill {} is still active on {}.",
             record.name, fault.instance
         )),
-        None => guards::left_alone(seen).or_else(|| guards::unsteady(seen, cluster)),
+        None => safety::concurrent_operator_fault(observed)
+            .or_else(|| safety::instability_reason(observed, cluster)),
     };
-    if let Some(why) = trouble {
+    if let Some(reason) = problem {
         let within = drill.expected.recovered_within;
-        if seen.now > ended(drill, record) + within {
-            let why = format!(
-                "The cluster did not recover within {}. {why}",
-                written(within)
+        if observed.now > fault_end_time(drill, record) + within {
+            let reason = format!(
+                "The cluster did not recover within {}. {reason}",
+                format_duration(within)
             );
-            return end::unexpected(seen, cluster, status, why);
+            return finish::fail_drill(observed, cluster, status, reason);
         }
         status.steady_since = None;
-        return Next::look_again(status, seen);
+        return PhasePlan::requeue(status, observed);
     }
-    let since = status.steady_since.get_or_insert_with(|| now(seen));
-    if seen.now < since.0 + SETTLED {
-        return Next::look_again(status, seen);
+    let since = status
+        .steady_since
+        .get_or_insert_with(|| status_timestamp(observed));
+    if observed.now < since.0 + MIN_HEALTHY_DURATION {
+        return PhasePlan::requeue(status, observed);
     }
-    go_on(seen, cluster, drill, status)
+    advance_drill(observed, cluster, drill, status)
 }
 
 /// After recovery, starts the next wave or completes the drill.
-fn go_on(seen: &Observed, cluster: &Cluster, drill: &Drill, mut status: GameDayRunStatus) -> Next {
+fn advance_drill(
+    observed: &Observed,
+    cluster: &ObservedCluster,
+    drill: &Drill,
+    mut status: GameDayRunStatus,
+) -> PhasePlan {
     let Some(record) = status.drills.last_mut() else {
-        return Next::look_again(status, seen);
+        return PhasePlan::requeue(status, observed);
     };
-    match waves::next(drill, &record.faults, seen, cluster) {
+    match targets::plan_next_faults(drill, &record.faults, observed, cluster) {
         Ok(wave) if wave.is_empty() => {}
         Ok(wave) => {
             record.faults.extend(wave);
-            status.phase = Phase::Injecting;
+            status.phase = RunPhase::Injecting;
             status.steady_since = None;
-            return Next::look_again(status, seen);
+            return PhasePlan::requeue(status, observed);
         }
         // The next target has become unavailable, so the cluster is not stable yet.
         Err(_) => {
             status.steady_since = None;
-            return Next::look_again(status, seen);
+            return PhasePlan::requeue(status, observed);
         }
     }
     record.healthy_at.clone_from(&status.steady_since);
     record.primary_after.clone_from(&cluster.primary);
-    count(seen, record);
-    let mut surprises = surprises(&drill.expected, record);
-    surprises.extend(neglected(seen, record));
-    if !surprises.is_empty() {
-        return end::unexpected(seen, cluster, status, surprises.join(" "));
+    record_write_stats(observed, record);
+    let mut failures = unmet_expectations(&drill.expected, record);
+    failures.extend(unreverted_settings(observed, record));
+    if !failures.is_empty() {
+        return finish::fail_drill(observed, cluster, status, failures.join(" "));
     }
-    if let Some(why) = cut_short(drill, record) {
-        return end::because(seen, status, Verdict::Invalid, why);
+    if let Some(reason) = early_fault_end_reason(drill, record) {
+        return finish::end_with_verdict(observed, status, Verdict::Invalid, reason);
     }
     record.verdict = Some(Verdict::Pass);
     status.why = Some(format!("Drill {} passed.", record.name));
-    status.phase = Phase::Steadying;
-    Next::look_again(status, seen)
+    status.phase = RunPhase::Steadying;
+    PhasePlan::requeue(status, observed)
 }
 
 /// Stores the write statistics since the start of the drill.
-pub(super) fn count(seen: &Observed, record: &mut DrillRecord) {
-    if let Writer::Writes(tally) = &seen.writer {
-        record.writes = Some(tally.writes);
-        record.first_write_at = tally.available_again.map(whole);
+pub(super) fn record_write_stats(observed: &Observed, record: &mut DrillRecord) {
+    if let WriterStatus::Running(stats) = &observed.writer {
+        record.writes = Some(stats.writes);
+        record.first_write_at = stats.available_again.map(truncate_to_seconds);
     }
 }
 
 /// Reports changed settings that the agent's timer reverted because the operator did not.
-fn neglected(seen: &Observed, record: &DrillRecord) -> Vec<String> {
+fn unreverted_settings(observed: &Observed, record: &DrillRecord) -> Vec<String> {
     let faults = record.faults.iter().filter(|fault| {
-        let instance = seen.instance(&fault.instance);
-        instance.is_some_and(|instance| is_neglected(&id(seen, &record.name, fault), instance))
+        let instance = observed.instance(&fault.instance);
+        instance.is_some_and(|instance| {
+            has_unreverted_settings(&fault_id(observed, &record.name, fault), instance)
+        })
     });
     let instances = faults.map(|fault| &fault.instance);
     instances
@@ -120,26 +130,26 @@ fn neglected(seen: &Observed, record: &DrillRecord) -> Vec<String> {
 
 /// Reports a timed operator fault that ended early, which makes the drill inconclusive. Either
 /// another cluster needed the operator, the process exited, or the request was withdrawn.
-fn cut_short(drill: &Drill, record: &DrillRecord) -> Option<String> {
-    let lasts = match drill.how {
-        How::Operator(
+fn early_fault_end_reason(drill: &Drill, record: &DrillRecord) -> Option<String> {
+    let lasts = match drill.method {
+        InjectionMethod::Operator(
             OperatorFault::FailApi { .. }
             | OperatorFault::SlowApi { .. }
             | OperatorFault::ConflictApi { .. },
-        ) => drill.how.lasts(),
+        ) => drill.method.duration(),
         // These end once they have taken effect.
-        How::Operator(
+        InjectionMethod::Operator(
             OperatorFault::CrashBeforeWrite
             | OperatorFault::CrashAfterWrite
             | OperatorFault::LoseLease,
         )
         // Repairing the instance may legitimately end these early.
-        | How::DeletePod
-        | How::EvictPod
-        | How::Agent(_) => return None,
+        | InjectionMethod::DeletePod
+        | InjectionMethod::EvictPod
+        | InjectionMethod::Agent(_) => return None,
     };
     let mut faults = record.faults.iter();
-    let fault = faults.find(|fault| fault.instance == OPERATOR)?;
+    let fault = faults.find(|fault| fault.instance == OPERATOR_TARGET)?;
     let lasted = fault
         .undone_at
         .as_ref()?
@@ -148,69 +158,80 @@ fn cut_short(drill: &Drill, record: &DrillRecord) -> Option<String> {
     // Allow for both timestamps being truncated to seconds.
     let is_short = lasted + SignedDuration::from_secs(1) < lasts;
     is_short.then(|| {
-        let (name, lasted, lasts) = (&record.name, written(lasted), written(lasts));
+        let (name, lasted, lasts) = (
+            &record.name,
+            format_duration(lasted),
+            format_duration(lasts),
+        );
         format!("Drill {name} is inconclusive: its fault ended after {lasted} of {lasts}.")
     })
 }
 
 /// The actual or scheduled end of the last fault.
-fn ended(drill: &Drill, record: &DrillRecord) -> Timestamp {
+fn fault_end_time(drill: &Drill, record: &DrillRecord) -> Timestamp {
     let ends = record.faults.iter().map(|fault| match &fault.undone_at {
         Some(undone) => undone.0,
-        None => fault.planned_at.0 + drill.how.lasts(),
+        None => fault.planned_at.0 + drill.method.duration(),
     });
     ends.max().unwrap_or(Timestamp::MIN)
 }
 
 /// Records when detection, the failover decision and promotion are first observed.
-pub(super) fn mark(seen: &Observed, cluster: &Cluster, record: &mut DrillRecord) {
+pub(super) fn record_recovery_milestones(
+    observed: &Observed,
+    cluster: &ObservedCluster,
+    record: &mut DrillRecord,
+) {
     let primary = cluster.primary.as_ref();
-    let decided = cluster.is_changing || cluster.epoch > record.epoch_before;
+    let decided = cluster.is_primary_changing || cluster.epoch > record.epoch_before;
     let promoted = primary.is_some_and(|primary| *primary != record.primary_before);
-    let marks = [
+    let milestones = [
         (
             &mut record.detected_at,
-            cluster.situation != guards::HEALTHY,
+            cluster.situation != safety::HEALTHY,
         ),
         (&mut record.decided_at, decided),
         (&mut record.promoted_at, promoted),
     ];
-    for (mark, is_so) in marks {
-        if is_so && mark.is_none() {
-            *mark = Some(now(seen));
+    for (milestone, reached) in milestones {
+        if reached && milestone.is_none() {
+            *milestone = Some(status_timestamp(observed));
         }
     }
 }
 
 /// Returns one message for each unmet expectation.
-fn surprises(expected: &Expected, record: &DrillRecord) -> Vec<String> {
+fn unmet_expectations(expected: &DrillExpectations, record: &DrillRecord) -> Vec<String> {
     let before = &record.primary_before;
     let stayed = record.primary_after.as_ref() == Some(before);
     let primary = match expected.primary {
-        PrimaryAfterwards::Changes if record.promoted_at.is_none() => Some(format!(
+        ExpectedPrimary::Changes if record.promoted_at.is_none() => Some(format!(
             "Expected a new primary, but {before} is still the primary."
         )),
-        PrimaryAfterwards::Stays if !stayed => {
+        ExpectedPrimary::Stays if !stayed => {
             let after = record.primary_after.as_deref().unwrap_or("none");
             Some(format!(
                 "The primary changed unexpectedly from {before} to {after}."
             ))
         }
-        PrimaryAfterwards::Changes | PrimaryAfterwards::Stays | PrimaryAfterwards::Either => None,
+        ExpectedPrimary::Changes | ExpectedPrimary::Stays | ExpectedPrimary::Either => None,
     };
-    let writes = outage(expected, record.writes.unwrap_or_default());
+    let writes = excess_write_downtime(expected, record.writes.unwrap_or_default());
     primary.into_iter().chain(writes).collect()
 }
 
 /// Reports write downtime above the expected maximum.
-pub(super) fn outage(expected: &Expected, writes: Writes) -> Option<String> {
-    let most = expected.writes_unavailable_at_most;
+pub(super) fn excess_write_downtime(
+    expected: &DrillExpectations,
+    writes: WriteStatistics,
+) -> Option<String> {
+    let limit = expected.writes_unavailable_at_most;
     let unavailable = writes.unavailable_milliseconds;
-    let too_long = i128::from(unavailable) > most.as_millis();
+    let too_long = i128::from(unavailable) > limit.as_millis();
     too_long.then(|| {
         format!(
             "Writes were unavailable for {unavailable} ms (limit {}).",
-            written(most)
+            format_duration(limit)
         )
     })
 }

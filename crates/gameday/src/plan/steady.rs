@@ -1,131 +1,163 @@
 //! The Steadying phase: waits for a healthy, writable cluster before each drill and after the last.
 //! A fault in a cluster that is already unhealthy would be unsafe and inconclusive.
 
-use api::{DrillRecord, FaultRecord, GameDayRunStatus, Phase, Verdict};
+use api::{DrillRecord, FaultRecord, GameDayRunStatus, RunPhase, Verdict};
 use jiff::{SignedDuration, Timestamp};
 
-use super::recover::{count, outage};
-use super::{Next, end, now};
-use crate::action::{Action, Step};
+use super::recover::{excess_write_downtime, record_write_stats};
+use super::{PhasePlan, finish, status_timestamp};
+use crate::action::{Action, PlanStep};
 use crate::drill::Drill;
-use crate::guards::{Permit, must_wait, unsteady};
-use crate::observed::{Cluster, Observed, Writer};
-use crate::period::written;
-use crate::waves;
+use crate::duration::format_duration;
+use crate::observed::{Observed, ObservedCluster, WriterStatus};
+use crate::safety::{PermittedRun, conflicting_run_reason, instability_reason};
+use crate::targets;
 
 /// How long to wait for a steady cluster before ending the run.
-const PATIENCE: SignedDuration = SignedDuration::from_mins(30);
+const STABILIZATION_TIMEOUT: SignedDuration = SignedDuration::from_mins(30);
 
-pub(super) fn steady(seen: &Observed, permit: &Permit<'_>, mut status: GameDayRunStatus) -> Next {
-    let Permit { cluster, template } = permit;
-    if !seen.run.is_held {
-        return Next::act(status, Action::Hold);
+pub(super) fn plan_stabilization(
+    observed: &Observed,
+    permit: &PermittedRun<'_>,
+    mut status: GameDayRunStatus,
+) -> PhasePlan {
+    let PermittedRun { cluster, template } = permit;
+    if !observed.run.has_finalizer {
+        return PhasePlan::with_action(status, Action::AddFinalizer);
     }
-    match &seen.writer {
-        Writer::Absent if status.drills.is_empty() => {
-            return Next::act(status, Action::StartWriter);
+    match &observed.writer {
+        WriterStatus::Absent if status.drills.is_empty() => {
+            return PhasePlan::with_action(status, Action::StartWriter);
         }
-        Writer::Absent | Writer::Compared(_) => {
-            return end::early(seen, status, end::NO_WRITER.to_owned());
+        WriterStatus::Absent | WriterStatus::Verified(_) => {
+            return finish::abort_run(observed, status, finish::WRITER_LOST_MESSAGE.to_owned());
         }
-        Writer::Begins(_) | Writer::Writes(_) => {}
+        WriterStatus::Starting(_) | WriterStatus::Running(_) => {}
     }
     let next = template.drills.get(status.drills.len());
-    let waits = must_wait(seen, next);
-    if waits.is_some() {
+    let conflict = conflicting_run_reason(observed, next);
+    if conflict.is_some() {
         status.unsteady_since = None;
-    } else if let Some(why) = relapse(seen, permit, &mut status) {
-        return reopen(seen, cluster, status, why);
+    } else if let Some(reason) = failure_after_recovery(observed, permit, &mut status) {
+        return fail_passed_drill(observed, cluster, status, reason);
     }
-    let ready = match waits.or_else(|| unsteady(seen, cluster)) {
-        Some(why) => Err(why),
+    let ready = match conflict.or_else(|| instability_reason(observed, cluster)) {
+        Some(reason) => Err(reason),
         None => next.map_or(Ok(Vec::new()), |drill| {
-            waves::next(drill, &[], seen, cluster)
+            targets::plan_next_faults(drill, &[], observed, cluster)
         }),
     };
     let faults = match ready {
         Ok(faults) => faults,
-        Err(why) => return not_yet(seen, status, why),
+        Err(reason) => return wait_for_stable_cluster(observed, status, reason),
     };
-    let since = status.steady_since.get_or_insert_with(|| now(seen));
-    let begins = since.0 + template.steady_for;
-    if seen.now < begins {
-        let what = next.map_or("The run ends".to_owned(), |next| {
+    let since = status
+        .steady_since
+        .get_or_insert_with(|| status_timestamp(observed));
+    let starts_at = since.0 + template.steady_for;
+    if observed.now < starts_at {
+        let next_step = next.map_or("The run ends".to_owned(), |next| {
             format!("Drill {} starts", next.name)
         });
-        status.why = Some(format!("{what} at {begins}."));
-        let step = Step::Wait(begins.min(seen.now + super::SOON));
-        return Next { status, step };
+        status.why = Some(format!("{next_step} at {starts_at}."));
+        let step = PlanStep::Wait(starts_at.min(observed.now + super::POLL_INTERVAL));
+        return PhasePlan { status, step };
     }
     let Some(drill) = next else {
-        let why = "All drills passed.".to_owned();
-        return end::because(seen, status, Verdict::Pass, why);
+        let reason = "All drills passed.".to_owned();
+        return finish::end_with_verdict(observed, status, Verdict::Pass, reason);
     };
-    status.drills.push(record(drill, faults, cluster));
-    status.phase = Phase::Injecting;
+    status.drills.push(new_drill_record(drill, faults, cluster));
+    status.phase = RunPhase::Injecting;
     status.steady_since = None;
     status.why = Some(format!("Drill {} is in progress.", drill.name));
-    Next::look_again(status, seen)
+    PhasePlan::requeue(status, observed)
 }
 
 /// Reports a failure after a drill passed. Problems count against a drill until the next starts.
-fn relapse(seen: &Observed, permit: &Permit<'_>, status: &mut GameDayRunStatus) -> Option<String> {
-    let Permit { cluster, template } = permit;
-    let Drill { name, expected, .. } = template.last(status)?;
-    if let Writer::Writes(tally) = &seen.writer
-        && let Some(outage) = outage(expected, tally.writes)
+fn failure_after_recovery(
+    observed: &Observed,
+    permit: &PermittedRun<'_>,
+    status: &mut GameDayRunStatus,
+) -> Option<String> {
+    let PermittedRun { cluster, template } = permit;
+    let Drill { name, expected, .. } = template.latest_drill(status)?;
+    if let WriterStatus::Running(stats) = &observed.writer
+        && let Some(outage) = excess_write_downtime(expected, stats.writes)
     {
         return Some(format!(
             "Drill {name} failed after initial recovery. {outage}"
         ));
     }
-    let Some(why) = unsteady(seen, cluster) else {
+    let Some(reason) = instability_reason(observed, cluster) else {
         status.unsteady_since = None;
         return None;
     };
     let within = expected.recovered_within;
-    let unsteady = status.unsteady_since.get_or_insert_with(|| now(seen)).0;
+    let unsteady = status
+        .unsteady_since
+        .get_or_insert_with(|| status_timestamp(observed))
+        .0;
     // The second limit catches a flapping cluster, which keeps resetting the first.
-    let limits = [(Some(unsteady), within), (begun(status), PATIENCE)];
+    let limits = [
+        (Some(unsteady), within),
+        (stabilization_start_time(status), STABILIZATION_TIMEOUT),
+    ];
     let mut limits = limits.into_iter();
-    let (_, most) = limits.find(|(since, most)| since.is_some_and(|at| seen.now > at + *most))?;
+    let (_, limit) =
+        limits.find(|(since, limit)| since.is_some_and(|at| observed.now > at + *limit))?;
     Some(format!(
         "Drill {name} failed after initial recovery. The cluster did not stabilize within {}. \
-         {why}",
-        written(most)
+         {reason}",
+        format_duration(limit)
     ))
 }
 
 /// Withdraws the latest drill's Pass verdict and ends the run.
-fn reopen(seen: &Observed, cluster: &Cluster, mut status: GameDayRunStatus, why: String) -> Next {
+fn fail_passed_drill(
+    observed: &Observed,
+    cluster: &ObservedCluster,
+    mut status: GameDayRunStatus,
+    reason: String,
+) -> PhasePlan {
     if let Some(record) = status.drills.last_mut() {
         (record.verdict, record.healthy_at) = (None, None);
-        count(seen, record);
+        record_write_stats(observed, record);
     }
-    end::unexpected(seen, cluster, status, why)
+    finish::fail_drill(observed, cluster, status, reason)
 }
 
 /// The time at which the run started waiting for a steady cluster.
-fn begun(status: &GameDayRunStatus) -> Option<Timestamp> {
+fn stabilization_start_time(status: &GameDayRunStatus) -> Option<Timestamp> {
     let last = status.drills.last();
     let last = last.and_then(|drill| drill.healthy_at.as_ref());
     last.or(status.started_at.as_ref()).map(|at| at.0)
 }
 
-fn not_yet(seen: &Observed, mut status: GameDayRunStatus, why: String) -> Next {
-    if begun(&status).is_some_and(|since| seen.now > since + PATIENCE) {
-        return end::early(
-            seen,
+fn wait_for_stable_cluster(
+    observed: &Observed,
+    mut status: GameDayRunStatus,
+    reason: String,
+) -> PhasePlan {
+    if stabilization_start_time(&status)
+        .is_some_and(|since| observed.now > since + STABILIZATION_TIMEOUT)
+    {
+        return finish::abort_run(
+            observed,
             status,
-            format!("Timed out waiting for a stable cluster. {why}"),
+            format!("Timed out waiting for a stable cluster. {reason}"),
         );
     }
     status.steady_since = None;
-    status.why = Some(why);
-    Next::look_again(status, seen)
+    status.why = Some(reason);
+    PhasePlan::requeue(status, observed)
 }
 
-fn record(drill: &Drill, faults: Vec<FaultRecord>, cluster: &Cluster) -> DrillRecord {
+fn new_drill_record(
+    drill: &Drill,
+    faults: Vec<FaultRecord>,
+    cluster: &ObservedCluster,
+) -> DrillRecord {
     DrillRecord {
         name: drill.name.clone(),
         scenario: drill.scenario,

@@ -1,118 +1,125 @@
 //! Executes planned actions against the model.
 
 use gameday::Action;
-use gameday::drill::OPERATOR;
+use gameday::drill::OPERATOR_TARGET;
 use jiff::SignedDuration;
-use wire::{Fault, Injection};
+use wire::{AgentFault, FaultInjection};
 
-use super::World;
+use super::ClusterModel;
 
-impl World {
+impl ClusterModel {
     /// Executes an action and returns its description.
-    pub fn act(&mut self, action: Action) -> String {
+    pub fn execute(&mut self, action: Action) -> String {
         match action {
-            Action::Record(status) => {
-                let why = status.why.as_ref().map(|why| format!(": {why}"));
+            Action::UpdateRunStatus(status) => {
+                let reason = status.why.as_ref().map(|reason| format!(": {reason}"));
                 self.stored = serde_json::to_string(&status).unwrap();
-                format!("record {:?}{}", status.phase, why.unwrap_or_default())
+                format!("record {:?}{}", status.phase, reason.unwrap_or_default())
             }
-            Action::Hold => {
-                self.is_held = true;
+            Action::AddFinalizer => {
+                self.has_finalizer = true;
                 "add finalizer".to_owned()
             }
-            Action::LetGo => {
-                self.is_held = false;
+            Action::Finalize => {
+                self.has_finalizer = false;
                 "finalize".to_owned()
             }
             Action::StartWriter => {
                 self.writer.get_or_insert_default();
                 "write".to_owned()
             }
-            Action::Compare => {
-                self.compared = true;
+            Action::VerifyWrites => {
+                self.verified = true;
                 "verify".to_owned()
             }
             Action::DeletePod { instance, uid } | Action::EvictPod { instance, uid } => {
-                self.told_of(&instance, &uid);
+                self.assert_recorded(&instance, &uid);
                 let ordinal = self.ordinal(&instance);
-                let back_at = self.now + self.away;
+                let back_at = self.now + self.restart_duration;
                 let server = &mut self.servers[ordinal];
-                if format!("pod-{ordinal}-{}", server.pod) == uid && !self.never_bites {
+                if format!("pod-{ordinal}-{}", server.pod) == uid && !self.ignores_faults {
                     server.pod += 1;
-                    server.life += 1;
-                    server.back_at = back_at;
+                    server.process_generation += 1;
+                    server.available_at = back_at;
                     server.active.clear();
-                    self.broken.push(format!("delete {instance}"));
+                    self.injected.push(format!("delete {instance}"));
                 }
                 format!("delete {instance}")
             }
-            Action::Inject {
+            Action::InjectFault {
                 instance,
                 injection,
             } => self.inject(&instance, injection),
-            Action::Undo { instance } => {
+            Action::RevertFaults { instance } => {
                 let ordinal = self.ordinal(&instance);
                 let server = &mut self.servers[ordinal];
-                if !self.never_undoes {
+                if !self.never_reverts_faults {
                     let undone = server.active.drain(..).map(|fault| fault.0);
-                    server.over.extend(undone);
+                    server.ended.extend(undone);
                 }
                 format!("undo {instance}")
             }
-            Action::AskOperator(injection) => {
-                self.told_of(OPERATOR, &injection.server);
-                let told = format!("{:?} {OPERATOR}", injection.fault);
+            Action::RequestOperatorFault(injection) => {
+                self.assert_recorded(OPERATOR_TARGET, &injection.server);
+                let description = format!("{:?} {OPERATOR_TARGET}", injection.fault);
                 let operator = self.operator.as_mut().unwrap();
-                if operator.asked.as_ref() != Some(&injection) {
-                    operator.asked = Some(injection);
-                    self.broken.push(told.clone());
+                if operator.request.as_ref() != Some(&injection) {
+                    operator.request = Some(injection);
+                    self.injected.push(description.clone());
                 }
-                told
+                description
             }
-            Action::ReleaseOperator => {
-                self.operator.as_mut().unwrap().asked = None;
-                format!("release {OPERATOR}")
+            Action::WithdrawOperatorFault => {
+                self.operator.as_mut().unwrap().request = None;
+                format!("release {OPERATOR_TARGET}")
             }
-            other
-            @ (Action::CreateRun { .. } | Action::DeleteRun { .. } | Action::RecordDay(_)) => {
+            other @ (Action::CreateRun { .. }
+            | Action::DeleteRun { .. }
+            | Action::UpdateGameDayStatus(_)) => {
                 panic!("not a run action: {other:?}")
             }
         }
     }
 
-    fn inject(&mut self, instance: &str, injection: Injection) -> String {
-        self.told_of(instance, &injection.server);
+    fn inject(&mut self, instance: &str, injection: FaultInjection) -> String {
+        self.assert_recorded(instance, &injection.server);
         let ordinal = self.ordinal(instance);
-        let Injection {
+        let FaultInjection {
             id, server, fault, ..
         } = injection;
-        let (back_at, now) = (self.now + self.away, self.now);
-        let told = format!("{fault:?} {instance}");
-        let hit = &mut self.servers[ordinal];
-        let was = hit.over.contains(&id) || hit.active.iter().any(|active| active.0 == id);
-        if format!("life-{}", hit.life) != server || was || self.never_bites {
-            return told;
+        let (back_at, now) = (self.now + self.restart_duration, self.now);
+        let description = format!("{fault:?} {instance}");
+        let target = &mut self.servers[ordinal];
+        let is_duplicate =
+            target.ended.contains(&id) || target.active.iter().any(|active| active.0 == id);
+        if format!("life-{}", target.process_generation) != server
+            || is_duplicate
+            || self.ignores_faults
+        {
+            return description;
         }
         match fault {
             // A process that cannot be reaped.
-            Fault::Kill | Fault::Stop if self.never_undoes => hit.active.push((id, fault, now)),
-            Fault::Kill | Fault::Stop => {
-                hit.life += 1;
-                hit.back_at = back_at;
-                hit.over.push(id);
+            AgentFault::Kill | AgentFault::Stop if self.never_reverts_faults => {
+                target.active.push((id, fault, now));
             }
-            Fault::Freeze { .. }
-            | Fault::Slow { .. }
-            | Fault::Fill { .. }
-            | Fault::Silence { .. }
-            | Fault::Cut { .. }
-            | Fault::Change { .. } => {
+            AgentFault::Kill | AgentFault::Stop => {
+                target.process_generation += 1;
+                target.available_at = back_at;
+                target.ended.push(id);
+            }
+            AgentFault::Freeze { .. }
+            | AgentFault::Slow { .. }
+            | AgentFault::Fill { .. }
+            | AgentFault::Silence { .. }
+            | AgentFault::Cut { .. }
+            | AgentFault::Change { .. } => {
                 let until = now + SignedDuration::from_secs(i64::from(fault.seconds()));
-                hit.active.push((id, fault, until));
+                target.active.push((id, fault, until));
             }
         }
-        self.broken.push(told.clone());
-        told
+        self.injected.push(description.clone());
+        description
     }
 
     fn ordinal(&self, instance: &str) -> usize {
@@ -124,12 +131,12 @@ impl World {
     }
 
     /// Asserts that the fault is in the status and that the run has its finalizer.
-    fn told_of(&self, instance: &str, hits: &str) {
+    fn assert_recorded(&self, instance: &str, hits: &str) {
         let status = self.status();
         let mut faults = status.drills.iter().flat_map(|drill| &drill.faults);
-        let is_told = faults.any(|fault| fault.instance == instance && fault.hits == hits);
+        let recorded = faults.any(|fault| fault.instance == instance && fault.hits == hits);
         assert!(
-            is_told && self.is_held,
+            recorded && self.has_finalizer,
             "unrecorded fault: {instance} {hits} {status:?}"
         );
     }

@@ -1,22 +1,25 @@
 //! The effects of faults on a model instance.
 
 use jiff::{SignedDuration, Timestamp};
-use wire::Fault;
+use wire::AgentFault;
 
 /// Whether the fault keeps an instance from writing and acknowledging.
-pub fn keeps_from_serving(fault: Fault) -> bool {
+pub fn makes_unavailable(fault: AgentFault) -> bool {
     match fault {
-        Fault::Kill
-        | Fault::Stop
-        | Fault::Freeze { .. }
-        | Fault::Fill { .. }
-        | Fault::Cut { .. } => true,
-        Fault::Slow { .. } | Fault::Silence { .. } | Fault::Change { .. } => false,
+        AgentFault::Kill
+        | AgentFault::Stop
+        | AgentFault::Freeze { .. }
+        | AgentFault::Fill { .. }
+        | AgentFault::Cut { .. } => true,
+        AgentFault::Slow { .. } | AgentFault::Silence { .. } | AgentFault::Change { .. } => false,
     }
 }
 
 /// The operator reverts changed settings after five seconds.
-pub fn is_put_back((_, fault, until): &(String, Fault, Timestamp), now: Timestamp) -> bool {
-    let begun = *until - SignedDuration::from_secs(i64::from(fault.seconds()));
-    matches!(fault, Fault::Change { .. }) && now >= begun + SignedDuration::from_secs(5)
+pub fn is_reverted_by_operator(
+    (_, fault, until): &(String, AgentFault, Timestamp),
+    now: Timestamp,
+) -> bool {
+    let started = *until - SignedDuration::from_secs(i64::from(fault.seconds()));
+    matches!(fault, AgentFault::Change { .. }) && now >= started + SignedDuration::from_secs(5)
 }

@@ -1,35 +1,42 @@
 //! The model's operator.
 
-use gameday::drill::OPERATOR;
-use gameday::observed::{Agent, Instance};
+use gameday::drill::OPERATOR_TARGET;
+use gameday::observed::{AgentFaultStatus, ObservedInstance};
 use jiff::{SignedDuration, Timestamp};
-use wire::{Faults, Injection, OperatorFault};
+use wire::{FaultInjection, FaultStatus, OperatorFault};
 
 /// The operator's fault state.
 #[derive(Debug, Clone, Default)]
-pub struct Operator {
-    pub life: u32,
-    pub asked: Option<Injection<OperatorFault>>,
+pub struct OperatorModel {
+    pub process_generation: u32,
+    pub request: Option<FaultInjection<OperatorFault>>,
     pub active: Option<(String, Timestamp)>,
-    pub over: Vec<String>,
+    pub ended: Vec<String>,
     /// The reason for rejecting faults, such as another cluster needing the operator.
-    pub unwilling: Option<String>,
+    pub refusal: Option<String>,
 }
 
-impl Operator {
+impl OperatorModel {
     /// Polls for a fault request, once a second. A crashed operator is replaced immediately.
-    pub fn pass(&mut self, now: Timestamp) {
-        let is_asked = |id: &String| self.asked.as_ref().is_some_and(|asked| asked.id == *id);
+    pub fn tick(&mut self, now: Timestamp) {
+        let is_requested = |id: &String| {
+            self.request
+                .as_ref()
+                .is_some_and(|request| request.id == *id)
+        };
         let ended = self
             .active
-            .take_if(|(id, until)| *until <= now || !is_asked(id));
-        self.over.extend(ended.map(|(id, _)| id));
-        let life = format!("life-{}", self.life);
-        let asked = self.asked.as_ref().filter(|asked| asked.server == life);
-        let asked = asked.filter(|asked| !self.over.contains(&asked.id));
-        match asked.map(|asked| (asked.id.clone(), asked.fault)) {
+            .take_if(|(id, until)| *until <= now || !is_requested(id));
+        self.ended.extend(ended.map(|(id, _)| id));
+        let process_id = format!("life-{}", self.process_generation);
+        let request = self
+            .request
+            .as_ref()
+            .filter(|request| request.server == process_id);
+        let request = request.filter(|request| !self.ended.contains(&request.id));
+        match request.map(|request| (request.id.clone(), request.fault)) {
             Some((_, OperatorFault::CrashBeforeWrite | OperatorFault::CrashAfterWrite)) => {
-                self.life += 1;
+                self.process_generation += 1;
             }
             Some((id, fault)) if self.active.is_none() => {
                 let lasts = SignedDuration::from_secs(i64::from(fault.seconds()));
@@ -39,16 +46,16 @@ impl Operator {
         }
     }
 
-    pub fn observe(&self) -> Instance {
-        Instance {
-            name: OPERATOR.to_owned(),
+    pub fn observe(&self) -> ObservedInstance {
+        ObservedInstance {
+            name: OPERATOR_TARGET.to_owned(),
             pod: None,
-            agent: Agent::Says(Faults {
-                server: Some(format!("life-{}", self.life)),
+            agent: AgentFaultStatus::Reachable(FaultStatus {
+                server: Some(format!("life-{}", self.process_generation)),
                 active: self.active.iter().map(|active| active.0.clone()).collect(),
-                over: self.over.clone(),
-                neglected: Vec::new(),
-                unwilling: self.unwilling.clone(),
+                finished: self.ended.clone(),
+                self_reverted: Vec::new(),
+                blocked_reason: self.refusal.clone(),
             }),
         }
     }

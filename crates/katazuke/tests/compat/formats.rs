@@ -9,23 +9,23 @@ use wire::{archive_exit, layout, operator_fault};
 
 #[test]
 fn wire_messages_match_baseline() {
-    assert_round_trip::<wire::Order>("wire/order.yaml");
-    assert_round_trip::<wire::Act>("wire/act.yaml");
-    assert_round_trip::<wire::Reply>("wire/reply.yaml");
-    assert_round_trip::<wire::Outcome>("wire/outcome.yaml");
-    assert_round_trip::<wire::Frame>("wire/frame.yaml");
-    assert_round_trip::<wire::Volume>("wire/volume.yaml");
-    assert_round_trip::<wire::Mysqld>("wire/mysqld.yaml");
-    assert_round_trip::<wire::RelayLog>("wire/relay-log.yaml");
-    assert_round_trip::<wire::Receiver>("wire/receiver.yaml");
-    assert_round_trip::<wire::Question>("wire/peer-request.yaml");
-    assert_round_trip::<wire::Testimony>("wire/peer-reply.yaml");
-    assert_round_trip::<wire::Trial>("wire/trial-request.yaml");
-    assert_round_trip::<wire::Tried>("wire/trial-reply.yaml");
+    assert_round_trip::<wire::CommandRequest>("wire/order.yaml");
+    assert_round_trip::<wire::Command>("wire/act.yaml");
+    assert_round_trip::<wire::CommandResponse>("wire/reply.yaml");
+    assert_round_trip::<wire::CommandOutcome>("wire/outcome.yaml");
+    assert_round_trip::<wire::WatchFrame>("wire/frame.yaml");
+    assert_round_trip::<wire::VolumeState>("wire/volume.yaml");
+    assert_round_trip::<wire::MysqldState>("wire/mysqld.yaml");
+    assert_round_trip::<wire::RelayLogDurability>("wire/relay-log.yaml");
+    assert_round_trip::<wire::ReceiverState>("wire/receiver.yaml");
+    assert_round_trip::<wire::PeerStatusRequest>("wire/peer-request.yaml");
+    assert_round_trip::<wire::PeerStatus>("wire/peer-reply.yaml");
+    assert_round_trip::<wire::ConfigValidationRequest>("wire/trial-request.yaml");
+    assert_round_trip::<wire::ConfigValidationResponse>("wire/trial-reply.yaml");
     assert_round_trip::<wire::FaultRequest>("wire/fault-request.yaml");
     assert_round_trip::<wire::FaultReply>("wire/fault-reply.yaml");
-    assert_round_trip::<wire::Injection<wire::OperatorFault>>("wire/operator-fault.yaml");
-    assert_round_trip::<wire::ArchiveListing>("wire/archive-listing.yaml");
+    assert_round_trip::<wire::FaultInjection<wire::OperatorFault>>("wire/operator-fault.yaml");
+    assert_round_trip::<wire::RollbackArchiveListing>("wire/archive-listing.yaml");
 }
 
 #[test]
@@ -55,7 +55,7 @@ fn paths_ports_and_certificate_names_match_baseline() {
         "relay-log-basename": layout::RELAY_LOG_BASENAME,
         "operator-common-name": layout::OPERATOR_COMMON_NAME,
         "gameday-common-name": layout::GAMEDAY_COMMON_NAME,
-        "instance-organisation": layout::INSTANCE_ORGANISATION,
+        "instance-organisation": layout::INSTANCE_ORGANIZATION,
     });
     assert_document("wire/layout.yaml", &current);
 }
@@ -65,13 +65,13 @@ fn protocol_constants_match_baseline() {
     let current = json!({
         "archive-exit-failed": archive_exit::FAILED,
         "archive-exit-no-mysqlbinlog": archive_exit::NO_MYSQLBINLOG,
-        "archive-exit-not-there": archive_exit::NOT_THERE,
-        "fault-variable": operator_fault::VARIABLE,
+        "archive-exit-not-there": archive_exit::NOT_FOUND,
+        "fault-variable": operator_fault::ENV_VAR,
         "fault-config-map": operator_fault::CONFIG_MAP,
-        "fault-allowed": operator_fault::ALLOWED,
-        "fault-told": operator_fault::TOLD,
-        "fault-asked": operator_fault::ASKED,
-        "no-client-exit": wire::NO_CLIENT,
+        "fault-allowed": operator_fault::ALLOWED_KEY,
+        "fault-told": operator_fault::STATUS_KEY,
+        "fault-asked": operator_fault::REQUEST_KEY,
+        "no-client-exit": wire::EXIT_NO_MYSQL_CLIENT,
         "peer-names": [wire::peer_name("shop-1", 0), wire::peer_name("shop-1", 2)],
     });
     assert_document("wire/constants.yaml", &current);
@@ -91,29 +91,29 @@ fn archive_list_reads_the_baseline_volume() {
 
 #[test]
 fn verify_records_match_baseline() {
-    assert_round_trip::<verify::Line>("verify/history.yaml");
-    assert_round_trip::<verify::Reading>("verify/readings.yaml");
+    assert_round_trip::<verify::HistoryLine>("verify/history.yaml");
+    assert_round_trip::<verify::TableSnapshot>("verify/readings.yaml");
 }
 
 #[test]
 fn verify_report_matches_baseline() {
-    let mut history = verify::History::default();
+    let mut history = verify::WriteHistory::default();
     for line in compat::load::<Vec<Value>>("verify/history.yaml") {
-        history.extend(&format!("{line}\n")).unwrap();
+        history.parse_chunk(&format!("{line}\n")).unwrap();
     }
-    let readings: Vec<verify::Reading> = compat::load("verify/readings.yaml");
+    let readings: Vec<verify::TableSnapshot> = compat::load("verify/readings.yaml");
     let readings = readings
         .into_iter()
         .map(Ok)
         .chain([Err("unreachable".to_owned())]);
-    let reports = readings.map(|reading| {
-        let copy = verify::Copy {
+    let reports = readings.map(|snapshot| {
+        let copy = verify::ServerReadResult {
             address: "shop-0".to_owned(),
-            standing: verify::Standing::Endpoint,
-            reading,
-            beyond: Ok(BTreeSet::new()),
+            catch_up_state: verify::CatchUpState::Endpoint,
+            snapshot,
+            extra_writes: Ok(BTreeSet::new()),
         };
-        json!(verify::judge(&history, &[copy]))
+        json!(verify::build_verify_report(&history, &[copy]))
     });
     compat::assert_lines(
         "verify/report.txt",

@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 
 use api::MySQLCluster;
 use compat::assert_document;
-use katazuke_core::consent;
-use katazuke_core::observed::{KeptBecause, Request};
-use manifests::{AppCredentials, FieldManager, InstancePlace, KeyPair, ValidatedCluster, labels};
+use katazuke_core::observed::{RetentionReason, SwitchoverRequest};
+use katazuke_core::requests::approval;
+use manifests::{
+    AppCredentials, FieldManager, InstanceGeneration, KeyPair, ValidatedCluster, labels,
+};
 use serde_json::{Value, json};
 
-const INSTANCE: InstancePlace = InstancePlace {
+const INSTANCE: InstanceGeneration = InstanceGeneration {
     ordinal: 0,
     generation: 2,
 };
@@ -63,7 +65,7 @@ fn owned_objects_match_baseline() {
     let pair = KeyPair {
         certificate: "certificate".into(),
         key: "key".into(),
-        trust: "ca".into(),
+        trust_bundle: "ca".into(),
     };
     let app = AppCredentials {
         user: "shop".into(),
@@ -75,14 +77,14 @@ fn owned_objects_match_baseline() {
         "config-map": manifests::config_map(cluster),
         "disruption-budget": manifests::disruption_budget(cluster, 3),
         "pod": manifests::pod(cluster, INSTANCE, IMAGE),
-        "secret-app": manifests::app_secret(cluster, &app, &pair.trust),
+        "secret-app": manifests::app_secret(cluster, &app, &pair.trust_bundle),
         "secret-ca": manifests::ca_secret(cluster, &pair),
         "secret-gameday": manifests::game_day_secret(cluster, &pair),
         "secret-tls-0": manifests::tls_secret(cluster, 0, &pair, None),
         "service-headless": services.headless,
         "service-primary": services.primary,
         "service-replica": services.replica,
-        "volume-claim": manifests::volume_claim(cluster, INSTANCE),
+        "volume-claim": manifests::persistent_volume_claim(cluster, INSTANCE),
     });
     assert_document("kubernetes/owned-objects.yaml", &current);
 }
@@ -104,7 +106,7 @@ fn installed_object_names_and_selectors_match_baseline() {
 /// The operator finds `spec.config` in the ConfigMap by the comment that precedes it.
 #[test]
 fn settings_are_read_from_the_baseline_config_map() {
-    let settings = manifests::config_in(&compat::read("kubernetes/my.cnf"));
+    let settings = manifests::parse_user_config(&compat::read("kubernetes/my.cnf"));
     assert_eq!(settings, cluster("example").config);
 }
 
@@ -132,12 +134,12 @@ fn labels_and_annotations_match_baseline() {
         "managed-by": labels::MANAGED_BY,
         "katazuke": labels::KATAZUKE,
         "component": labels::COMPONENT,
-        "template": manifests::TEMPLATE,
+        "template": manifests::TEMPLATE_ANNOTATION,
         "spec-hash": manifests::SPEC_HASH,
-        "managed": operator::labels::MANAGED,
-        "prefix": operator::labels::PREFIX,
-        "out-of-service": operator::labels::OUT_OF_SERVICE,
-        "applied": operator::labels::APPLIED,
+        "managed": operator::k8s::labels::MANAGED_SELECTOR,
+        "prefix": operator::k8s::labels::ANNOTATION_PREFIX,
+        "out-of-service": operator::k8s::labels::OUT_OF_SERVICE_TAINT,
+        "applied": operator::k8s::labels::APPLIED_HASH,
     });
     assert_document("kubernetes/labels-and-annotations.yaml", &current);
 }
@@ -166,20 +168,24 @@ fn baseline_annotation_values_are_parsed() {
     let mut values: BTreeMap<String, String> = compat::load("kubernetes/annotation-values.yaml");
 
     let kept = values.remove(labels::KEPT_BECAUSE).unwrap();
-    assert_eq!(KeptBecause::parse(&kept), KeptBecause::Replaced(3));
-    assert_eq!(KeptBecause::Replaced(3).to_string(), kept);
+    assert_eq!(RetentionReason::parse(&kept), RetentionReason::Replaced(3));
+    assert_eq!(RetentionReason::Replaced(3).to_string(), kept);
 
     let switchover = values.remove(labels::SWITCHOVER).unwrap();
-    let request = Request::parse("shop", &switchover).unwrap().unwrap();
+    let request = SwitchoverRequest::parse("shop", &switchover)
+        .unwrap()
+        .unwrap();
     assert_eq!((request.id.as_str(), request.to.unwrap().0), ("m1", 2));
 
     for (key, value) in values {
-        let name = key.strip_prefix(operator::labels::PREFIX).unwrap();
-        let kind = consent::Kind::ALL
+        let name = key
+            .strip_prefix(operator::k8s::labels::ANNOTATION_PREFIX)
+            .unwrap();
+        let kind = approval::ApprovalKind::ALL
             .into_iter()
-            .find(|kind| kind.word() == name);
-        consent::parse("shop", kind.expect(&key), &value)
-            .subject
+            .find(|kind| kind.as_str() == name);
+        approval::parse("shop", kind.expect(&key), &value)
+            .action
             .expect(&key);
     }
 }

@@ -163,8 +163,8 @@ async fn agent_routes_match_baseline() {
         ),
         ("agent-for-gameday", game_days),
     ] {
-        let credentials = dial::Credentials {
-            authority,
+        let credentials = dial::TlsCredentials {
+            ca: authority,
             certificate,
             key,
         };
@@ -176,11 +176,11 @@ async fn agent_routes_match_baseline() {
 async fn assert_tls_routes(
     listener: &str,
     address: SocketAddr,
-    credentials: dial::Credentials<'_>,
+    credentials: dial::TlsCredentials<'_>,
 ) {
-    let tls = dial::tls(credentials).unwrap();
+    let tls = dial::tls_client_config(credentials).unwrap();
     let connection = loop {
-        match dial::connect(&dial::Network, address, "shop-0", tls.clone()).await {
+        match dial::connect(&dial::TcpTlsDialer, address, "shop-0", tls.clone()).await {
             // `connect` allows one second; the caller's deadline applies instead.
             Err(DialError::Timeout(_)) => {}
             result => break result.unwrap(),

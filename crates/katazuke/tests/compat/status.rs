@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use gameday::calendar::{self, Calendar};
+use gameday::scheduler::{self, ObservedGameDay};
 use katazuke_core::{Action, Observed, Plan, Record, conditions, judge, notation, plan};
 use serde_json::json;
 use strum::VariantArray;
@@ -11,7 +11,7 @@ use strum::VariantArray;
 fn observations() -> Vec<Observed> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let read = |path: &Path| std::fs::read_to_string(path).unwrap();
-    let parse = |text: &str| notation::observed(text).expect(text);
+    let parse = |text: &str| notation::parse_snapshot(text).expect(text);
     let files = root.join("../core/tests/scenarios").read_dir().unwrap();
     let scenarios = files.map(|file| {
         let text = read(&file.unwrap().path());
@@ -26,11 +26,11 @@ fn situations_and_conditions_match_baseline() {
     let mut lines = Vec::new();
     for observed in observations() {
         let judgement = judge(&observed);
-        lines.push(format!("cluster {}", judgement.situation.word()));
+        lines.push(format!("cluster {}", judgement.situation.as_str()));
         for condition in conditions::conditions(&observed, &judgement) {
             lines.push(format!("condition {} {}", condition.kind, condition.reason));
         }
-        for instance in conditions::instances(&observed) {
+        for instance in conditions::instance_reports(&observed) {
             lines.push(format!("instance {}", instance.situation));
         }
     }
@@ -45,9 +45,9 @@ fn planned_actions_match_baseline() {
             continue;
         };
         for action in actions {
-            if let Action::Order { directive, .. } = &action {
-                lines.push(format!("label act={}", directive.name()));
-            } else if let Action::Record(record) = &action {
+            if let Action::SendCommand { command, .. } = &action {
+                lines.push(format!("label act={}", command.name()));
+            } else if let Action::WriteRecord(record) = &action {
                 lines.extend(record_strings(record));
             }
         }
@@ -86,23 +86,23 @@ fn record_strings(record: &Record) -> Vec<String> {
 /// The released kubectl plugin parses the output of `katazuke explain`.
 #[test]
 fn explain_keywords_match_baseline() {
-    let key = operator::cache::Key {
+    let key = operator::k8s::cache::ClusterKey {
         namespace: "db".to_owned(),
         name: "shop".to_owned(),
     };
-    let explanations = operator::explain::Explanations::default();
+    let explanations = operator::cluster::explain::PassExplanations::default();
     let mut lines = Vec::new();
     for observed in observations() {
         let judgement = judge(&observed);
-        let explanation = operator::explain::Explanation {
+        let explanation = operator::cluster::explain::PassExplanation {
             at: "2026-01-01T00:00:00Z".parse().unwrap(),
             plan: Plan::Settled,
             observed,
             judgement,
-            found: Vec::new(),
+            abnormal_conditions: Vec::new(),
         };
-        explanations.note(&key, explanation);
-        let text = explanations.text(&key).unwrap();
+        explanations.store(&key, explanation);
+        let text = explanations.render(&key).unwrap();
         let (header, rest) = text.split_once('\n').unwrap();
         lines.push(header.to_owned());
         let state = rest.split_once("---\n").unwrap().0;
@@ -124,12 +124,12 @@ fn explain_keywords_match_baseline() {
 
 #[test]
 fn event_reasons_match_baseline() {
-    let operator = operator::events::Reason::VARIANTS
+    let operator = operator::events::EventReason::VARIANTS
         .iter()
-        .map(|reason| format!("operator {} {:?}", reason.name(), reason.kind()));
-    let game_days = gameday_controller::events::Reason::VARIANTS
+        .map(|reason| format!("operator {} {:?}", reason.name(), reason.event_type()));
+    let game_days = gameday_controller::events::EventReason::VARIANTS
         .iter()
-        .map(|reason| format!("gameday {} {:?}", reason.name(), reason.kind()));
+        .map(|reason| format!("gameday {} {:?}", reason.name(), reason.event_type()));
     compat::assert_lines("status/events.txt", operator.chain(game_days));
 }
 
@@ -146,7 +146,7 @@ fn game_day_conditions_match_baseline() {
     let now = "2026-01-01T00:00:00Z".parse().unwrap();
     let conditions = cases.into_iter().flat_map(|(mut spec, refusal)| {
         spec["run"] = json!({"cluster": "shop", "drills": []});
-        let step = calendar::plan(&Calendar {
+        let step = scheduler::plan(&ObservedGameDay {
             now,
             name: "daily".to_owned(),
             created: now,
@@ -156,7 +156,7 @@ fn game_day_conditions_match_baseline() {
             runs: Vec::new(),
             refusal,
         });
-        let gameday::Step::Do(gameday::Action::RecordDay(status)) = step else {
+        let gameday::PlanStep::Execute(gameday::Action::UpdateGameDayStatus(status)) = step else {
             panic!("expected a status update, got {step:?}");
         };
         status.conditions

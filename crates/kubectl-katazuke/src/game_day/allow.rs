@@ -7,40 +7,40 @@ use manifests::labels::{GAME_DAYS, GAME_DAYS_ALLOWED};
 use serde_json::{Value, json};
 use tokio::io::AsyncWrite;
 
-use crate::Problem;
-use crate::command::{Asked, say, say_json};
-use crate::exit::Exit;
-use crate::world::{Named, World};
+use crate::PluginError;
+use crate::backend::{Backend, NamespacedName};
+use crate::command::{Invocation, print_json, print_text};
+use crate::exit::ExitStatus;
 
 /// Returns the RBAC objects. They are not garbage collected with the cluster.
-pub(crate) fn rights(of: Named<'_>) -> Result<Vec<Value>, Problem> {
-    let objects = manifests::game_days::allow(of.namespace, of.name);
-    objects.map_err(|error| unwritten(&error))
+pub(crate) fn rbac_objects(target: NamespacedName<'_>) -> Result<Vec<Value>, PluginError> {
+    let objects = manifests::game_days::namespace_rbac(target.namespace, target.name);
+    objects.map_err(|error| serialization_error(&error))
 }
 
-fn unwritten(error: &dyn std::fmt::Display) -> Problem {
-    Problem::failed(format!(
+fn serialization_error(error: &dyn std::fmt::Display) -> PluginError {
+    PluginError::failed(format!(
         "failed to serialize the game day RBAC objects: {error}"
     ))
 }
 
 pub(super) async fn run(
-    asked: &Asked<'_>,
-    world: &impl World,
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
     cluster: &str,
-) -> Result<Exit, Problem> {
-    let of = asked.named(cluster);
+) -> Result<ExitStatus, PluginError> {
+    let target = invocation.object_ref(cluster);
     // Warn in case the name is mistyped.
-    if let Err(problem) = world.cluster(of).await {
-        world.warn(&format!("{problem}; printing its RBAC objects anyway"));
+    if let Err(problem) = backend.get_cluster(target).await {
+        backend.warn(&format!("{problem}; printing its RBAC objects anyway"));
     }
-    let namespace = of.namespace;
-    let objects = rights(of)?;
-    if asked.is_json() {
+    let namespace = target.namespace;
+    let objects = rbac_objects(target)?;
+    if invocation.is_json() {
         let list = json!({"apiVersion": "v1", "kind": "List", "items": objects});
-        say_json(out, &list).await?;
-        return Ok(Exit::Done);
+        print_json(out, &list).await?;
+        return Ok(ExitStatus::Success);
     }
     let mut text = format!(
         "# RBAC for game days on {cluster}. Apply it, then opt in the namespace and the cluster:\n\
@@ -49,10 +49,10 @@ pub(super) async fn run(
     );
     for object in &objects {
         let object = serde_yaml_ng::to_string(object);
-        let object = object.map_err(|error| unwritten(&error))?;
+        let object = object.map_err(|error| serialization_error(&error))?;
         text.push_str("---\n");
         text.push_str(&object);
     }
-    say(out, &text).await?;
-    Ok(Exit::Done)
+    print_text(out, &text).await?;
+    Ok(ExitStatus::Success)
 }

@@ -3,31 +3,37 @@
 use kube::ResourceExt;
 use tokio::io::AsyncWrite;
 
-use super::{is_meant, told};
-use crate::Problem;
-use crate::command::{Asked, say, say_json};
-use crate::exit::Exit;
-use crate::world::World;
+use super::{matches_name, run_to_json};
+use crate::PluginError;
+use crate::backend::Backend;
+use crate::command::{Invocation, print_json, print_text};
+use crate::exit::ExitStatus;
 
 pub(super) async fn run(
-    asked: &Asked<'_>,
-    world: &impl World,
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
     name: &str,
-) -> Result<Exit, Problem> {
-    let namespace = asked.namespace.as_str();
-    let all = world.runs(namespace).await?;
-    let last = all.iter().rfind(|run| is_meant(run, name));
+) -> Result<ExitStatus, PluginError> {
+    let namespace = invocation.namespace.as_str();
+    let runs = backend.list_runs(namespace).await?;
+    let last = runs.iter().rfind(|run| matches_name(run, name));
     let Some(run) = last else {
-        return Err(Problem::not_there(format!(
+        return Err(PluginError::not_found(format!(
             "no GameDayRun in namespace {namespace} is named {name} or belongs to GameDay \
              {name}"
         )));
     };
     let (name, status) = (run.name_any(), run.status.clone().unwrap_or_default());
-    match asked.is_json() {
-        true => say_json(out, &told(run)).await?,
-        false => say(out, &gameday::report::markdown(&name, &run.spec, &status)).await?,
+    match invocation.is_json() {
+        true => print_json(out, &run_to_json(run)).await?,
+        false => {
+            print_text(
+                out,
+                &gameday::report::render_markdown(&name, &run.spec, &status),
+            )
+            .await?;
+        }
     }
-    Ok(Exit::Done)
+    Ok(ExitStatus::Success)
 }

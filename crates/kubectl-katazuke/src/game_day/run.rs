@@ -2,52 +2,64 @@
 //! whether the run may inject faults and reports that in the run's status.
 
 use api::{GameDay, GameDayRun};
-use gameday::calendar::WOULD_BE_REFUSED;
+use gameday::scheduler::WOULD_BE_REFUSED;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::core::ObjectMeta;
 use kube::{Resource, ResourceExt};
 use tokio::io::AsyncWrite;
 
-use super::told;
-use crate::Problem;
-use crate::command::{Asked, say, say_json};
-use crate::exit::Exit;
-use crate::world::World;
+use super::run_to_json;
+use crate::PluginError;
+use crate::backend::Backend;
+use crate::command::{Invocation, print_json, print_text};
+use crate::exit::ExitStatus;
 
 pub(super) async fn run(
-    asked: &Asked<'_>,
-    world: &impl World,
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
     name: &str,
-    what: (Option<&str>, Option<i64>),
-) -> Result<Exit, Problem> {
-    let namespace = asked.namespace.as_str();
-    let game_days = world.game_days(namespace).await?;
-    let Some(game_day) = game_days.iter().find(|one| one.name_any() == name) else {
-        return Err(none(name, namespace, &game_days));
+    drill_and_seed: (Option<&str>, Option<i64>),
+) -> Result<ExitStatus, PluginError> {
+    let namespace = invocation.namespace.as_str();
+    let game_days = backend.list_game_days(namespace).await?;
+    let Some(game_day) = game_days
+        .iter()
+        .find(|candidate| candidate.name_any() == name)
+    else {
+        return Err(game_day_not_found(name, namespace, &game_days));
     };
-    let spec = gameday::by_hand(name, &game_day.spec, what, world.now());
-    let mut run = GameDayRun::new("", spec.map_err(Problem::not_there)?);
+    let spec = gameday::manual_run_spec(name, &game_day.spec, drill_and_seed, backend.now());
+    let mut run = GameDayRun::new("", spec.map_err(PluginError::not_found)?);
     run.metadata = ObjectMeta {
         generate_name: Some(format!("{name}-")),
         namespace: Some(namespace.to_owned()),
         owner_references: game_day.controller_owner_ref(&()).map(|owner| vec![owner]),
         ..ObjectMeta::default()
     };
-    let made = world.make(&run).await?;
+    let created = backend.create_run(&run).await?;
     // Only warn: the condition may be stale, and the run checks its preconditions again.
-    if let Some(why) = refusal(game_day) {
-        world.warn(&format!("Warning: GameDay {name} is not ready: {why}"));
+    if let Some(reason) = refusal_reason(game_day) {
+        backend.warn(&format!("Warning: GameDay {name} is not ready: {reason}"));
     }
-    if asked.is_json() {
-        say_json(out, &told(&made)).await?;
-        return Ok(Exit::Done);
+    if invocation.is_json() {
+        print_json(out, &run_to_json(&created)).await?;
+        return Ok(ExitStatus::Success);
     }
-    let (run, cluster, seed) = (made.name_any(), &made.spec.run.cluster, made.spec.seed);
-    let drills = made.spec.run.drills.iter().map(|drill| drill.name.as_str());
+    let (run, cluster, seed) = (
+        created.name_any(),
+        &created.spec.run.cluster,
+        created.spec.seed,
+    );
+    let drills = created
+        .spec
+        .run
+        .drills
+        .iter()
+        .map(|drill| drill.name.as_str());
     let drills: Vec<&str> = drills.collect();
-    let steady_for = &made.spec.run.steady_for;
-    let sentence = format!(
+    let steady_for = &created.spec.run.steady_for;
+    let message = format!(
         "Created run {run}. It injects faults into {cluster} once its safety checks pass \
          (drills: {}; seed {seed}).\n\
          Each drill waits until {cluster} has been stable for {steady_for}.\n\
@@ -55,25 +67,27 @@ pub(super) async fn run(
          To stop: kubectl katazuke gameday stop {run} --namespace {namespace}\n",
         drills.join(", ")
     );
-    say(out, &sentence).await?;
-    Ok(Exit::Done)
+    print_text(out, &message).await?;
+    Ok(ExitStatus::Success)
 }
 
 /// Returns the reason why the controller would refuse a run, if it has reported one.
-fn refusal(game_day: &GameDay) -> Option<&str> {
+fn refusal_reason(game_day: &GameDay) -> Option<&str> {
     let conditions = &game_day.status.as_ref()?.conditions;
-    let refused = |one: &&Condition| one.status == "False" && one.reason == WOULD_BE_REFUSED;
+    let refused = |condition: &&Condition| {
+        condition.status == "False" && condition.reason == WOULD_BE_REFUSED
+    };
     let ready = conditions.iter().find(refused)?;
     Some(&ready.message)
 }
 
-fn none(name: &str, namespace: &str, game_days: &[GameDay]) -> Problem {
+fn game_day_not_found(name: &str, namespace: &str, game_days: &[GameDay]) -> PluginError {
     let names: Vec<String> = game_days.iter().map(ResourceExt::name_any).collect();
-    let there_are = match names.is_empty() {
+    let available = match names.is_empty() {
         true => "the namespace has no GameDays".to_owned(),
         false => format!("available: {}", names.join(", ")),
     };
-    Problem::not_there(format!(
-        "GameDay {name} not found in namespace {namespace}; {there_are}"
+    PluginError::not_found(format!(
+        "GameDay {name} not found in namespace {namespace}; {available}"
     ))
 }

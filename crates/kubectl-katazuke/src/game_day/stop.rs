@@ -3,50 +3,50 @@
 use kube::ResourceExt;
 use tokio::io::AsyncWrite;
 
-use super::{is_meant, is_under_way};
-use crate::Problem;
-use crate::command::{Asked, say};
-use crate::exit::Exit;
-use crate::world::World;
+use super::{is_active, matches_name};
+use crate::PluginError;
+use crate::backend::Backend;
+use crate::command::{Invocation, print_text};
+use crate::exit::ExitStatus;
 
 pub(super) async fn run(
-    asked: &Asked<'_>,
-    world: &impl World,
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
     name: Option<&str>,
-) -> Result<Exit, Problem> {
-    let namespace = asked.namespace.as_str();
-    let all = world.runs(namespace).await?;
-    let meant = all
+) -> Result<ExitStatus, PluginError> {
+    let namespace = invocation.namespace.as_str();
+    let runs = backend.list_runs(namespace).await?;
+    let matching = runs
         .iter()
-        .filter(|run| name.is_none_or(|name| is_meant(run, name)));
-    let (under_way, over): (Vec<_>, Vec<_>) = meant.partition(|run| is_under_way(run));
-    if let (Some(name), true, true) = (name, under_way.is_empty(), over.is_empty()) {
-        return Err(Problem::not_there(format!(
+        .filter(|run| name.is_none_or(|name| matches_name(run, name)));
+    let (active, finished): (Vec<_>, Vec<_>) = matching.partition(|run| is_active(run));
+    if let (Some(name), true, true) = (name, active.is_empty(), finished.is_empty()) {
+        return Err(PluginError::not_found(format!(
             "no GameDayRun in namespace {namespace} is named {name} or belongs to GameDay \
              {name}"
         )));
     }
-    if under_way.is_empty() {
-        let whose = name
+    if active.is_empty() {
+        let filter_note = name
             .map(|name| format!(" matching {name}"))
             .unwrap_or_default();
-        say(
+        print_text(
             out,
-            &format!("No active runs{whose} in namespace {namespace}\n"),
+            &format!("No active runs{filter_note} in namespace {namespace}\n"),
         )
         .await?;
     }
-    for run in under_way {
+    for run in active {
         if !run.spec.stop {
-            world.stop(run).await?;
+            backend.stop_run(run).await?;
         }
         let (name, cluster) = (run.name_any(), &run.spec.run.cluster);
-        let sentence = format!(
+        let message = format!(
             "Stop requested for {name}: its faults in {cluster} will be reverted. View the \
              report: kubectl katazuke gameday report {name} --namespace {namespace}\n"
         );
-        say(out, &sentence).await?;
+        print_text(out, &message).await?;
     }
-    Ok(Exit::Done)
+    Ok(ExitStatus::Success)
 }

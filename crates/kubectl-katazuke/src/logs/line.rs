@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 
 /// Fields omitted from the `key=value` list because they have their own column or describe the
 /// reconciliation pass (docs/logs.md).
-const ELSEWHERE: [&str; 11] = [
+const HIDDEN_FIELDS: [&str; 11] = [
     "timestamp",
     "level",
     "target",
@@ -23,7 +23,7 @@ const ELSEWHERE: [&str; 11] = [
 
 /// A parsed log line.
 #[derive(Debug, Clone, PartialEq, Serialize)]
-pub(crate) struct Line {
+pub(crate) struct LogLine {
     /// The logger's timestamp, falling back to the node's.
     pub(crate) at: Option<Timestamp>,
     /// The Pod name.
@@ -36,9 +36,9 @@ pub(crate) struct Line {
     pub(crate) fields: Option<Map<String, Value>>,
 }
 
-impl Line {
+impl LogLine {
     /// Parses a line such as `2026-11-30T21:04:07.900000000Z {"timestamp":…}`.
-    pub(crate) fn read(pod: &str, text: &str) -> Self {
+    pub(crate) fn parse(pod: &str, text: &str) -> Self {
         let (node, rest) = match text.split_once(' ') {
             Some((time, rest)) => match time.parse::<Timestamp>() {
                 Ok(time) => (Some(time), rest),
@@ -55,51 +55,53 @@ impl Line {
                 fields: None,
             };
         };
-        let word = |key: &str| fields.get(key).and_then(Value::as_str).unwrap_or_default();
-        let written = word("timestamp").parse().ok();
+        let field = |key: &str| fields.get(key).and_then(Value::as_str).unwrap_or_default();
+        let logged_at = field("timestamp").parse().ok();
         Self {
-            at: written.or(node),
+            at: logged_at.or(node),
             pod: pod.to_owned(),
-            level: word("level").to_owned(),
-            text: words(&fields),
+            level: field("level").to_owned(),
+            text: format_fields(&fields),
             fields: Some(fields),
         }
     }
 
     /// Whether an operator log line names this cluster or no cluster at all.
-    pub(crate) fn is_about(&self, namespace: &str, cluster: &str) -> bool {
+    pub(crate) fn matches_cluster(&self, namespace: &str, cluster: &str) -> bool {
         let Some(fields) = &self.fields else {
             return true;
         };
-        let says = |key: &str, wanted: &str| {
-            let said = fields.get(key);
-            said.is_none_or(|said| said.as_str() == Some(wanted))
+        let field_matches = |key: &str, expected: &str| {
+            let value = fields.get(key);
+            value.is_none_or(|value| value.as_str() == Some(expected))
         };
-        says("namespace", namespace) && says("cluster", cluster)
+        field_matches("namespace", namespace) && field_matches("cluster", cluster)
     }
 }
 
 /// Formats mysqld lines as `mysqld InnoDB MY-012345: text` and others as `message key=value`.
-fn words(fields: &Map<String, Value>) -> String {
-    let word = |key: &str| fields.get(key).and_then(Value::as_str);
-    let message = word("message").unwrap_or_default();
-    if word("target") == Some("mysqld") {
-        return match (word("subsystem"), word("code")) {
+fn format_fields(fields: &Map<String, Value>) -> String {
+    let field = |key: &str| fields.get(key).and_then(Value::as_str);
+    let message = field("message").unwrap_or_default();
+    if field("target") == Some("mysqld") {
+        return match (field("subsystem"), field("code")) {
             (Some(subsystem), Some(code)) => format!("mysqld {subsystem} {code}: {message}"),
             (_, _) => format!("mysqld: {message}"),
         };
     }
     let mut text = message.to_owned();
     for (key, value) in fields {
-        if !ELSEWHERE.contains(&key.as_str()) {
-            let value = value.as_str().map_or_else(|| value.to_string(), quoted);
+        if !HIDDEN_FIELDS.contains(&key.as_str()) {
+            let value = value
+                .as_str()
+                .map_or_else(|| value.to_string(), quote_if_needed);
             text.extend([" ", key, "=", &value]);
         }
     }
     text
 }
 
-fn quoted(text: &str) -> String {
+fn quote_if_needed(text: &str) -> String {
     match text.contains(' ') || text.is_empty() {
         true => format!("\"{text}\""),
         false => text.to_owned(),
@@ -111,18 +113,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_says_who_when_and_what() {
-        let of = |text: &str| {
-            let Line {
+    fn parses_timestamp_level_and_message() {
+        let parse = |text: &str| {
+            let LogLine {
                 at, level, text, ..
-            } = Line::read("shop-0", text);
+            } = LogLine::parse("shop-0", text);
             (at.map(|at| at.to_string()), level, text)
         };
         let some = |at: &str| Some(at.to_owned());
         let node = "2026-11-30T21:04:07.9Z";
         let json = r#"{"timestamp":"2026-11-30T21:04:07.850Z","level":"INFO","message":"event","note":"a b","n":3,"target":"x","pass":"a1b2c3-1"}"#;
         assert_eq!(
-            of(&format!("{node} {json}")),
+            parse(&format!("{node} {json}")),
             (
                 some("2026-11-30T21:04:07.85Z"),
                 "INFO".into(),
@@ -130,22 +132,25 @@ mod tests {
             )
         );
         let mysqld = r#"{"timestamp":"2026-11-30T21:04:07.850Z","level":"ERROR","message":"no","code":"MY-1","subsystem":"InnoDB","target":"mysqld"}"#;
-        assert_eq!(of(&format!("{node} {mysqld}")).2, "mysqld InnoDB MY-1: no");
         assert_eq!(
-            of(&format!("{node} thread panicked")),
+            parse(&format!("{node} {mysqld}")).2,
+            "mysqld InnoDB MY-1: no"
+        );
+        assert_eq!(
+            parse(&format!("{node} thread panicked")),
             (
                 some("2026-11-30T21:04:07.9Z"),
                 String::new(),
                 "thread panicked".into()
             )
         );
-        assert_eq!(of("{}").0, None);
-        assert_eq!(of("no time"), (None, String::new(), "no time".into()));
+        assert_eq!(parse("{}").0, None);
+        assert_eq!(parse("no time"), (None, String::new(), "no time".into()));
     }
 
     #[test]
-    fn a_line_of_another_cluster_is_not_of_this() {
-        let about = |json: &str| Line::read("o", json).is_about("db", "shop");
+    fn filters_out_other_clusters() {
+        let about = |json: &str| LogLine::parse("o", json).matches_cluster("db", "shop");
         assert!(about(r#"{"namespace":"db","cluster":"shop"}"#));
         assert!(about(r#"{"message":"became leader"}"#));
         assert!(about("thread panicked"));

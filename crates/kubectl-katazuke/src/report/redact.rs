@@ -5,7 +5,7 @@
 use serde_json::{Map, Value};
 
 /// The placeholder for a redacted value.
-pub(crate) const LEFT_OUT: &str = "(redacted)";
+pub(crate) const REDACTED: &str = "(redacted)";
 
 /// Substrings that mark an object key, or a word before `=` or `:`, as sensitive.
 const SECRET_WORDS: [&str; 9] = [
@@ -20,7 +20,7 @@ const SECRET_WORDS: [&str; 9] = [
     "authorization",
 ];
 /// The rest of the line after one of these phrases is redacted.
-const STATEMENTS: [&str; 5] = [
+const SENSITIVE_PHRASES: [&str; 5] = [
     "identified",
     "set password",
     "temporary password",
@@ -28,34 +28,36 @@ const STATEMENTS: [&str; 5] = [
     "bearer ",
 ];
 /// Containers whose arguments Katazuke generates.
-const OURS: [&str; 3] = ["mysqld", "agent", "operator"];
+const KATAZUKE_CONTAINERS: [&str; 3] = ["mysqld", "agent", "operator"];
 
 /// Redacts a Kubernetes object recursively.
-pub(crate) fn object(value: Value) -> Value {
+pub(crate) fn redact_object(value: Value) -> Value {
     match value {
-        Value::Object(fields) => Value::Object(fields_of(fields)),
-        Value::Array(items) => Value::Array(items.into_iter().map(object).collect()),
-        Value::String(said) => Value::String(text(&said)),
+        Value::Object(fields) => Value::Object(redact_fields(fields)),
+        Value::Array(items) => Value::Array(items.into_iter().map(redact_object).collect()),
+        Value::String(input) => Value::String(redact_text(&input)),
         plain @ (Value::Null | Value::Bool(_) | Value::Number(_)) => plain,
     }
 }
 
-fn fields_of(fields: Map<String, Value>) -> Map<String, Value> {
+fn redact_fields(fields: Map<String, Value>) -> Map<String, Value> {
     let is_secret = fields.get("kind").and_then(Value::as_str) == Some("Secret");
-    let is_others_container = fields.contains_key("image")
+    let is_third_party_container = fields.contains_key("image")
         && fields
             .get("name")
             .and_then(Value::as_str)
-            .is_some_and(|name| !OURS.contains(&name));
+            .is_some_and(|name| !KATAZUKE_CONTAINERS.contains(&name));
     let kept = fields.into_iter().filter(|(key, _)| key != "managedFields");
     kept.map(|(key, value)| {
         let value = match (key.as_str(), value) {
-            ("annotations", Value::Object(map)) => Value::Object(annotations(map)),
-            ("env", Value::Array(items)) => Value::Array(items.into_iter().map(variable).collect()),
-            ("data" | "stringData", value) if is_secret => left_out(value),
-            ("args" | "command", value) if is_others_container => left_out(value),
-            (key, Value::String(_)) if names_a_secret(key) => LEFT_OUT.into(),
-            (_, value) => object(value),
+            ("annotations", Value::Object(map)) => Value::Object(redact_annotations(map)),
+            ("env", Value::Array(items)) => {
+                Value::Array(items.into_iter().map(redact_env_var).collect())
+            }
+            ("data" | "stringData", value) if is_secret => redact_all_values(value),
+            ("args" | "command", value) if is_third_party_container => redact_all_values(value),
+            (key, Value::String(_)) if is_sensitive_key(key) => REDACTED.into(),
+            (_, value) => redact_object(value),
         };
         (key, value)
     })
@@ -63,20 +65,20 @@ fn fields_of(fields: Map<String, Value>) -> Map<String, Value> {
 }
 
 /// Redacts all values, preserving object keys and array lengths.
-fn left_out(value: Value) -> Value {
+fn redact_all_values(value: Value) -> Value {
     match value {
         Value::Object(fields) => {
-            let keys = fields.into_iter().map(|(key, _)| (key, LEFT_OUT.into()));
+            let keys = fields.into_iter().map(|(key, _)| (key, REDACTED.into()));
             Value::Object(keys.collect())
         }
-        Value::Array(items) => items.iter().map(|_| LEFT_OUT).collect(),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => LEFT_OUT.into(),
+        Value::Array(items) => items.iter().map(|_| REDACTED).collect(),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => REDACTED.into(),
     }
 }
 
 /// Keeps Kubernetes and Katazuke annotations. Others may contain anything, and `kubectl apply`
 /// stores a whole object in its annotation.
-fn annotations(map: Map<String, Value>) -> Map<String, Value> {
+fn redact_annotations(map: Map<String, Value>) -> Map<String, Value> {
     let is_known = |key: &str| {
         let domain = key.split_once('/').map_or("", |(domain, _)| domain);
         let kubernetes = domain == "kubernetes.io" || domain.ends_with(".kubernetes.io");
@@ -84,45 +86,45 @@ fn annotations(map: Map<String, Value>) -> Map<String, Value> {
     };
     map.into_iter()
         .map(|(key, value)| match is_known(&key) {
-            true => (key, object(value)),
-            false => (key, LEFT_OUT.into()),
+            true => (key, redact_object(value)),
+            false => (key, REDACTED.into()),
         })
         .collect()
 }
 
 /// Redacts `value` and keeps `valueFrom`, which is only a reference.
-fn variable(item: Value) -> Value {
-    let mut item = object(item);
+fn redact_env_var(item: Value) -> Value {
+    let mut item = redact_object(item);
     if let Some(value) = item.get_mut("value") {
-        *value = LEFT_OUT.into();
+        *value = REDACTED.into();
     }
     item
 }
 
 /// Keys such as `secretName` are references and not sensitive.
-fn names_a_secret(key: &str) -> bool {
+fn is_sensitive_key(key: &str) -> bool {
     let key = key.to_ascii_lowercase().replace(['-', '_'], "");
     !key.ends_with("name") && SECRET_WORDS.iter().any(|word| key.contains(word))
 }
 
 /// Redacts a log. JSON lines are redacted per field, so they remain valid JSON.
-pub(crate) fn log(text: &str) -> String {
+pub(crate) fn redact_log(text: &str) -> String {
     let lines = text.lines().map(|line| {
         let (time, rest) = match line.split_once(' ') {
             Some((time, rest)) if rest.starts_with('{') => (time, rest),
-            Some(_) | None => return self::text(line) + "\n",
+            Some(_) | None => return self::redact_text(line) + "\n",
         };
         match serde_json::from_str::<Value>(rest) {
-            Ok(fields) => format!("{time} {}\n", object(fields)),
-            Err(_) => self::text(line) + "\n",
+            Ok(fields) => format!("{time} {}\n", redact_object(fields)),
+            Err(_) => self::redact_text(line) + "\n",
         }
     });
     lines.collect()
 }
 
 /// Redacts free text line by line, including multi-line PEM private keys.
-pub(crate) fn text(text: &str) -> String {
-    let mut written = String::new();
+pub(crate) fn redact_text(text: &str) -> String {
+    let mut output = String::new();
     let mut inside_a_key = false;
     for line in text.split_inclusive('\n') {
         let ends = line.contains("-----END");
@@ -135,27 +137,29 @@ pub(crate) fn text(text: &str) -> String {
             Some(line) => (line, "\n"),
             None => (line, ""),
         };
-        written.push_str(&values(&logins(&tokens(&statements(line)))));
-        written.push_str(end);
+        output.push_str(&redact_assignments(&redact_uri_passwords(&redact_jwts(
+            &redact_statements(line),
+        ))));
+        output.push_str(end);
     }
-    written
+    output
 }
 
 /// Redacts statements such as `CREATE USER u IDENTIFIED BY …`.
-fn statements(line: &str) -> String {
+fn redact_statements(line: &str) -> String {
     let lower = line.to_ascii_lowercase();
-    let found = STATEMENTS.iter().filter_map(|word| {
+    let found = SENSITIVE_PHRASES.iter().filter_map(|word| {
         let at = lower.find(word)?;
         Some(at + word.trim_end().len())
     });
     match found.min() {
-        Some(end) if end < line.len() => format!("{} {LEFT_OUT}", &line[..end]),
+        Some(end) if end < line.len() => format!("{} {REDACTED}", &line[..end]),
         Some(_) | None => line.to_owned(),
     }
 }
 
 /// Redacts JSON Web Tokens, which start with `eyJ`.
-fn tokens(line: &str) -> String {
+fn redact_jwts(line: &str) -> String {
     let Some(at) = line.find("eyJ") else {
         return line.to_owned();
     };
@@ -163,13 +167,13 @@ fn tokens(line: &str) -> String {
     let is_part = |c: char| c.is_ascii_alphanumeric() || "-_.=".contains(c);
     let end = rest.find(|c| !is_part(c)).unwrap_or(rest.len());
     match end > 40 {
-        true => format!("{}{LEFT_OUT}{}", &line[..at], tokens(&rest[end..])),
-        false => format!("{}{}", &line[..at + 3], tokens(&rest[3..])),
+        true => format!("{}{REDACTED}{}", &line[..at], redact_jwts(&rest[end..])),
+        false => format!("{}{}", &line[..at + 3], redact_jwts(&rest[3..])),
     }
 }
 
 /// Redacts the password in `mysql://user:password@host`, which may itself contain `@`.
-fn logins(line: &str) -> String {
+fn redact_uri_passwords(line: &str) -> String {
     let Some((before, after)) = line.split_once("://") else {
         return line.to_owned();
     };
@@ -178,15 +182,15 @@ fn logins(line: &str) -> String {
     let address = match address.rsplit_once('@') {
         Some((login, host)) => {
             let user = login.split(':').next().unwrap_or_default();
-            format!("{user}:{LEFT_OUT}@{host}")
+            format!("{user}:{REDACTED}@{host}")
         }
         None => address.to_owned(),
     };
-    format!("{before}://{address}{}", logins(rest))
+    format!("{before}://{address}{}", redact_uri_passwords(rest))
 }
 
 /// Redacts assignments such as `password=…`, `"token": "…"` and `SOURCE_PASSWORD='…'`.
-fn values(line: &str) -> String {
+fn redact_assignments(line: &str) -> String {
     let lower = line.to_ascii_lowercase();
     let first = SECRET_WORDS
         .iter()
@@ -200,17 +204,21 @@ fn values(line: &str) -> String {
     let after = key.trim_start_matches(is_key);
     let sign = after.trim_start_matches(['"', '\'', '\\', ' ']);
     let Some(value) = sign.strip_prefix(['=', ':']) else {
-        let seen = line.len() - after.len();
-        return format!("{}{}", &line[..seen], values(after));
+        let consumed = line.len() - after.len();
+        return format!("{}{}", &line[..consumed], redact_assignments(after));
     };
     let value = value.trim_start();
     let until = match value.chars().next() {
         Some(quote @ ('"' | '\'')) => value[1..].find(quote).map(|end| end + 2),
         _ => value.find(|c: char| c.is_whitespace() || ",;)}".contains(c)),
     };
-    let seen = line.len() - value.len();
+    let consumed = line.len() - value.len();
     let rest = &value[until.unwrap_or(value.len())..];
-    format!("{}{LEFT_OUT}{}", &line[..seen], values(rest))
+    format!(
+        "{}{REDACTED}{}",
+        &line[..consumed],
+        redact_assignments(rest)
+    )
 }
 
 #[cfg(test)]
@@ -220,8 +228,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_looks_like_a_secret_is_left_out_of_a_text() {
-        for said in [
+    fn redacts_secrets_in_text() {
+        for input in [
             "CREATE USER 'a' IDENTIFIED WITH x BY 'PLANTED'",
             "alter user a identified by \"PLANTED\"",
             "SET PASSWORD FOR a = 'PLANTED'",
@@ -236,30 +244,30 @@ mod tests {
             "-----BEGIN PRIVATE KEY-----\nPLANTED\nPLANTED\n-----END PRIVATE KEY-----\nrest",
             "password='a b PLANTED' PASSWD=PLANTED",
         ] {
-            let left = text(said);
-            assert!(!left.contains("PLANTED"), "{said}: {left}");
-            assert!(left.contains(LEFT_OUT), "{said}: {left}");
+            let redacted = redact_text(input);
+            assert!(!redacted.contains("PLANTED"), "{input}: {redacted}");
+            assert!(redacted.contains(REDACTED), "{input}: {redacted}");
         }
         let token = format!("sent eyJ{} to", "PLANTED".repeat(10));
-        assert_eq!(text(&token), "sent (redacted) to");
+        assert_eq!(redact_text(&token), "sent (redacted) to");
     }
 
     #[test]
-    fn what_is_none_stays() {
-        for said in [
+    fn preserves_harmless_text() {
+        for input in [
             "InnoDB: a commit waits for 1 of shop-0, shop-2",
             "max_connections = 500\nreplica_net_timeout = 10\n",
             "reading Secret shop-app in db",
             "see https://kubernetes.io/docs and eyJ",
             "the password",
         ] {
-            assert_eq!(text(said), said);
+            assert_eq!(redact_text(input), input);
         }
     }
 
     #[test]
-    fn what_may_hold_a_secret_is_left_out_of_an_object() {
-        let given = json!({
+    fn redacts_sensitive_object_fields() {
+        let input = json!({
             "kind": "Pod",
             "metadata": {"managedFields": [1], "annotations": {
                 "kubectl.kubernetes.io/last-applied-configuration": "PLANTED",
@@ -271,33 +279,33 @@ mod tests {
                     {"name": "sidecar", "image": "i", "args": ["PLANTED"], "command": ["PLANTED"]}],
                 "volumes": [{"secret": {"secretName": "shop-app"}}],
                 "config": {"my_password": "PLANTED", "init_connect": "SET PASSWORD = 'PLANTED'"}}});
-        let left = object(given);
-        let wanted = json!({
+        let redacted = redact_object(input);
+        let expected = json!({
             "kind": "Pod",
             "metadata": {"annotations": {
-                "kubectl.kubernetes.io/last-applied-configuration": LEFT_OUT,
-                "vault.example/x": LEFT_OUT,
+                "kubectl.kubernetes.io/last-applied-configuration": REDACTED,
+                "vault.example/x": REDACTED,
                 "mysql.katazuke.dev/template": "1"}},
             "spec": {
                 "containers": [
-                    {"name": "mysqld", "image": "i", "args": ["run"], "env": [{"name": "A", "value": LEFT_OUT}, {"name": "B", "valueFrom": {"secretKeyRef": {"name": "s", "key": "k"}}}]},
-                    {"name": "sidecar", "image": "i", "args": [LEFT_OUT], "command": [LEFT_OUT]}],
+                    {"name": "mysqld", "image": "i", "args": ["run"], "env": [{"name": "A", "value": REDACTED}, {"name": "B", "valueFrom": {"secretKeyRef": {"name": "s", "key": "k"}}}]},
+                    {"name": "sidecar", "image": "i", "args": [REDACTED], "command": [REDACTED]}],
                 "volumes": [{"secret": {"secretName": "shop-app"}}],
-                "config": {"my_password": LEFT_OUT, "init_connect": "SET PASSWORD (redacted)"}}});
-        assert_eq!(left, wanted);
+                "config": {"my_password": REDACTED, "init_connect": "SET PASSWORD (redacted)"}}});
+        assert_eq!(redacted, expected);
         let secret =
             json!({"kind": "Secret", "data": {"a": "PLANTED"}, "stringData": {"b": "PLANTED"}});
-        let left = object(secret);
+        let redacted = redact_object(secret);
         assert_eq!(
-            left,
-            json!({"kind": "Secret", "data": {"a": LEFT_OUT}, "stringData": {"b": LEFT_OUT}})
+            redacted,
+            json!({"kind": "Secret", "data": {"a": REDACTED}, "stringData": {"b": REDACTED}})
         );
     }
 
     #[test]
-    fn a_line_of_json_stays_one() {
+    fn redacted_log_line_remains_json() {
         let line = "2026-11-30T21:04:07Z {\"message\":\"IDENTIFIED BY 'PLANTED'\",\"n\":1}\n";
-        let left = "2026-11-30T21:04:07Z {\"message\":\"IDENTIFIED (redacted)\",\"n\":1}\n";
-        assert_eq!(log(line), left);
+        let redacted = "2026-11-30T21:04:07Z {\"message\":\"IDENTIFIED (redacted)\",\"n\":1}\n";
+        assert_eq!(redact_log(line), redacted);
     }
 }

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use clap::CommandFactory;
 use kubectl_katazuke::cli::Cli;
 
-use crate::terminal;
-use crate::world::Fixtures;
+use crate::fake_backend::FakeBackend;
+use crate::run_command;
 
 #[test]
 fn command_line() {
@@ -28,7 +28,7 @@ async fn output_and_exit_codes() {
     let mut lines = Vec::new();
     for command in commands {
         let full = format!("kubectl katazuke {command} -n db");
-        let (output, code) = terminal(&Fixtures::default(), &full).await;
+        let (output, code) = run_command(&FakeBackend::default(), &full).await;
         lines.push(format!("{command}: exit {code}"));
         if command.ends_with("-o json") {
             // Warnings may follow the document.

@@ -15,22 +15,25 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::{Value, to_value};
 use wire::{layout, operator_fault};
 
-use super::operator::{field, nobody};
-use super::rights::{EDIT, EDITOR, READ, READER, for_users, lead, named_only, rule};
-use super::{InstallFile, OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT, labels_of};
+use super::operator::{downward_api_env, non_root_security_context};
+use super::rbac::{
+    EDIT_VERBS, EDITOR_ROLES, READ_VERBS, READER_ROLES, aggregated_role, leader_election_rules,
+    restrict_to_names, rule,
+};
+use super::{InstallFile, OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT, component_labels};
 use crate::labels::selector;
 use crate::names;
-use crate::pod::{amounts, port, probe, restricted, strings};
+use crate::pod::{port, probe, quantities, restricted_security_context, to_strings};
 use crate::service::PORT_PROBES;
 
 /// Name of the controller's Deployment, ServiceAccount and Lease.
 pub const SERVICE_ACCOUNT: &str = "katazuke-gameday";
 /// ConfigMap in the controller's namespace that can disable all game days.
-const SWITCH: &str = "katazuke-game-days";
+const KILL_SWITCH_CONFIG_MAP: &str = "katazuke-game-days";
 /// ClusterRole for Pod access, bound per namespace.
-const PODS: &str = "katazuke-gameday-pods";
+const POD_ACCESS_ROLE: &str = "katazuke-gameday-pods";
 /// Stores the write history. It survives container restarts but not Pod deletion.
-const HISTORY: &str = "/var/lib/katazuke";
+const HISTORY_DIR: &str = "/var/lib/katazuke";
 pub(super) const COMPONENT: &str = "gameday";
 const RESOURCES: [&str; 2] = ["gamedays", "gamedayruns"];
 
@@ -38,36 +41,46 @@ const RESOURCES: [&str; 2] = ["gamedays", "gamedayruns"];
 pub fn install(image: &str) -> Result<Vec<InstallFile>, serde_json::Error> {
     let [game_day, run] = api::game_day_crds();
     let service_account = ServiceAccount {
-        metadata: in_namespace(OPERATOR_NAMESPACE, SERVICE_ACCOUNT),
+        metadata: namespaced_metadata(OPERATOR_NAMESPACE, SERVICE_ACCOUNT),
         ..ServiceAccount::default()
     };
-    let everywhere = ClusterRoleBinding {
-        metadata: named(SERVICE_ACCOUNT),
+    let cluster_binding = ClusterRoleBinding {
+        metadata: cluster_scoped_metadata(SERVICE_ACCOUNT),
         role_ref: role_ref("ClusterRole", SERVICE_ACCOUNT),
-        subjects: Some(vec![controller()]),
+        subjects: Some(vec![controller_subject()]),
     };
-    let at_home = Role {
-        metadata: in_namespace(OPERATOR_NAMESPACE, SERVICE_ACCOUNT),
-        rules: Some(at_home()),
+    let role = Role {
+        metadata: namespaced_metadata(OPERATOR_NAMESPACE, SERVICE_ACCOUNT),
+        rules: Some(operator_namespace_rules()),
     };
     let (view, edit) = (
-        named("katazuke-gameday-view"),
-        named("katazuke-gameday-edit"),
+        cluster_scoped_metadata("katazuke-gameday-view"),
+        cluster_scoped_metadata("katazuke-gameday-edit"),
     );
-    let rights = vec![
+    let rbac = vec![
         to_value(service_account)?,
-        to_value(cluster_role(SERVICE_ACCOUNT, rules()))?,
-        to_value(everywhere)?,
-        to_value(at_home)?,
-        to_value(bound(
+        to_value(cluster_role(SERVICE_ACCOUNT, cluster_wide_rules()))?,
+        to_value(cluster_binding)?,
+        to_value(role)?,
+        to_value(role_binding(
             OPERATOR_NAMESPACE,
             SERVICE_ACCOUNT,
             "Role",
             SERVICE_ACCOUNT,
         ))?,
-        to_value(cluster_role(PODS, pods()))?,
-        to_value(for_users(view, &READER, &RESOURCES, &READ))?,
-        to_value(for_users(edit, &EDITOR, &RESOURCES, &EDIT))?,
+        to_value(cluster_role(POD_ACCESS_ROLE, pod_rules()))?,
+        to_value(aggregated_role(
+            view,
+            &READER_ROLES,
+            &RESOURCES,
+            &READ_VERBS,
+        ))?,
+        to_value(aggregated_role(
+            edit,
+            &EDITOR_ROLES,
+            &RESOURCES,
+            &EDIT_VERBS,
+        ))?,
     ];
     Ok(vec![
         InstallFile {
@@ -76,7 +89,7 @@ pub fn install(image: &str) -> Result<Vec<InstallFile>, serde_json::Error> {
         },
         InstallFile {
             name: "10-rights.yaml",
-            documents: rights,
+            documents: rbac,
         },
         InstallFile {
             name: "20-controller.yaml",
@@ -87,13 +100,13 @@ pub fn install(image: &str) -> Result<Vec<InstallFile>, serde_json::Error> {
 
 /// Builds the RBAC objects that let game days target a cluster: access to the namespace's Pods and
 /// two named Secrets, and permission to create reports. Deleting them only revokes that access.
-pub fn allow(namespace: &str, cluster: &str) -> Result<Vec<Value>, serde_json::Error> {
+pub fn namespace_rbac(namespace: &str, cluster: &str) -> Result<Vec<Value>, serde_json::Error> {
     let secrets = names::game_day_secret(cluster);
     let pods = format!("{secrets}-pods");
     let role = Role {
-        metadata: in_namespace(namespace, &secrets),
+        metadata: namespaced_metadata(namespace, &secrets),
         rules: Some(vec![
-            named_only(
+            restrict_to_names(
                 rule("", &["secrets"], &["get"]),
                 &[&secrets, &names::app_secret(cluster)],
             ),
@@ -102,18 +115,23 @@ pub fn allow(namespace: &str, cluster: &str) -> Result<Vec<Value>, serde_json::E
         ]),
     };
     Ok(vec![
-        to_value(bound(namespace, &pods, "ClusterRole", PODS))?,
+        to_value(role_binding(
+            namespace,
+            &pods,
+            "ClusterRole",
+            POD_ACCESS_ROLE,
+        ))?,
         to_value(role)?,
-        to_value(bound(namespace, &secrets, "Role", &secrets))?,
+        to_value(role_binding(namespace, &secrets, "Role", &secrets))?,
     ])
 }
 
 /// Cluster-wide, the controller writes only game day resources and Events.
-fn rules() -> Vec<PolicyRule> {
+fn cluster_wide_rules() -> Vec<PolicyRule> {
     vec![
         rule(api::GROUP, &["mysqlclusters"], &["get"]),
         rule("", &["namespaces"], &["get"]),
-        rule(api::GROUP, &RESOURCES, &READ),
+        rule(api::GROUP, &RESOURCES, &READ_VERBS),
         // The controller creates scheduled runs, sets a finalizer while faults are active and
         // deletes runs beyond the history limit.
         rule(api::GROUP, &["gamedayruns"], &["create", "patch", "delete"]),
@@ -126,17 +144,20 @@ fn rules() -> Vec<PolicyRule> {
     ]
 }
 
-fn at_home() -> Vec<PolicyRule> {
-    let mut rules = Vec::from(lead(SERVICE_ACCOUNT));
+fn operator_namespace_rules() -> Vec<PolicyRule> {
+    let mut rules = Vec::from(leader_election_rules(SERVICE_ACCOUNT));
     rules.extend([
         // To check that an operator is running and can recover the cluster.
-        named_only(
+        restrict_to_names(
             rule("coordination.k8s.io", &["leases"], &["get"]),
             &[OPERATOR_SERVICE_ACCOUNT],
         ),
-        named_only(rule("", &["configmaps"], &["get"]), &[SWITCH]),
+        restrict_to_names(
+            rule("", &["configmaps"], &["get"]),
+            &[KILL_SWITCH_CONFIG_MAP],
+        ),
         // The operator creates this ConfigMap if operator faults are enabled.
-        named_only(
+        restrict_to_names(
             rule("", &["configmaps"], &["get", "patch"]),
             &[operator_fault::CONFIG_MAP],
         ),
@@ -145,7 +166,7 @@ fn at_home() -> Vec<PolicyRule> {
 }
 
 /// For discovering agents and injecting Pod faults.
-fn pods() -> Vec<PolicyRule> {
+fn pod_rules() -> Vec<PolicyRule> {
     vec![
         rule("", &["pods"], &["list", "delete"]),
         rule("", &["pods/eviction"], &["create"]),
@@ -153,9 +174,9 @@ fn pods() -> Vec<PolicyRule> {
 }
 
 fn deployment(image: &str) -> Deployment {
-    let labels = labels_of(COMPONENT);
+    let labels = component_labels(COMPONENT);
     Deployment {
-        metadata: in_namespace(OPERATOR_NAMESPACE, SERVICE_ACCOUNT),
+        metadata: namespaced_metadata(OPERATOR_NAMESPACE, SERVICE_ACCOUNT),
         spec: Some(DeploymentSpec {
             replicas: Some(1),
             selector: selector(labels.clone()),
@@ -176,7 +197,7 @@ fn pod(image: &str) -> PodSpec {
     PodSpec {
         service_account_name: Some(SERVICE_ACCOUNT.to_owned()),
         enable_service_links: Some(false),
-        security_context: Some(nobody()),
+        security_context: Some(non_root_security_context()),
         containers: vec![container(image)],
         volumes: Some(vec![Volume {
             name: "history".to_owned(),
@@ -194,23 +215,23 @@ fn container(image: &str) -> Container {
     Container {
         name: COMPONENT.to_owned(),
         image: Some(image.to_owned()),
-        args: Some(strings(["gameday", "--history", HISTORY])),
+        args: Some(to_strings(["gameday", "--history", HISTORY_DIR])),
         env: Some(vec![
-            field("POD_NAME", "metadata.name"),
-            field("POD_NAMESPACE", "metadata.namespace"),
+            downward_api_env("POD_NAME", "metadata.name"),
+            downward_api_env("POD_NAMESPACE", "metadata.namespace"),
         ]),
         ports: Some(vec![port(PORT_PROBES, layout::PROBE_PORT)]),
         resources: Some(ResourceRequirements {
-            requests: Some(amounts([("cpu", "100m"), ("memory", "64Mi")])),
-            limits: Some(amounts([("memory", "512Mi")])),
+            requests: Some(quantities([("cpu", "100m"), ("memory", "64Mi")])),
+            limits: Some(quantities([("memory", "512Mi")])),
             claims: None,
         }),
-        security_context: Some(restricted()),
+        security_context: Some(restricted_security_context()),
         liveness_probe: Some(probe("/livez", 10, 3)),
         readiness_probe: Some(probe("/readyz", 5, 2)),
         volume_mounts: Some(vec![VolumeMount {
             name: "history".to_owned(),
-            mount_path: HISTORY.to_owned(),
+            mount_path: HISTORY_DIR.to_owned(),
             ..VolumeMount::default()
         }]),
         ..Container::default()
@@ -219,22 +240,22 @@ fn container(image: &str) -> Container {
 
 fn cluster_role(name: &str, rules: Vec<PolicyRule>) -> ClusterRole {
     ClusterRole {
-        metadata: named(name),
+        metadata: cluster_scoped_metadata(name),
         rules: Some(rules),
         aggregation_rule: None,
     }
 }
 
 /// Binds a role to the controller in one namespace.
-fn bound(namespace: &str, name: &str, kind: &str, role: &str) -> RoleBinding {
+fn role_binding(namespace: &str, name: &str, kind: &str, role: &str) -> RoleBinding {
     RoleBinding {
-        metadata: in_namespace(namespace, name),
+        metadata: namespaced_metadata(namespace, name),
         role_ref: role_ref(kind, role),
-        subjects: Some(vec![controller()]),
+        subjects: Some(vec![controller_subject()]),
     }
 }
 
-fn controller() -> Subject {
+fn controller_subject() -> Subject {
     Subject {
         kind: "ServiceAccount".to_owned(),
         name: SERVICE_ACCOUNT.to_owned(),
@@ -251,17 +272,17 @@ fn role_ref(kind: &str, name: &str) -> RoleRef {
     }
 }
 
-fn named(name: &str) -> ObjectMeta {
+fn cluster_scoped_metadata(name: &str) -> ObjectMeta {
     ObjectMeta {
         name: Some(name.to_owned()),
-        labels: Some(labels_of(COMPONENT)),
+        labels: Some(component_labels(COMPONENT)),
         ..ObjectMeta::default()
     }
 }
 
-fn in_namespace(namespace: &str, name: &str) -> ObjectMeta {
+fn namespaced_metadata(namespace: &str, name: &str) -> ObjectMeta {
     ObjectMeta {
         namespace: Some(namespace.to_owned()),
-        ..named(name)
+        ..cluster_scoped_metadata(name)
     }
 }

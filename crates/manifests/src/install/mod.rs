@@ -4,7 +4,7 @@ pub mod game_days;
 pub mod monitoring;
 mod operator;
 mod protection;
-mod rights;
+mod rbac;
 
 use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -32,17 +32,17 @@ pub struct InstallFile {
 /// Builds the installation manifests for an operator image. Fails only on a serialization error.
 pub fn install(image: &str) -> Result<Vec<InstallFile>, serde_json::Error> {
     let operator = operator::objects(image);
-    let rights = rights::objects();
-    let crd = vec![to_value(protection::definition())?];
+    let rbac = rbac::objects();
+    let crd = vec![to_value(protection::protected_crd())?];
     let namespace = vec![to_value(namespace())?];
-    let rights = vec![
-        to_value(rights.service_account)?,
-        to_value(rights.cluster_role)?,
-        to_value(rights.cluster_role_binding)?,
-        to_value(rights.role)?,
-        to_value(rights.role_binding)?,
-        to_value(rights.view)?,
-        to_value(rights.edit)?,
+    let rbac = vec![
+        to_value(rbac.service_account)?,
+        to_value(rbac.cluster_role)?,
+        to_value(rbac.cluster_role_binding)?,
+        to_value(rbac.role)?,
+        to_value(rbac.role_binding)?,
+        to_value(rbac.view)?,
+        to_value(rbac.edit)?,
     ];
     let mut protection = Vec::new();
     for (policy, binding) in protection::objects() {
@@ -63,7 +63,7 @@ pub fn install(image: &str) -> Result<Vec<InstallFile>, serde_json::Error> {
         },
         InstallFile {
             name: "20-rights.yaml",
-            documents: rights,
+            documents: rbac,
         },
         InstallFile {
             name: "25-protection.yaml",
@@ -77,7 +77,7 @@ pub fn install(image: &str) -> Result<Vec<InstallFile>, serde_json::Error> {
 }
 
 fn namespace() -> Namespace {
-    let mut labels = labels();
+    let mut labels = operator_labels();
     labels.insert(
         "pod-security.kubernetes.io/enforce".to_owned(),
         "restricted".to_owned(),
@@ -92,27 +92,27 @@ fn namespace() -> Namespace {
     }
 }
 
-fn labels() -> Labels {
-    labels_of("operator")
+fn operator_labels() -> Labels {
+    component_labels("operator")
 }
 
-fn labels_of(component: &str) -> Labels {
+fn component_labels(component: &str) -> Labels {
     [("app.kubernetes.io/name", KATAZUKE), (COMPONENT, component)]
         .map(|(key, value)| (key.to_owned(), value.to_owned()))
         .into()
 }
 
-fn named(name: &str) -> ObjectMeta {
+fn cluster_scoped_metadata(name: &str) -> ObjectMeta {
     ObjectMeta {
         name: Some(name.to_owned()),
-        labels: Some(labels()),
+        labels: Some(operator_labels()),
         ..ObjectMeta::default()
     }
 }
 
-fn in_namespace(name: &str) -> ObjectMeta {
+fn namespaced_metadata(name: &str) -> ObjectMeta {
     ObjectMeta {
         namespace: Some(OPERATOR_NAMESPACE.to_owned()),
-        ..named(name)
+        ..cluster_scoped_metadata(name)
     }
 }

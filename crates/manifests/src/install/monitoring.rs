@@ -2,54 +2,56 @@
 //! scrape configs. Both set the labels that the alerts use. They are not in `deploy/`, because the
 //! Prometheus Operator CRDs may be missing.
 
-use super::{OPERATOR_NAMESPACE, game_days, in_namespace, labels, labels_of};
+use super::{
+    OPERATOR_NAMESPACE, component_labels, game_days, namespaced_metadata, operator_labels,
+};
 use crate::labels::{CLUSTER, COMPONENT, Component, KATAZUKE, Labels, MANAGED_BY};
 use crate::service::PORT_PROBES;
 use serde_json::{Value, json};
 
 /// Pods that share a scrape configuration.
-struct Scraped {
+struct ScrapeJob {
     job: &'static str,
     /// `None` selects all namespaces.
     namespace: Option<&'static str>,
     labels: Labels,
     /// Whether exported labels override target labels. Controllers label a cluster's metrics with
     /// that cluster's namespace.
-    keeps_its_labels: bool,
+    honor_labels: bool,
 }
 
-fn scraped() -> [Scraped; 3] {
+fn scrape_jobs() -> [ScrapeJob; 3] {
     let instances = [
         (COMPONENT, Component::Instance.as_str()),
         (MANAGED_BY, KATAZUKE),
     ];
     let instances = instances.map(|(key, value)| (key.to_owned(), value.to_owned()));
     [
-        Scraped {
+        ScrapeJob {
             job: "katazuke-operator",
             namespace: Some(OPERATOR_NAMESPACE),
-            labels: labels(),
-            keeps_its_labels: true,
+            labels: operator_labels(),
+            honor_labels: true,
         },
         // Has no targets unless game days are installed.
-        Scraped {
+        ScrapeJob {
             job: game_days::SERVICE_ACCOUNT,
             namespace: Some(OPERATOR_NAMESPACE),
-            labels: labels_of(game_days::COMPONENT),
-            keeps_its_labels: true,
+            labels: component_labels(game_days::COMPONENT),
+            honor_labels: true,
         },
-        Scraped {
+        ScrapeJob {
             job: "katazuke-agent",
             namespace: None,
             labels: instances.into_iter().collect(),
-            keeps_its_labels: false,
+            honor_labels: false,
         },
     ]
 }
 
 /// Maps discovery labels to target labels. `instance` is the Pod name, because the address changes
 /// with every Pod.
-fn relabelled() -> [(String, &'static str); 4] {
+fn label_mappings() -> [(String, &'static str); 4] {
     [
         ("__meta_kubernetes_namespace".to_owned(), "namespace"),
         ("__meta_kubernetes_pod_name".to_owned(), "pod"),
@@ -67,46 +69,46 @@ pub fn meta_label(label: &str) -> String {
 
 /// Builds PodMonitors for the Prometheus Operator.
 pub fn pod_monitors() -> Result<Vec<Value>, serde_json::Error> {
-    let monitor = |scraped: Scraped| -> Result<Value, serde_json::Error> {
-        let namespaces = match scraped.namespace {
+    let monitor = |scrape: ScrapeJob| -> Result<Value, serde_json::Error> {
+        let namespaces = match scrape.namespace {
             Some(namespace) => json!({"matchNames": [namespace]}),
             None => json!({"any": true}),
         };
-        let mut relabelings: Vec<Value> = relabelled()
+        let mut relabelings: Vec<Value> = label_mappings()
             .into_iter()
             .map(|(from, to)| json!({"sourceLabels": [from], "targetLabel": to}))
             .collect();
-        relabelings.push(json!({"targetLabel": "job", "replacement": scraped.job}));
+        relabelings.push(json!({"targetLabel": "job", "replacement": scrape.job}));
         Ok(json!({
             "apiVersion": "monitoring.coreos.com/v1",
             "kind": "PodMonitor",
-            "metadata": serde_json::to_value(in_namespace(scraped.job))?,
+            "metadata": serde_json::to_value(namespaced_metadata(scrape.job))?,
             "spec": {
                 "namespaceSelector": namespaces,
-                "selector": {"matchLabels": scraped.labels},
+                "selector": {"matchLabels": scrape.labels},
                 "podMetricsEndpoints": [{
                     "port": PORT_PROBES,
-                    "honorLabels": scraped.keeps_its_labels,
+                    "honorLabels": scrape.honor_labels,
                     "relabelings": relabelings,
                 }],
             },
         }))
     };
-    scraped().into_iter().map(monitor).collect()
+    scrape_jobs().into_iter().map(monitor).collect()
 }
 
 /// Builds the equivalent `scrape_configs` for a standalone Prometheus.
 pub fn scrape_configs() -> Vec<Value> {
-    let config = |scraped: Scraped| {
+    let config = |scrape: ScrapeJob| {
         let mut discovery = json!({"role": "pod"});
-        if let Some(namespace) = scraped.namespace {
+        if let Some(namespace) = scrape.namespace {
             discovery["namespaces"] = json!({"names": [namespace]});
         }
         let port = "__meta_kubernetes_pod_container_port_name".to_owned();
-        let wanted = scraped.labels.iter();
-        let wanted = wanted.map(|(label, value)| (meta_label(label), value.as_str()));
-        let wanted = wanted.chain([(port, PORT_PROBES)]);
-        let mut relabelings: Vec<Value> = wanted
+        let required = scrape.labels.iter();
+        let required = required.map(|(label, value)| (meta_label(label), value.as_str()));
+        let required = required.chain([(port, PORT_PROBES)]);
+        let mut relabelings: Vec<Value> = required
             .map(|(from, value)| json!({"source_labels": [from], "regex": value, "action": "keep"}))
             .collect();
         // The IP address of a terminated Pod may have been reassigned.
@@ -115,15 +117,16 @@ pub fn scrape_configs() -> Vec<Value> {
             "regex": "Succeeded|Failed",
             "action": "drop",
         }));
-        let kept = relabelled().into_iter();
-        relabelings
-            .extend(kept.map(|(from, to)| json!({"source_labels": [from], "target_label": to})));
+        let mappings = label_mappings().into_iter();
+        relabelings.extend(
+            mappings.map(|(from, to)| json!({"source_labels": [from], "target_label": to})),
+        );
         json!({
-            "job_name": scraped.job,
-            "honor_labels": scraped.keeps_its_labels,
+            "job_name": scrape.job,
+            "honor_labels": scrape.honor_labels,
             "kubernetes_sd_configs": [discovery],
             "relabel_configs": relabelings,
         })
     };
-    scraped().into_iter().map(config).collect()
+    scrape_jobs().into_iter().map(config).collect()
 }

@@ -1,8 +1,8 @@
 //! The operator's two-replica Deployment and its PodDisruptionBudget.
 
-use super::{OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT, in_namespace, labels};
+use super::{OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT, namespaced_metadata, operator_labels};
 use crate::labels::selector;
-use crate::pod::{amounts, port, probe, restricted, strings};
+use crate::pod::{port, probe, quantities, restricted_security_context, to_strings};
 use crate::service::PORT_PROBES;
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentSpec};
 use k8s_openapi::api::core::v1::{
@@ -16,23 +16,23 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use wire::layout;
 
 /// An unprivileged user that owns no files.
-const USER: i64 = 65_532;
+const NON_ROOT_UID: i64 = 65_532;
 
-pub(super) struct Operator {
+pub(super) struct OperatorObjects {
     pub(super) deployment: Deployment,
     pub(super) disruption_budget: PodDisruptionBudget,
 }
 
-pub(super) fn objects(image: &str) -> Operator {
-    Operator {
+pub(super) fn objects(image: &str) -> OperatorObjects {
+    OperatorObjects {
         deployment: Deployment {
-            metadata: in_namespace(OPERATOR_SERVICE_ACCOUNT),
+            metadata: namespaced_metadata(OPERATOR_SERVICE_ACCOUNT),
             spec: Some(DeploymentSpec {
                 replicas: Some(2),
-                selector: selector(labels()),
+                selector: selector(operator_labels()),
                 template: PodTemplateSpec {
                     metadata: Some(ObjectMeta {
-                        labels: Some(labels()),
+                        labels: Some(operator_labels()),
                         ..ObjectMeta::default()
                     }),
                     spec: Some(pod(image)),
@@ -42,10 +42,10 @@ pub(super) fn objects(image: &str) -> Operator {
             status: None,
         },
         disruption_budget: PodDisruptionBudget {
-            metadata: in_namespace(OPERATOR_SERVICE_ACCOUNT),
+            metadata: namespaced_metadata(OPERATOR_SERVICE_ACCOUNT),
             spec: Some(PodDisruptionBudgetSpec {
                 max_unavailable: Some(IntOrString::Int(1)),
-                selector: Some(selector(labels())),
+                selector: Some(selector(operator_labels())),
                 ..PodDisruptionBudgetSpec::default()
             }),
             status: None,
@@ -59,19 +59,19 @@ fn pod(image: &str) -> PodSpec {
         // The leader releases its Lease immediately on SIGTERM.
         termination_grace_period_seconds: Some(10),
         enable_service_links: Some(false),
-        security_context: Some(nobody()),
-        affinity: Some(apart()),
+        security_context: Some(non_root_security_context()),
+        affinity: Some(anti_affinity()),
         containers: vec![container(image)],
         ..PodSpec::default()
     }
 }
 
 /// Meets the restricted Pod Security Standard.
-pub(super) fn nobody() -> PodSecurityContext {
+pub(super) fn non_root_security_context() -> PodSecurityContext {
     PodSecurityContext {
         run_as_non_root: Some(true),
-        run_as_user: Some(USER),
-        run_as_group: Some(USER),
+        run_as_user: Some(NON_ROOT_UID),
+        run_as_group: Some(NON_ROOT_UID),
         seccomp_profile: Some(SeccompProfile {
             type_: "RuntimeDefault".to_owned(),
             localhost_profile: None,
@@ -84,10 +84,10 @@ fn container(image: &str) -> Container {
     Container {
         name: "operator".to_owned(),
         image: Some(image.to_owned()),
-        args: Some(strings(["operator"])),
+        args: Some(to_strings(["operator"])),
         env: Some(vec![
-            field("POD_NAME", "metadata.name"),
-            field("POD_NAMESPACE", "metadata.namespace"),
+            downward_api_env("POD_NAME", "metadata.name"),
+            downward_api_env("POD_NAMESPACE", "metadata.namespace"),
             // The init container of every instance copies the agent from it.
             EnvVar {
                 name: "KATAZUKE_IMAGE".to_owned(),
@@ -97,18 +97,18 @@ fn container(image: &str) -> Container {
         ]),
         ports: Some(vec![port(PORT_PROBES, layout::PROBE_PORT)]),
         resources: Some(ResourceRequirements {
-            requests: Some(amounts([("cpu", "100m"), ("memory", "64Mi")])),
-            limits: Some(amounts([("memory", "512Mi")])),
+            requests: Some(quantities([("cpu", "100m"), ("memory", "64Mi")])),
+            limits: Some(quantities([("memory", "512Mi")])),
             claims: None,
         }),
-        security_context: Some(restricted()),
+        security_context: Some(restricted_security_context()),
         liveness_probe: Some(probe("/livez", 10, 3)),
         readiness_probe: Some(probe("/readyz", 5, 2)),
         ..Container::default()
     }
 }
 
-pub(super) fn field(name: &str, path: &str) -> EnvVar {
+pub(super) fn downward_api_env(name: &str, path: &str) -> EnvVar {
     EnvVar {
         name: name.to_owned(),
         value: None,
@@ -123,14 +123,14 @@ pub(super) fn field(name: &str, path: &str) -> EnvVar {
 }
 
 /// Prefers separate nodes.
-fn apart() -> Affinity {
+fn anti_affinity() -> Affinity {
     Affinity {
         pod_anti_affinity: Some(PodAntiAffinity {
             preferred_during_scheduling_ignored_during_execution: Some(vec![
                 WeightedPodAffinityTerm {
                     weight: 100,
                     pod_affinity_term: PodAffinityTerm {
-                        label_selector: Some(selector(labels())),
+                        label_selector: Some(selector(operator_labels())),
                         namespaces: Some(vec![OPERATOR_NAMESPACE.to_owned()]),
                         topology_key: "kubernetes.io/hostname".to_owned(),
                         ..PodAffinityTerm::default()

@@ -1,9 +1,9 @@
 //! Deletion protection through ValidatingAdmissionPolicies, which also work while the operator is
 //! down. Clusters opt in through their spec; PVCs, namespaces and CRDs through a label.
 
-use super::{OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT, named};
+use super::{OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT, cluster_scoped_metadata};
 use crate::labels;
-use crate::pod::strings;
+use crate::pod::to_strings;
 use k8s_openapi::api::admissionregistration::v1::{
     MatchCondition, MatchResources, NamedRuleWithOperations, ValidatingAdmissionPolicy,
     ValidatingAdmissionPolicyBinding, ValidatingAdmissionPolicyBindingSpec,
@@ -14,47 +14,47 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use std::collections::BTreeMap;
 
 /// A policy with its binding.
-pub(super) type Bound = (ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding);
+pub(super) type PolicyWithBinding = (ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding);
 
-pub(super) fn objects() -> [Bound; 2] {
-    [clusters(), labelled()]
+pub(super) fn objects() -> [PolicyWithBinding; 2] {
+    [cluster_protection_policy(), label_protection_policy()]
 }
 
 /// Returns the CRD with the protection label. Deleting a CRD deletes all its resources without
 /// admission checks (`crd_finalizer.go`).
-pub(super) fn definition() -> CustomResourceDefinition {
+pub(super) fn protected_crd() -> CustomResourceDefinition {
     let mut definition = api::crd();
     let label = (labels::PROTECTED.to_owned(), "true".to_owned());
     definition.metadata.labels = Some(BTreeMap::from([label]));
     definition
 }
 
-const CLUSTERS: &str = "katazuke-protected-clusters";
-const LABELLED: &str = "katazuke-protected-objects";
+const CLUSTER_POLICY_NAME: &str = "katazuke-protected-clusters";
+const LABEL_POLICY_NAME: &str = "katazuke-protected-objects";
 
 /// DELETE requests have only `oldObject` (Kubernetes documentation, "Validating Admission Policy").
 /// Deleting a collection evaluates the policy for each object.
-fn clusters() -> Bound {
+fn cluster_protection_policy() -> PolicyWithBinding {
     let protected = "has(oldObject.spec.deletion) && has(oldObject.spec.deletion.protection) \
                      && oldObject.spec.deletion.protection";
-    let sentence = r#"'MySQLCluster ' + oldObject.metadata.name + ' is protected: spec.deletion.protection is true. Deleting it stops the database and can delete its data. To allow deletion, run: kubectl --namespace ' + oldObject.metadata.namespace + ' patch mysqlcluster ' + oldObject.metadata.name + ' --type merge --patch \'{"spec":{"deletion":{"protection":false}}}\''"#;
+    let message = r#"'MySQLCluster ' + oldObject.metadata.name + ' is protected: spec.deletion.protection is true. Deleting it stops the database and can delete its data. To allow deletion, run: kubectl --namespace ' + oldObject.metadata.namespace + ' patch mysqlcluster ' + oldObject.metadata.name + ' --type merge --patch \'{"spec":{"deletion":{"protection":false}}}\''"#;
     let matched = MatchResources {
-        resource_rules: Some(vec![deletion(api::GROUP, "mysqlclusters")]),
+        resource_rules: Some(vec![delete_rule(api::GROUP, "mysqlclusters")]),
         ..MatchResources::default()
     };
     let validation = Validation {
         expression: format!("!({protected})"),
-        message_expression: Some(sentence.to_owned()),
+        message_expression: Some(message.to_owned()),
         reason: Some("Forbidden".to_owned()),
         ..Validation::default()
     };
-    bound(CLUSTERS, matched, Vec::new(), validation)
+    policy_with_binding(CLUSTER_POLICY_NAME, matched, Vec::new(), validation)
 }
 
 /// Exempts the operator, which deletes PVCs according to the spec even if they are protected.
-fn labelled() -> Bound {
+fn label_protection_policy() -> PolicyWithBinding {
     let label = labels::PROTECTED;
-    let sentence = format!(
+    let message = format!(
         "request.resource.resource == 'namespaces' \
          ? 'Namespace ' + oldObject.metadata.name + ' is protected by its label {label}. Deleting it deletes everything in it. To allow deletion, run: kubectl label namespace ' + oldObject.metadata.name + ' {label}-' \
          : request.resource.resource == 'customresourcedefinitions' \
@@ -67,45 +67,45 @@ fn labelled() -> Bound {
             match_expressions: None,
         }),
         resource_rules: Some(vec![
-            deletion("", "namespaces"),
-            deletion("", "persistentvolumeclaims"),
-            deletion("apiextensions.k8s.io", "customresourcedefinitions"),
+            delete_rule("", "namespaces"),
+            delete_rule("", "persistentvolumeclaims"),
+            delete_rule("apiextensions.k8s.io", "customresourcedefinitions"),
         ]),
         ..MatchResources::default()
     };
     let operator = format!("system:serviceaccount:{OPERATOR_NAMESPACE}:{OPERATOR_SERVICE_ACCOUNT}");
-    let others = MatchCondition {
+    let not_operator = MatchCondition {
         name: "not-the-operator".to_owned(),
         expression: format!("request.userInfo.username != '{operator}'"),
     };
     let validation = Validation {
         expression: "false".to_owned(),
-        message_expression: Some(sentence),
+        message_expression: Some(message),
         reason: Some("Forbidden".to_owned()),
         ..Validation::default()
     };
-    bound(LABELLED, matched, vec![others], validation)
+    policy_with_binding(LABEL_POLICY_NAME, matched, vec![not_operator], validation)
 }
 
-fn deletion(group: &str, resource: &str) -> NamedRuleWithOperations {
+fn delete_rule(group: &str, resource: &str) -> NamedRuleWithOperations {
     NamedRuleWithOperations {
-        api_groups: Some(strings([group])),
-        api_versions: Some(strings(["*"])),
-        operations: Some(strings(["DELETE"])),
-        resources: Some(strings([resource])),
+        api_groups: Some(to_strings([group])),
+        api_versions: Some(to_strings(["*"])),
+        operations: Some(to_strings(["DELETE"])),
+        resources: Some(to_strings([resource])),
         ..NamedRuleWithOperations::default()
     }
 }
 
 /// Fails closed: an evaluation error denies the deletion.
-fn bound(
+fn policy_with_binding(
     name: &str,
     matched: MatchResources,
     conditions: Vec<MatchCondition>,
     validation: Validation,
-) -> Bound {
+) -> PolicyWithBinding {
     let policy = ValidatingAdmissionPolicy {
-        metadata: named(name),
+        metadata: cluster_scoped_metadata(name),
         spec: Some(ValidatingAdmissionPolicySpec {
             failure_policy: Some("Fail".to_owned()),
             match_constraints: Some(matched),
@@ -116,10 +116,10 @@ fn bound(
         status: None,
     };
     let binding = ValidatingAdmissionPolicyBinding {
-        metadata: named(name),
+        metadata: cluster_scoped_metadata(name),
         spec: ValidatingAdmissionPolicyBindingSpec {
             policy_name: name.to_owned(),
-            validation_actions: strings(["Deny"]),
+            validation_actions: to_strings(["Deny"]),
             ..ValidatingAdmissionPolicyBindingSpec::default()
         },
     };

@@ -15,18 +15,18 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
-use wire::{Frame, Order, Reply};
+use wire::{CommandRequest, CommandResponse, WatchFrame};
 
-use super::Wake;
-use super::heard::{Change, Heard, SILENT, Said};
+use super::PassTrigger;
+use super::state_cache::{AgentSnapshot, AgentStateCache, STREAM_TIMEOUT, StateChange};
 
 /// The initial reconnect delay, which doubles after each failure.
-const RETRY_FIRST: Duration = Duration::from_millis(100);
-const RETRY_LONGEST: Duration = Duration::from_millis(500);
+const MIN_RECONNECT_BACKOFF: Duration = Duration::from_millis(100);
+const MAX_RECONNECT_BACKOFF: Duration = Duration::from_millis(500);
 
 /// The address and identity of an agent.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Address {
+pub struct AgentAddress {
     /// The Pod's UID. A different UID means a different agent.
     pub pod_uid: String,
     /// The Pod IP and agent port.
@@ -37,38 +37,46 @@ pub struct Address {
 
 /// The dialer and TLS configuration used to connect.
 #[derive(Clone)]
-pub(super) struct Way {
+pub(super) struct AgentConnector {
     pub(super) dialer: Arc<dyn Dialer>,
     pub(super) tls: Arc<ClientConfig>,
 }
 
 /// A connection to an agent, closed on drop.
-pub(super) struct Link {
-    address: Address,
-    shared: Arc<Shared>,
+pub(super) struct AgentLink {
+    address: AgentAddress,
+    shared: Arc<LinkState>,
     _task: AbortOnDropHandle<()>,
 }
 
 /// State shared by the watch task and the reconciler.
-pub(super) struct Shared {
-    heard: Mutex<Heard>,
+pub(super) struct LinkState {
+    cache: Mutex<AgentStateCache>,
     connection: Mutex<Option<Connection>>,
-    wake: Wake,
+    trigger: PassTrigger,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Link {
+impl AgentLink {
     /// Starts connecting in the background.
-    pub(super) fn open(address: Address, way: Way, wake: Wake) -> Self {
-        let shared = Arc::new(Shared {
-            heard: Mutex::new(Heard::nothing(Instant::now())),
+    pub(super) fn open(
+        address: AgentAddress,
+        connector: AgentConnector,
+        trigger: PassTrigger,
+    ) -> Self {
+        let shared = Arc::new(LinkState {
+            cache: Mutex::new(AgentStateCache::new(Instant::now())),
             connection: Mutex::new(None),
-            wake,
+            trigger,
         });
-        let task = tokio::spawn(follow(address.clone(), way, shared.clone()));
+        let task = tokio::spawn(watch_with_reconnect(
+            address.clone(),
+            connector,
+            shared.clone(),
+        ));
         Self {
             address,
             shared,
@@ -76,73 +84,81 @@ impl Link {
         }
     }
 
-    pub(super) fn address(&self) -> &Address {
+    pub(super) fn address(&self) -> &AgentAddress {
         &self.address
     }
 
-    pub(super) fn snapshot(&self, now: Instant) -> Said {
-        lock(&self.shared.heard).snapshot(now)
+    pub(super) fn snapshot(&self, now: Instant) -> AgentSnapshot {
+        lock(&self.shared.cache).snapshot(now)
     }
 
-    pub(super) fn is_unheard(&self, now: Instant) -> bool {
-        lock(&self.shared.heard).is_unheard(now)
+    pub(super) fn is_connecting(&self, now: Instant) -> bool {
+        lock(&self.shared.cache).is_connecting(now)
     }
 
-    pub(super) fn serving(&self) -> Option<Instant> {
-        lock(&self.shared.heard).serving()
+    pub(super) fn last_writable_at(&self) -> Option<Instant> {
+        lock(&self.shared.cache).last_writable_at()
     }
 
-    pub(super) fn shared(&self) -> Arc<Shared> {
+    pub(super) fn shared_state(&self) -> Arc<LinkState> {
         self.shared.clone()
     }
 }
 
-impl Shared {
+impl LinkState {
     fn connection(&self) -> Result<Connection, DialError> {
         let connection = lock(&self.connection).clone();
-        connection.ok_or_else(|| DialError::Answer("watch stream is not connected".to_owned()))
+        connection
+            .ok_or_else(|| DialError::InvalidResponse("watch stream is not connected".to_owned()))
     }
 
     /// Sends a request that has no side effects.
-    pub(super) async fn ask<Q, A>(&self, path: &str, question: &Q) -> Result<A, DialError>
+    pub(super) async fn query<Q, A>(&self, path: &str, request: &Q) -> Result<A, DialError>
     where
         Q: Serialize + Sync,
         A: DeserializeOwned,
     {
-        self.connection()?.post(path, question).await
+        self.connection()?.post(path, request).await
     }
 
     /// Sends a command and caches the state in the reply.
-    pub(super) async fn order(&self, order: &Order) -> Result<Reply, DialError> {
+    pub(super) async fn send_command(
+        &self,
+        request: &CommandRequest,
+    ) -> Result<CommandResponse, DialError> {
         let connection = self.connection()?;
-        let reply: Reply = tokio::select! {
+        let reply: CommandResponse = tokio::select! {
             biased;
-            reply = connection.post(wire::PATH_ORDER, order) => reply?,
-            () = connection.cut.cancelled() => {
-                return Err(DialError::Answer("watch stream disconnected during the command".to_owned()));
+            reply = connection.post(wire::PATH_COMMAND, request) => reply?,
+            () = connection.closed.cancelled() => {
+                return Err(DialError::InvalidResponse("watch stream disconnected during the command".to_owned()));
             }
         };
         let change = {
-            let mut heard = lock(&self.heard);
+            let mut cache = lock(&self.cache);
             // Sequence numbers from a previous stream are not comparable with current ones.
-            if connection.cut.is_cancelled() {
-                Change::Noise
+            if connection.closed.is_cancelled() {
+                StateChange::Insignificant
             } else {
-                heard.apply_state(reply.state.clone(), Instant::now())
+                cache.apply_state(reply.state.clone(), Instant::now())
             }
         };
-        self.wake.on(change);
+        self.trigger.on_state_change(change);
         Ok(reply)
     }
 }
 
-async fn follow(address: Address, way: Way, shared: Arc<Shared>) {
-    let wake = &shared.wake;
-    let mut pause = RETRY_FIRST;
+async fn watch_with_reconnect(
+    address: AgentAddress,
+    connector: AgentConnector,
+    shared: Arc<LinkState>,
+) {
+    let trigger = &shared.trigger;
+    let mut backoff = MIN_RECONNECT_BACKOFF;
     loop {
-        let ended = attempt(&address, &way, &shared, &mut pause).await;
+        let result = connect_and_watch(&address, &connector, &shared, &mut backoff).await;
         *lock(&shared.connection) = None;
-        let why = match ended {
+        let why = match result {
             Ok(()) => "watch stream ended".to_owned(),
             Err(error) => error.to_string(),
         };
@@ -151,66 +167,71 @@ async fn follow(address: Address, way: Way, shared: Arc<Shared>) {
             why,
             "agent watch stream is disconnected"
         );
-        let change = lock(&shared.heard).broke(why);
-        wake.on(change);
-        tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(RETRY_LONGEST);
+        let change = lock(&shared.cache).mark_disconnected(why);
+        trigger.on_state_change(change);
+        tokio::time::sleep(backoff).await;
+        backoff = (backoff * 2).min(MAX_RECONNECT_BACKOFF);
     }
 }
 
-async fn attempt(
-    address: &Address,
-    way: &Way,
-    shared: &Shared,
-    pause: &mut Duration,
+async fn connect_and_watch(
+    address: &AgentAddress,
+    connector: &AgentConnector,
+    shared: &LinkState,
+    backoff: &mut Duration,
 ) -> Result<(), DialError> {
-    let wake = &shared.wake;
-    let (dialer, tls) = (&*way.dialer, way.tls.clone());
+    let trigger = &shared.trigger;
+    let (dialer, tls) = (&*connector.dialer, connector.tls.clone());
     let connection = dial::connect(dialer, address.socket, &address.server_name, tls).await?;
-    let watching = tokio::time::timeout(SILENT, connection.get(wire::PATH_WATCH));
+    let watching = tokio::time::timeout(STREAM_TIMEOUT, connection.get(wire::PATH_WATCH));
     let body = watching
         .await
         .unwrap_or(Err(DialError::Timeout(address.socket)))?;
-    let _cut = connection.cut.clone().drop_guard();
+    let _cut = connection.closed.clone().drop_guard();
     *lock(&shared.connection) = Some(connection);
-    let _connected = wake.connected();
-    frames(body, |frame| {
-        *pause = RETRY_FIRST;
-        let change = lock(&shared.heard).frame(frame, Instant::now());
-        wake.on(change);
+    let _connected = trigger.track_connection();
+    read_frames(body, |frame| {
+        *backoff = MIN_RECONNECT_BACKOFF;
+        let change = lock(&shared.cache).apply_frame(frame, Instant::now());
+        trigger.on_state_change(change);
     })
     .await
 }
 
 /// Reads frames until the stream ends or times out.
-async fn frames(mut body: Incoming, mut heard: impl FnMut(Frame)) -> Result<(), DialError> {
-    let mut lines = Lines::default();
+async fn read_frames(
+    mut body: Incoming,
+    mut on_frame: impl FnMut(WatchFrame),
+) -> Result<(), DialError> {
+    let mut lines = LineBuffer::default();
     loop {
-        let next = tokio::time::timeout(SILENT, body.frame());
+        let next = tokio::time::timeout(STREAM_TIMEOUT, body.frame());
         let Ok(next) = next.await else {
-            return Err(DialError::Answer("watch stream timed out".to_owned()));
+            return Err(DialError::InvalidResponse(
+                "watch stream timed out".to_owned(),
+            ));
         };
         let Some(part) = next else { return Ok(()) };
         let Ok(data) = part?.into_data() else {
             continue;
         };
         lines.push(&data)?;
-        while let Some(line) = lines.next() {
+        while let Some(line) = lines.next_line() {
             let frame = serde_json::from_slice(&line)
-                .map_err(|error| DialError::Answer(error.to_string()))?;
-            heard(frame);
+                .map_err(|error| DialError::InvalidResponse(error.to_string()))?;
+            on_frame(frame);
         }
     }
 }
 
 /// Splits a byte stream into non-blank lines.
 #[derive(Default)]
-struct Lines(BytesMut);
+struct LineBuffer(BytesMut);
 
-impl Lines {
+impl LineBuffer {
     fn push(&mut self, data: &Bytes) -> Result<(), DialError> {
         if self.0.len() + data.len() > dial::BODY_BYTES_MAX {
-            return Err(DialError::Answer(
+            return Err(DialError::InvalidResponse(
                 "watch stream frame exceeds the size limit".to_owned(),
             ));
         }
@@ -218,7 +239,7 @@ impl Lines {
         Ok(())
     }
 
-    fn next(&mut self) -> Option<BytesMut> {
+    fn next_line(&mut self) -> Option<BytesMut> {
         loop {
             let end = self.0.iter().position(|byte| *byte == b'\n')?;
             let mut line = self.0.split_to(end + 1);
@@ -230,15 +251,15 @@ impl Lines {
     }
 }
 
-impl Wake {
-    fn on(&self, change: Change) {
-        let matters = match change {
-            Change::Noise => false,
-            Change::Growth => self.is_restless(),
-            Change::Significant => true,
+impl PassTrigger {
+    fn on_state_change(&self, change: StateChange) {
+        let should_trigger = match change {
+            StateChange::Insignificant => false,
+            StateChange::ReplicationProgress => self.wakes_on_progress(),
+            StateChange::Significant => true,
         };
-        if matters {
-            self.now();
+        if should_trigger {
+            self.trigger();
         }
     }
 }
@@ -248,15 +269,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn frames_are_cut_at_line_ends_wherever_the_network_cut_them() {
-        let mut lines = Lines::default();
+    fn splits_lines_across_chunks() {
+        let mut lines = LineBuffer::default();
         lines.push(&Bytes::from_static(b"{\"a\":")).unwrap();
-        assert_eq!(lines.next(), None);
+        assert_eq!(lines.next_line(), None);
         lines
             .push(&Bytes::from_static(b"1}\n\n{\"b\":2}\n{"))
             .unwrap();
-        assert_eq!(lines.next().as_deref(), Some(b"{\"a\":1}".as_slice()));
-        assert_eq!(lines.next().as_deref(), Some(b"{\"b\":2}".as_slice()));
-        assert_eq!(lines.next(), None);
+        assert_eq!(lines.next_line().as_deref(), Some(b"{\"a\":1}".as_slice()));
+        assert_eq!(lines.next_line().as_deref(), Some(b"{\"b\":2}".as_slice()));
+        assert_eq!(lines.next_line(), None);
     }
 }

@@ -2,41 +2,41 @@
 //!
 //! The operator initiates every connection and checks that it is the leader before each command.
 
-mod heard;
 mod link;
+mod state_cache;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use dial::{Credentials, DialError, Dialer};
+use dial::{DialError, Dialer, TlsCredentials};
 use katazuke_core::Ordinal;
-use leader::{CurrentTerm, NotLeading};
+use leader::{CurrentTerm, NotLeader};
 use prometheus_client::metrics::gauge::Gauge;
 use rustls::ClientConfig;
 use time::OffsetDateTime;
 use tokio::sync::Notify;
 use tokio::time::Instant;
-use wire::{Order, Reply, Trial, Tried};
+use wire::{CommandRequest, CommandResponse, ConfigValidationRequest, ConfigValidationResponse};
 
-use crate::pki::{self, Pair, PkiError};
+use crate::pki::{self, CertificateAndKey, PkiError};
 
-pub(crate) use heard::SUSPICIOUS_MILLISECONDS;
-pub use heard::{Fresh, Said};
-pub use link::Address;
-use link::{Link, Shared, Way};
+pub use link::AgentAddress;
+use link::{AgentConnector, AgentLink, LinkState};
+pub(crate) use state_cache::UNRESPONSIVE_THRESHOLD_MILLISECONDS;
+pub use state_cache::{AgentSnapshot, ReachableAgent};
 
 /// Wakes a cluster's HA task to run a pass.
 #[derive(Clone, Default)]
-pub struct Wake {
+pub struct PassTrigger {
     notify: Arc<Notify>,
     /// Whether replication progress also triggers a pass.
-    restless: Arc<AtomicBool>,
+    wake_on_progress: Arc<AtomicBool>,
     connected: Gauge,
 }
 
-impl Wake {
+impl PassTrigger {
     /// Creates a trigger that counts connected agents in the given gauge.
     pub fn new(connected: Gauge) -> Self {
         Self {
@@ -46,7 +46,7 @@ impl Wake {
     }
 
     /// Requests an immediate pass.
-    pub fn now(&self) {
+    pub fn trigger(&self) {
         self.notify.notify_one();
     }
 
@@ -56,24 +56,24 @@ impl Wake {
     }
 
     /// Sets whether advancing GTID sets trigger a pass.
-    pub fn set_restless(&self, restless: bool) {
-        self.restless.store(restless, Ordering::Relaxed);
+    pub fn set_wake_on_progress(&self, enabled: bool) {
+        self.wake_on_progress.store(enabled, Ordering::Relaxed);
     }
 
-    fn is_restless(&self) -> bool {
-        self.restless.load(Ordering::Relaxed)
+    fn wakes_on_progress(&self) -> bool {
+        self.wake_on_progress.load(Ordering::Relaxed)
     }
 
-    fn connected(&self) -> Connected {
+    fn track_connection(&self) -> ConnectionGaugeGuard {
         self.connected.inc();
-        Connected(self.connected.clone())
+        ConnectionGaugeGuard(self.connected.clone())
     }
 }
 
 /// Decrements the gauge of connected agents on drop.
-struct Connected(Gauge);
+struct ConnectionGaugeGuard(Gauge);
 
-impl Drop for Connected {
+impl Drop for ConnectionGaugeGuard {
     fn drop(&mut self) {
         self.0.dec();
     }
@@ -81,13 +81,13 @@ impl Drop for Connected {
 
 /// A failure to get a reply to a command.
 #[derive(Debug, thiserror::Error)]
-pub enum OrderError {
+pub enum AgentRequestError {
     /// This operator is no longer the leader.
     #[error(transparent)]
-    NotLeading(#[from] NotLeading),
+    NotLeading(#[from] NotLeader),
     /// The instance has no agent link.
     #[error("no connection to the agent of instance {0}")]
-    NoLink(Ordinal),
+    NotConnected(Ordinal),
     /// The request timed out. The command may still take effect.
     #[error("timed out after {0} ms")]
     Timeout(u128),
@@ -98,33 +98,33 @@ pub enum OrderError {
 
 /// The operator's TLS client identity for one cluster.
 #[derive(Clone)]
-struct Identity {
-    authority: Pair,
+struct ClientIdentity {
+    ca: CertificateAndKey,
     tls: Arc<ClientConfig>,
-    made: OffsetDateTime,
+    issued_at: OffsetDateTime,
 }
 
 /// The connections to all agents of one cluster.
-pub struct Agents {
-    links: BTreeMap<Ordinal, Link>,
-    identity: Option<Identity>,
-    wake: Wake,
+pub struct AgentPool {
+    links: BTreeMap<Ordinal, AgentLink>,
+    identity: Option<ClientIdentity>,
+    trigger: PassTrigger,
     term: CurrentTerm,
     dialer: Arc<dyn Dialer>,
     /// Instances without a link count as unreachable since this time.
-    begun: Instant,
+    created_at: Instant,
 }
 
-impl Agents {
+impl AgentPool {
     /// Creates a pool with no links.
-    pub fn new(wake: Wake, term: CurrentTerm, dialer: Arc<dyn Dialer>) -> Self {
+    pub fn new(trigger: PassTrigger, term: CurrentTerm, dialer: Arc<dyn Dialer>) -> Self {
         Self {
             links: BTreeMap::new(),
             identity: None,
-            wake,
+            trigger,
             term,
             dialer,
-            begun: Instant::now(),
+            created_at: Instant::now(),
         }
     }
 
@@ -133,62 +133,70 @@ impl Agents {
     /// If the CA Secret is missing or corrupt, the previous identity is used so that new Pods stay
     /// reachable. The link to a deleted Pod is kept until a replacement appears: a force-deleted
     /// Pod may still be running, and the time since its last frame must keep counting.
-    pub(crate) fn follow(
+    pub(crate) fn sync_links(
         &mut self,
-        wanted: BTreeMap<Ordinal, Address>,
-        authority: Option<&Pair>,
+        addresses: BTreeMap<Ordinal, AgentAddress>,
+        ca: Option<&CertificateAndKey>,
         now: OffsetDateTime,
     ) -> Result<(), PkiError> {
-        let made = authority.map_or(Ok(()), |authority| self.identify(authority, now));
+        let refreshed = ca.map_or(Ok(()), |ca| self.refresh_client_identity(ca, now));
         let Some(tls) = self.identity.as_ref().map(|identity| identity.tls.clone()) else {
-            return made;
+            return refreshed;
         };
         self.links.retain(|ordinal, link| {
-            wanted
+            addresses
                 .get(ordinal)
                 .is_none_or(|address| address == link.address())
         });
-        for (ordinal, address) in wanted {
+        for (ordinal, address) in addresses {
             self.links.entry(ordinal).or_insert_with(|| {
                 let (dialer, tls) = (self.dialer.clone(), tls.clone());
-                Link::open(address, Way { dialer, tls }, self.wake.clone())
+                AgentLink::open(
+                    address,
+                    AgentConnector { dialer, tls },
+                    self.trigger.clone(),
+                )
             });
         }
-        made
+        refreshed
     }
 
     /// Issues a new client certificate when the CA changes or half the lifetime has passed. This
     /// closes all links. On error, the current identity and links are kept.
-    fn identify(&mut self, authority: &Pair, now: OffsetDateTime) -> Result<(), PkiError> {
-        let is_good = |identity: &Identity| {
-            identity.authority == *authority && now < identity.made + pki::CLIENT_LIFE / 2
+    fn refresh_client_identity(
+        &mut self,
+        ca: &CertificateAndKey,
+        now: OffsetDateTime,
+    ) -> Result<(), PkiError> {
+        let is_current = |identity: &ClientIdentity| {
+            identity.ca == *ca && now < identity.issued_at + pki::OPERATOR_CERTIFICATE_VALIDITY / 2
         };
-        if self.identity.as_ref().is_some_and(is_good) {
+        if self.identity.as_ref().is_some_and(is_current) {
             return Ok(());
         }
-        let client = pki::operator_client(authority, now)?;
-        let credentials = Credentials {
-            authority: &authority.certificate,
+        let client = pki::issue_operator_certificate(ca, now)?;
+        let credentials = TlsCredentials {
+            ca: &ca.certificate,
             certificate: &client.certificate,
             key: &client.key,
         };
-        let tls = dial::tls(credentials).map_err(|error| PkiError::Read {
-            what: "the cluster CA",
-            why: error.to_string(),
+        let tls = dial::tls_client_config(credentials).map_err(|error| PkiError::Parse {
+            subject: "the cluster CA",
+            reason: error.to_string(),
         })?;
         // A link keeps its original TLS configuration, so it could never reconnect after the old
         // certificate expires.
         self.links.clear();
-        self.identity = Some(Identity {
-            authority: authority.clone(),
+        self.identity = Some(ClientIdentity {
+            ca: ca.clone(),
             tls,
-            made: now,
+            issued_at: now,
         });
         Ok(())
     }
 
     /// Returns each agent's current state. A pass must call this before reading the live HA record.
-    pub fn snapshot(&self, now: Instant) -> BTreeMap<Ordinal, Said> {
+    pub fn snapshot(&self, now: Instant) -> BTreeMap<Ordinal, AgentSnapshot> {
         self.links
             .iter()
             .map(|(ordinal, link)| (*ordinal, link.snapshot(now)))
@@ -196,59 +204,76 @@ impl Agents {
     }
 
     /// Whether any new link is still waiting for its first frame.
-    pub(crate) fn are_unheard(&self, now: Instant) -> bool {
-        self.links.values().any(|link| link.is_unheard(now))
+    pub(crate) fn is_any_connecting(&self, now: Instant) -> bool {
+        self.links.values().any(|link| link.is_connecting(now))
     }
 
     /// How long instances without a link count as unreachable.
     pub(crate) fn milliseconds_without_link(&self, now: Instant) -> u64 {
-        let elapsed = now.saturating_duration_since(self.begun);
+        let elapsed = now.saturating_duration_since(self.created_at);
         u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX)
     }
 
     /// When the instance was last known to accept writes.
-    pub(crate) fn serving(&self, of: Ordinal) -> Option<Instant> {
-        self.links.get(&of).and_then(Link::serving)
+    pub(crate) fn last_writable_at(&self, ordinal: Ordinal) -> Option<Instant> {
+        self.links
+            .get(&ordinal)
+            .and_then(AgentLink::last_writable_at)
     }
 
     /// Returns a client for one agent. Clients can be used concurrently.
-    pub fn handle(&self, to: Ordinal) -> Option<Handle> {
-        let link = self.links.get(&to)?;
-        Some(Handle {
-            shared: link.shared(),
+    pub fn client(&self, ordinal: Ordinal) -> Option<AgentClient> {
+        let link = self.links.get(&ordinal)?;
+        Some(AgentClient {
+            shared: link.shared_state(),
             term: self.term.clone(),
         })
     }
 
     /// Returns clients for all agents, starting with `first`.
-    pub fn handles(&self, first: Option<Ordinal>) -> Vec<Handle> {
+    pub fn clients(&self, first: Option<Ordinal>) -> Vec<AgentClient> {
         let mut all: Vec<Ordinal> = self.links.keys().copied().collect();
-        all.sort_by_key(|of| Some(*of) != first);
-        all.into_iter().filter_map(|of| self.handle(of)).collect()
+        all.sort_by_key(|ordinal| Some(*ordinal) != first);
+        all.into_iter()
+            .filter_map(|ordinal| self.client(ordinal))
+            .collect()
     }
 }
 
 /// Sends requests to one agent.
-pub struct Handle {
-    shared: Arc<Shared>,
+pub struct AgentClient {
+    shared: Arc<LinkState>,
     term: CurrentTerm,
 }
 
-impl Handle {
+impl AgentClient {
     /// Sends a command and waits for the reply, up to the timeout.
-    pub async fn order(&self, order: &Order, bound: Duration) -> Result<Reply, OrderError> {
+    pub async fn send_command(
+        &self,
+        request: &CommandRequest,
+        timeout: Duration,
+    ) -> Result<CommandResponse, AgentRequestError> {
         self.term.check()?;
-        match tokio::time::timeout(bound, self.shared.order(order)).await {
+        match tokio::time::timeout(timeout, self.shared.send_command(request)).await {
             Ok(reply) => Ok(reply?),
-            Err(_) => Err(OrderError::Timeout(bound.as_millis())),
+            Err(_) => Err(AgentRequestError::Timeout(timeout.as_millis())),
         }
     }
 
     /// Asks the agent to validate a MySQL configuration without applying it.
-    pub async fn try_settings(&self, trial: &Trial, bound: Duration) -> Result<Tried, OrderError> {
-        match tokio::time::timeout(bound, self.shared.ask(wire::PATH_TRIAL, trial)).await {
-            Ok(tried) => Ok(tried?),
-            Err(_) => Err(OrderError::Timeout(bound.as_millis())),
+    pub async fn validate_config(
+        &self,
+        request: &ConfigValidationRequest,
+        timeout: Duration,
+    ) -> Result<ConfigValidationResponse, AgentRequestError> {
+        match tokio::time::timeout(
+            timeout,
+            self.shared.query(wire::PATH_CONFIG_VALIDATION, request),
+        )
+        .await
+        {
+            Ok(response) => Ok(response?),
+            Err(_) => Err(AgentRequestError::Timeout(timeout.as_millis())),
         }
     }
 }

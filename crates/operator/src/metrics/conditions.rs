@@ -46,18 +46,18 @@ mod tests {
     }
 
     #[test]
-    fn one_status_of_each_condition_is_1_and_nothing_is_left_of_one_that_went() {
+    fn sets_current_status_and_removes_stale_conditions() {
         let metrics = Metrics::new();
         let shop = ClusterLabels {
             namespace: "db".into(),
             cluster: "shop".into(),
         };
-        let told = |conditions: &[Condition]| {
+        let export = |conditions: &[Condition]| {
             metrics.set_conditions(&shop, conditions);
-            metrics.text()
+            metrics.encode()
         };
-        let first = told(&[condition("Ready", "Unknown"), condition("Durable", "True")]);
-        let then = told(&[condition("Ready", "False")]);
+        let first = export(&[condition("Ready", "Unknown"), condition("Durable", "True")]);
+        let then = export(&[condition("Ready", "False")]);
         let line = |condition: &str, status: &str, value: u8| {
             format!(
                 r#"katazuke_cluster_condition{{namespace="db",cluster="shop",condition="{condition}",status="{status}"}} {value}"#

@@ -84,14 +84,14 @@ pub struct WriteLabels {
 
 /// Labels for command latency.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub struct ActLabels {
+pub struct CommandLabels {
     /// The command name.
     pub act: &'static str,
 }
 
 /// Labels for command outcomes.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub struct OrderLabels {
+pub struct CommandOutcomeLabels {
     /// The command name.
     pub act: &'static str,
     /// `done`, `started`, `refused`, `failed`, or `unreachable`.
@@ -121,7 +121,7 @@ pub struct ConflictLabels {
 }
 
 /// Escapes a label value. The encoder does not, so one stray quote would break the whole scrape.
-pub(super) fn quoted(text: &str) -> String {
+pub(super) fn escape_label_value(text: &str) -> String {
     text.replace('\\', "\\\\")
         .replace('"', "\\\"")
         .replace('\n', "\\n")
@@ -130,20 +130,20 @@ pub(super) fn quoted(text: &str) -> String {
 /// The part of the operator in which an error occurred.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum ErrorStep {
-    Lead,
+    Leadership,
     Resources,
-    Clustering,
-    Act,
+    HaPass,
+    Action,
 }
 
 impl ErrorStep {
     /// The value of the `step` label.
     pub(super) const fn name(self) -> &'static str {
         match self {
-            Self::Lead => "lead",
+            Self::Leadership => "lead",
             Self::Resources => "resources",
-            Self::Clustering => "clustering",
-            Self::Act => "act",
+            Self::HaPass => "clustering",
+            Self::Action => "act",
         }
     }
 }

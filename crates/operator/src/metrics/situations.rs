@@ -17,90 +17,93 @@ use prometheus_client::registry::Unit;
 use tokio::time::Instant;
 
 use super::ClusterLabels;
-use super::of_clusters::Both;
+use super::per_cluster::CombinedLabels;
 
 /// Situation metrics for all clusters. Cheap to clone.
 #[derive(Debug, Clone, Default)]
-pub struct Situations(Arc<Mutex<BTreeMap<ClusterLabels, Past>>>);
+pub struct SituationMetrics(Arc<Mutex<BTreeMap<ClusterLabels, SituationHistory>>>);
 
 #[derive(Debug)]
-struct Past {
-    now: Situation,
+struct SituationHistory {
+    current: Situation,
     since: Instant,
     /// Excludes the time elapsed after `since`.
-    been: BTreeMap<Situation, Been>,
+    totals: BTreeMap<Situation, SituationTotals>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
-struct Been {
-    times: u64,
-    time: Duration,
+struct SituationTotals {
+    count: u64,
+    duration: Duration,
 }
 
-impl Situations {
+impl SituationMetrics {
     /// Records the cluster's current situation, which may be unchanged.
-    pub fn judged(&self, cluster: &ClusterLabels, situation: Situation, at: Instant) {
+    pub fn record_situation(&self, cluster: &ClusterLabels, situation: Situation, at: Instant) {
         let mut all = self.lock();
-        let past = all.entry(cluster.clone()).or_insert_with(|| Past {
-            now: situation,
-            since: at,
-            been: BTreeMap::new(),
-        });
-        if past.now != situation || past.been.is_empty() {
-            past.been = past.until(at);
-            past.been.entry(situation).or_default().times += 1;
-            (past.now, past.since) = (situation, at);
+        let history = all
+            .entry(cluster.clone())
+            .or_insert_with(|| SituationHistory {
+                current: situation,
+                since: at,
+                totals: BTreeMap::new(),
+            });
+        if history.current != situation || history.totals.is_empty() {
+            history.totals = history.totals_at(at);
+            history.totals.entry(situation).or_default().count += 1;
+            (history.current, history.since) = (situation, at);
         }
     }
 
-    pub(super) fn forget(&self, cluster: &ClusterLabels) {
+    pub(super) fn remove_cluster(&self, cluster: &ClusterLabels) {
         self.lock().remove(cluster);
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<ClusterLabels, Past>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<ClusterLabels, SituationHistory>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Past {
-    fn until(&self, at: Instant) -> BTreeMap<Situation, Been> {
-        let mut been = self.been.clone();
-        if let Some(now) = been.get_mut(&self.now) {
-            now.time += at.saturating_duration_since(self.since);
+impl SituationHistory {
+    fn totals_at(&self, at: Instant) -> BTreeMap<Situation, SituationTotals> {
+        let mut totals = self.totals.clone();
+        if let Some(current) = totals.get_mut(&self.current) {
+            current.duration += at.saturating_duration_since(self.since);
         }
-        been
+        totals
     }
 }
 
-impl Collector for Situations {
+impl Collector for SituationMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), Error> {
         let (all, at) = (self.lock(), Instant::now());
         let help = "1 for the current situation (phase) of a cluster";
         let mut family =
             encoder.encode_descriptor("cluster_situation", help, None, MetricType::Gauge)?;
-        for (cluster, past) in all.iter() {
-            let labels = [("situation", past.now.word())];
-            ConstGauge::new(1_i64).encode(family.encode_family(&Both(cluster, &labels))?)?;
+        for (cluster, history) in all.iter() {
+            let labels = [("situation", history.current.as_str())];
+            ConstGauge::new(1_i64)
+                .encode(family.encode_family(&CombinedLabels(cluster, &labels))?)?;
         }
         let help = "Number of times a cluster entered a situation";
         let mut family =
             encoder.encode_descriptor("cluster_situations", help, None, MetricType::Counter)?;
-        for (cluster, past) in all.iter() {
-            for (situation, been) in &past.been {
-                let labels = [("situation", situation.word())];
-                let times = ConstCounter::new(been.times);
-                times.encode(family.encode_family(&Both(cluster, &labels))?)?;
+        for (cluster, history) in all.iter() {
+            for (situation, totals) in &history.totals {
+                let labels = [("situation", situation.as_str())];
+                let times = ConstCounter::new(totals.count);
+                times.encode(family.encode_family(&CombinedLabels(cluster, &labels))?)?;
             }
         }
         let help = "Total time a cluster spent in a situation";
         let unit = Some(&Unit::Seconds);
         let mut family =
             encoder.encode_descriptor("cluster_situation", help, unit, MetricType::Counter)?;
-        for (cluster, past) in all.iter() {
-            for (situation, been) in past.until(at) {
-                let labels = [("situation", situation.word())];
-                let time = ConstCounter::new(been.time.as_secs_f64());
-                time.encode(family.encode_family(&Both(cluster, &labels))?)?;
+        for (cluster, history) in all.iter() {
+            for (situation, totals) in history.totals_at(at) {
+                let labels = [("situation", situation.as_str())];
+                let time = ConstCounter::new(totals.duration.as_secs_f64());
+                time.encode(family.encode_family(&CombinedLabels(cluster, &labels))?)?;
             }
         }
         Ok(())
@@ -112,8 +115,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_situation_of_a_millisecond_is_counted_and_time_goes_on_between_passes() {
-        let (situations, begun) = (Situations::default(), Instant::now());
+    fn counts_brief_situations_and_time_between_passes() {
+        let (situations, start) = (SituationMetrics::default(), Instant::now());
         let shop = ClusterLabels {
             namespace: "db".into(),
             cluster: "shop".into(),
@@ -125,23 +128,23 @@ mod tests {
             (10_001, Situation::Promoting),
             (12_000, Situation::Healthy),
         ] {
-            situations.judged(
+            situations.record_situation(
                 &shop,
                 situation,
-                begun + Duration::from_millis(milliseconds),
+                start + Duration::from_millis(milliseconds),
             );
         }
         let all = situations.lock();
-        let been = all[&shop].until(begun + Duration::from_secs(15));
-        let told: Vec<_> = been
+        let totals = all[&shop].totals_at(start + Duration::from_secs(15));
+        let actual: Vec<_> = totals
             .iter()
-            .map(|(situation, been)| (*situation, been.times, been.time.as_millis()))
+            .map(|(situation, totals)| (*situation, totals.count, totals.duration.as_millis()))
             .collect();
-        let wanted = [
+        let expected = [
             (Situation::FailingOver, 1, 1),
             (Situation::Promoting, 1, 1_999),
             (Situation::Healthy, 2, 13_000),
         ];
-        assert_eq!(told, wanted);
+        assert_eq!(actual, expected);
     }
 }

@@ -7,9 +7,9 @@ use katazuke_core::Situation;
 use tokio::time::Instant;
 
 use super::*;
-use crate::writes::Object;
+use crate::k8s::write_limits::ObjectPath;
 
-const PAGE: &str = include_str!("../../../../docs/metrics.md");
+const METRICS_DOC: &str = include_str!("../../../../docs/metrics.md");
 
 fn shop() -> ClusterLabels {
     ClusterLabels {
@@ -53,8 +53,8 @@ fn write_labels() -> WriteLabels {
 }
 
 /// Uses another cluster's Pod, because write counts outlive their cluster by a minute.
-fn object() -> Object {
-    Object {
+fn object() -> ObjectPath {
+    ObjectPath {
         namespace: "db".into(),
         resource: "pods".into(),
         name: "mall-0".into(),
@@ -65,17 +65,17 @@ const REFUSAL: RefusalLabels = RefusalLabels {
     act: "Open",
     gate: "Stale",
 };
-const ORDER: OrderLabels = OrderLabels {
+const COMMAND_OUTCOME: CommandOutcomeLabels = CommandOutcomeLabels {
     act: "Open",
     outcome: "done",
 };
 const ERROR: ErrorLabels = ErrorLabels {
-    step: ErrorStep::Act.name(),
+    step: ErrorStep::Action.name(),
     reason: "RecordConflict",
 };
 
 /// Adds a series to every family, because empty families are not exported.
-fn fill(metrics: &Metrics) {
+fn populate_all_families(metrics: &Metrics) {
     let Metrics {
         registry: _,
         situations,
@@ -87,61 +87,69 @@ fn fill(metrics: &Metrics) {
         ackers,
         acknowledgements,
         settings_drifted,
-        instances_leaving,
-        volumes_left,
+        surplus_instances,
+        unused_pvcs,
         ackers_removed,
         failovers,
         switchovers,
         write_gap,
         write_gap_last,
-        step,
-        authority_expiry,
+        step_duration,
+        ca_expiry,
         certificate_expiry,
         refusals,
         field_conflicts: _,
         writes,
         api_writes,
-        order,
-        orders,
+        command_duration,
+        commands,
         errors,
         // Without labels.
-        pass: _,
-        reconcile: _,
+        pass_duration: _,
+        reconcile_duration: _,
         panics: _,
         leading: _,
-        broken_on_purpose: _,
+        fault_injected: _,
         agents_connected: _,
     } = metrics;
     let (shop, now) = (&shop(), Instant::now());
-    situations.judged(shop, Situation::Healthy, now);
-    condition.of(shop, condition_labels()).set(1);
-    role.of(shop, role_labels()).set(1);
-    errant_transactions.of(shop, instance_labels()).set(0);
-    certificate_expiry.of(shop, instance_labels()).set(1);
-    step.of(shop, step_labels()).observe(0.1);
-    refusals.of(shop, REFUSAL).inc();
+    situations.record_situation(shop, Situation::Healthy, now);
+    condition.get_or_create(shop, condition_labels()).set(1);
+    role.get_or_create(shop, role_labels()).set(1);
+    errant_transactions
+        .get_or_create(shop, instance_labels())
+        .set(0);
+    certificate_expiry
+        .get_or_create(shop, instance_labels())
+        .set(1);
+    step_duration
+        .get_or_create(shop, step_labels())
+        .observe(0.1);
+    refusals.get_or_create(shop, REFUSAL).inc();
     write_gap.get_or_create(shop).observe(0.1);
     write_gap_last.get_or_create(shop).set(0.1);
     for gauge in [epoch, instances_ready, ackers, acknowledgements] {
         gauge.get_or_create(shop).set(1);
     }
-    for gauge in [settings_drifted, instances_leaving, volumes_left] {
+    for gauge in [settings_drifted, surplus_instances, unused_pvcs] {
         gauge.get_or_create(shop).set(1);
     }
-    authority_expiry.get_or_create(shop).set(1);
+    ca_expiry.get_or_create(shop).set(1);
     for counter in [ackers_removed, failovers, switchovers] {
         counter.get_or_create(shop).inc();
     }
-    writes.note(object(), now);
+    writes.record_write(object(), now);
     api_writes.get_or_create(&write_labels()).inc();
-    order.get_or_create(&ActLabels { act: "Open" }).observe(0.1);
-    orders.get_or_create(&ORDER).inc();
+    command_duration
+        .get_or_create(&CommandLabels { act: "Open" })
+        .observe(0.1);
+    commands.get_or_create(&COMMAND_OUTCOME).inc();
     errors.get_or_create(&ERROR).inc();
-    metrics.conflict("Service", "spec.type", "helm", OnConflict::Yield);
+    metrics.count_field_conflict("Service", "spec.type", "helm", ConflictPolicy::Yield);
 }
 
 /// Returns a `| name | type | labels |` row for each family, using the sample names.
-fn rows(text: &str) -> Vec<String> {
+fn doc_table_rows(text: &str) -> Vec<String> {
     let mut rows = BTreeMap::new();
     let (mut name, mut kind) = ("", "");
     for line in text.lines() {
@@ -167,59 +175,59 @@ fn rows(text: &str) -> Vec<String> {
 }
 
 #[test]
-fn the_page_lists_every_metric_of_the_operator_and_no_other() {
+fn docs_list_exactly_the_exported_metrics() {
     let metrics = Metrics::new();
-    fill(&metrics);
-    let mut given = rows(&metrics.text());
+    populate_all_families(&metrics);
+    let mut exported = doc_table_rows(&metrics.encode());
     let others = ["| `katazuke_agent_", "| `katazuke_gameday_"];
-    let is_ours = |line: &&str| {
+    let is_operator_metric = |line: &&str| {
         line.starts_with("| `katazuke_") && !others.iter().any(|other| line.starts_with(other))
     };
-    let mut listed: Vec<String> = PAGE
+    let mut listed: Vec<String> = METRICS_DOC
         .lines()
-        .filter(is_ours)
+        .filter(is_operator_metric)
         .map(|row| row.split_inclusive('|').take(4).collect())
         .collect();
-    given.sort();
+    exported.sort();
     listed.sort();
-    assert_eq!(given, listed);
+    assert_eq!(exported, listed);
 }
 
 #[test]
-fn nothing_is_left_of_a_cluster_that_is_gone() {
+fn removes_all_series_of_deleted_cluster() {
     let metrics = Metrics::new();
-    fill(&metrics);
+    populate_all_families(&metrics);
     let mall = ClusterLabels {
         cluster: "mall".into(),
         ..shop()
     };
     metrics.epoch.get_or_create(&mall).set(1);
-    assert!(metrics.text().contains("shop"));
-    metrics.forget(&shop());
-    let text = metrics.text();
+    assert!(metrics.encode().contains("shop"));
+    metrics.remove_cluster(&shop());
+    let text = metrics.encode();
     assert!(!text.contains("shop"), "{text}");
     assert!(text.contains("mall"), "{text}");
 }
 
 #[test]
-fn the_name_of_another_manager_spoils_nothing() {
+fn escapes_field_manager_name() {
     let metrics = Metrics::new();
-    metrics.conflict("Service", "spec.type", "a \"b\"\\\n", OnConflict::Take);
-    let text = metrics.text();
-    let told = r#"manager="a \"b\"\\\n","#;
-    assert!(text.contains(told), "{text}");
+    metrics.count_field_conflict("Service", "spec.type", "a \"b\"\\\n", ConflictPolicy::Take);
+    let text = metrics.encode();
+    let expected = r#"manager="a \"b\"\\\n","#;
+    assert!(text.contains(expected), "{text}");
 }
 
 #[test]
 fn metrics_match_baseline() {
     let metrics = Metrics::new();
-    fill(&metrics);
+    populate_all_families(&metrics);
     let replica = RoleLabels {
         role: RoleLabel::Replica,
         ..role_labels()
     };
-    metrics.role.of(&shop(), replica).set(1);
-    metrics.conflict("Service", "spec.type", "helm", OnConflict::Take);
+    metrics.role.get_or_create(&shop(), replica).set(1);
+    metrics.count_field_conflict("Service", "spec.type", "helm", ConflictPolicy::Take);
     let condition = Condition {
         type_: "Ready".into(),
         status: "True".into(),
@@ -230,15 +238,15 @@ fn metrics_match_baseline() {
     };
     metrics.set_conditions(&shop(), &[condition]);
     for step in [
-        ErrorStep::Lead,
+        ErrorStep::Leadership,
         ErrorStep::Resources,
-        ErrorStep::Clustering,
-        ErrorStep::Act,
+        ErrorStep::HaPass,
+        ErrorStep::Action,
     ] {
-        metrics.failed(step, crate::definition::OUTDATED);
+        metrics.count_error(step, crate::cluster::crd_check::OUTDATED_CRD_REASON);
     }
     compat::assert_lines(
         "metrics/operator.txt",
-        compat::describe::metrics(&metrics.text()),
+        compat::describe::metrics(&metrics.encode()),
     );
 }

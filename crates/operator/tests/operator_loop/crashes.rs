@@ -11,26 +11,26 @@ mod scaling;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use fake_api::border::Side;
-use fake_api::store::Counts;
+use fake_api::crash::CrashTiming;
+use fake_api::store::OperationCounts;
 use katazuke_core::record::Ordinal;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use crate::fake::life::Life;
-use crate::fake::scene::{Picture, Scene};
+use crate::fake::operator_process::OperatorProcess;
+use crate::fake::test_env::{EnvSnapshot, TestEnv};
 
 /// A run that has not ended after this time has not converged.
-const LONGEST: Duration = Duration::from_mins(4);
+const CONVERGENCE_TIMEOUT: Duration = Duration::from_mins(4);
 /// Time for status messages and agent connections to stabilize.
-const SETTLES: Duration = Duration::from_secs(12);
+const SETTLE_TIME: Duration = Duration::from_secs(12);
 /// How long the operator must then stay idle.
-const QUIET: Duration = Duration::from_secs(20);
+const IDLE_PERIOD: Duration = Duration::from_secs(20);
 /// Polling is infrequent because checking all objects is expensive.
-const STEP: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A trigger and its completion condition.
-struct Story {
+struct CrashScenario {
     name: &'static str,
     replicas: u32,
     /// Whether to start from a Healthy cluster.
@@ -38,123 +38,131 @@ struct Story {
     /// The primary of that cluster.
     primary: Option<u32>,
     spec: Value,
-    begin: fn(&Scene),
-    is_over: fn(&Scene) -> bool,
+    trigger: fn(&TestEnv),
+    is_complete: fn(&TestEnv) -> bool,
 }
 
 /// The state after a run.
 #[derive(Debug, PartialEq)]
-struct End {
+struct FinalState {
     objects: BTreeMap<String, Value>,
     roles: BTreeMap<String, u32>,
-    counts: Counts,
+    counts: OperationCounts,
 }
 
-struct Run {
-    end: Result<End, String>,
+struct RunResult {
+    final_state: Result<FinalState, String>,
     /// Calls made by the first operator process after the trigger.
     calls: Vec<String>,
 }
 
-async fn until(scene: &Scene, longest: Duration, holds: impl Fn(&Scene) -> bool) -> bool {
+async fn wait_until(env: &TestEnv, longest: Duration, holds: impl Fn(&TestEnv) -> bool) -> bool {
     let begun = Instant::now();
-    while !holds(scene) {
-        if begun.elapsed() > longest || scene.violation().is_some() {
+    while !holds(env) {
+        if begun.elapsed() > longest || env.violation().is_some() {
             return false;
         }
-        tokio::time::sleep(STEP).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     true
 }
 
-fn is_healthy(scene: &Scene) -> bool {
-    scene.is_healthy("shop")
+fn is_healthy(env: &TestEnv) -> bool {
+    env.is_healthy("shop")
 }
 
 /// Builds the Healthy cluster from which each run starts.
-async fn healthy(story: &Story) -> Picture {
-    let scene = Scene::new(1, &[("shop", story.replicas)]);
-    scene.create_cluster("shop", "uid-of-shop", &story.spec);
-    let _life = Life::begin(&scene, "operator-0", 0);
-    let healthy = until(&scene, LONGEST, is_healthy).await;
-    assert!(healthy, "{:#}", scene.cluster("shop"));
+async fn healthy_snapshot(story: &CrashScenario) -> EnvSnapshot {
+    let env = TestEnv::new(1, &[("shop", story.replicas)]);
+    env.create_cluster("shop", "uid-of-shop", &story.spec);
+    let _process = OperatorProcess::start(&env, "operator-0", 0);
+    let healthy = wait_until(&env, CONVERGENCE_TIMEOUT, is_healthy).await;
+    assert!(healthy, "{:#}", env.cluster("shop"));
     if let Some(to) = story.primary {
-        switch_over(&scene, to);
-        let there = |scene: &Scene| scene.primary("shop") == Some(Ordinal(to)) && is_healthy(scene);
+        switch_over(&env, to);
+        let there = |env: &TestEnv| env.primary("shop") == Some(Ordinal(to)) && is_healthy(env);
         assert!(
-            until(&scene, LONGEST, there).await,
+            wait_until(&env, CONVERGENCE_TIMEOUT, there).await,
             "{:#}",
-            scene.cluster("shop")
+            env.cluster("shop")
         );
     }
-    tokio::time::sleep(SETTLES).await;
-    scene.picture()
+    tokio::time::sleep(SETTLE_TIME).await;
+    env.snapshot()
 }
 
-async fn run(story: &Story, from: Option<&Picture>, crash: Option<(usize, Side)>) -> Run {
-    let scene = match from {
-        Some(picture) => Scene::from_picture(picture),
-        None => Scene::new(1, &[("shop", story.replicas)]),
+async fn run(
+    story: &CrashScenario,
+    from: Option<&EnvSnapshot>,
+    crash: Option<(usize, CrashTiming)>,
+) -> RunResult {
+    let env = match from {
+        Some(picture) => TestEnv::from_snapshot(picture),
+        None => TestEnv::new(1, &[("shop", story.replicas)]),
     };
-    let mut life = Life::begin(&scene, "operator-1", 0);
+    let mut process = OperatorProcess::start(&env, "operator-1", 0);
     // It leads and is linked.
-    tokio::time::sleep(SETTLES).await;
-    let before = life.border.calls().len();
+    tokio::time::sleep(SETTLE_TIME).await;
+    let before = process.crash_injector.calls().len();
     if let Some((call, side)) = crash {
-        life.border.crash_at(call, side);
+        process.crash_injector.crash_at(call, side);
     }
-    scene.api.with(|store| store.counts.clear());
-    (story.begin)(&scene);
-    let first = life.border.clone();
-    let end = follow(story, &scene, &mut life).await;
+    env.api.with_store(|store| store.counts.clear());
+    (story.trigger)(&env);
+    let first = process.crash_injector.clone();
+    let final_state = run_to_completion(story, &env, &mut process).await;
     let calls = first.calls()[before..].to_vec();
-    Run { end, calls }
+    RunResult { final_state, calls }
 }
 
 /// Runs the scenario to completion, restarting the operator if it crashes.
-async fn follow(story: &Story, scene: &Scene, life: &mut Life) -> Result<End, String> {
+async fn run_to_completion(
+    story: &CrashScenario,
+    env: &TestEnv,
+    process: &mut OperatorProcess,
+) -> Result<FinalState, String> {
     let begun = Instant::now();
     let mut over: Option<Instant> = None;
     let mut writes = 0;
     loop {
-        if life.border.is_over() {
-            *life = Life::begin(scene, "operator-2", 0);
+        if process.crash_injector.is_terminated() {
+            *process = OperatorProcess::start(env, "operator-2", 0);
             over = None;
         }
-        if let Some(violation) = scene.violation() {
+        if let Some(violation) = env.violation() {
             return Err(violation);
         }
-        if !(story.is_over)(scene) {
+        if !(story.is_complete)(env) {
             over = None;
         } else if over.is_none() {
             over = Some(Instant::now());
         }
-        let so_far = scene.api.writes_and_events().len();
-        let settled = over.is_some_and(|over| over.elapsed() > SETTLES);
+        let so_far = env.api.writes_and_events().len();
+        let settled = over.is_some_and(|over| over.elapsed() > SETTLE_TIME);
         if !settled {
             writes = so_far;
         } else if so_far != writes {
-            let new = scene.api.writes_and_events()[writes..].join(", ");
+            let new = env.api.writes_and_events()[writes..].join(", ");
             return Err(format!("not quiet: {new}"));
         }
-        if over.is_some_and(|over| over.elapsed() > SETTLES + QUIET) {
-            return Ok(end(scene));
+        if over.is_some_and(|over| over.elapsed() > SETTLE_TIME + IDLE_PERIOD) {
+            return Ok(capture_final_state(env));
         }
-        if begun.elapsed() > LONGEST {
-            let status = scene.status("shop");
+        if begun.elapsed() > CONVERGENCE_TIMEOUT {
+            let status = env.status("shop");
             return Err(format!(
                 "not over: {} {}",
                 status["situation"], status["why"]
             ));
         }
-        tokio::time::sleep(STEP).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-fn end(scene: &Scene) -> End {
+fn capture_final_state(env: &TestEnv) -> FinalState {
     let mut objects = BTreeMap::new();
     let mut roles: BTreeMap<String, u32> = BTreeMap::new();
-    let counts = scene.api.with(|store| {
+    let counts = env.api.with_store(|store| {
         for (place, object) in store.all() {
             if ["leases", "events"].contains(&place.plural.as_str()) {
                 continue;
@@ -162,13 +170,13 @@ fn end(scene: &Scene) -> End {
             if let Some(role) = object["metadata"]["labels"][manifests::labels::ROLE].as_str() {
                 *roles.entry(format!("{} {role}", place.plural)).or_default() += 1;
             }
-            objects.insert(place.words(), lasting(object));
+            objects.insert(place.describe(), normalize(object));
         }
         let mut counts = store.counts.clone();
         counts.retain(|(_, what), _| !what.starts_with("leases/") && !what.starts_with("events/"));
         counts
     });
-    End {
+    FinalState {
         objects,
         roles,
         counts,
@@ -176,7 +184,7 @@ fn end(scene: &Scene) -> End {
 }
 
 /// Removes fields that vary between runs: UIDs, versions, timestamps, keys and roles.
-fn lasting(object: &Value) -> Value {
+fn normalize(object: &Value) -> Value {
     let mut object = object.clone();
     let metadata = object["metadata"].as_object_mut().unwrap();
     for key in ["uid", "resourceVersion", "creationTimestamp", "generation"] {
@@ -218,7 +226,7 @@ fn lasting(object: &Value) -> Value {
 }
 
 /// The calls to crash at: evenly spaced, with an offset that differs by scenario.
-fn taken(calls: usize, story: &str) -> Vec<usize> {
+fn crash_points(calls: usize, story: &str) -> Vec<usize> {
     let samples = match std::env::var("KATAZUKE_CRASHES").as_deref() {
         Ok("all") => calls,
         Ok(count) => count
@@ -233,24 +241,24 @@ fn taken(calls: usize, story: &str) -> Vec<usize> {
 }
 
 /// Crashes the scenario at each selected call and compares the result with a reference run.
-async fn enumerate(story: Story) {
+async fn check_crash_recovery(story: CrashScenario) {
     let picture = match story.healthy {
-        true => Some(healthy(&story).await),
+        true => Some(healthy_snapshot(&story).await),
         false => None,
     };
     let reference = run(&story, picture.as_ref(), None).await;
-    let wanted = reference.end.unwrap();
+    let wanted = reference.final_state.unwrap();
     let mut failures = Vec::new();
     let mut crashes = 0;
-    for call in taken(reference.calls.len(), story.name) {
-        for side in [Side::Before, Side::After] {
+    for call in crash_points(reference.calls.len(), story.name) {
+        for side in [CrashTiming::Before, CrashTiming::After] {
             let one = run(&story, picture.as_ref(), Some((call, side))).await;
             let what = one
                 .calls
                 .get(call)
                 .map_or("never came so far", String::as_str);
             crashes += usize::from(one.calls.len() > call);
-            let why = match one.end {
+            let why = match one.final_state {
                 Ok(end) => difference(&wanted, &end),
                 Err(why) => Some(why),
             };
@@ -270,7 +278,7 @@ async fn enumerate(story: Story) {
     );
 }
 
-fn difference(wanted: &End, end: &End) -> Option<String> {
+fn difference(wanted: &FinalState, end: &FinalState) -> Option<String> {
     let mut said = Vec::new();
     let all = wanted.objects.keys().chain(end.objects.keys());
     for name in all.collect::<std::collections::BTreeSet<_>>() {
@@ -287,7 +295,7 @@ fn difference(wanted: &End, end: &End) -> Option<String> {
     }
     let all = wanted.counts.keys().chain(end.counts.keys());
     for key in all.collect::<std::collections::BTreeSet<_>>() {
-        let count = |end: &End| end.counts.get(key).copied().unwrap_or(0);
+        let count = |end: &FinalState| end.counts.get(key).copied().unwrap_or(0);
         if count(wanted) != count(end) {
             said.push(format!(
                 "{} {}: {} times, not {}",
@@ -301,118 +309,118 @@ fn difference(wanted: &End, end: &End) -> Option<String> {
     (!said.is_empty()).then(|| said.join("; "))
 }
 
-fn switch_over(scene: &Scene, to: u32) {
-    scene.api.change("mysqlclusters", "shop", |shop| {
+fn switch_over(env: &TestEnv, to: u32) {
+    env.api.change("mysqlclusters", "shop", |shop| {
         shop["metadata"]["annotations"]["mysql.katazuke.dev/switchover"] =
             json!(format!("r-1 to={to}"));
     });
 }
 
-fn create(scene: &Scene, replicas: u32) {
-    scene.create_cluster("shop", "uid-of-shop", &json!({"replicas": replicas}));
+fn create(env: &TestEnv, replicas: u32) {
+    env.create_cluster("shop", "uid-of-shop", &json!({"replicas": replicas}));
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_instance_is_created_whatever_call_is_the_last() {
-    enumerate(Story {
+async fn creating_one_instance_survives_crashes() {
+    check_crash_recovery(CrashScenario {
         name: "create 1",
         replicas: 1,
         healthy: false,
         primary: None,
         spec: Value::Null,
-        begin: |scene| create(scene, 1),
-        is_over: is_healthy,
+        trigger: |env| create(env, 1),
+        is_complete: is_healthy,
     })
     .await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn three_instances_are_created_whatever_call_is_the_last() {
-    enumerate(Story {
+async fn creating_three_instances_survives_crashes() {
+    check_crash_recovery(CrashScenario {
         name: "create 3",
         replicas: 3,
         healthy: false,
         primary: None,
         spec: Value::Null,
-        begin: |scene| create(scene, 3),
-        is_over: is_healthy,
+        trigger: |env| create(env, 3),
+        is_complete: is_healthy,
     })
     .await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failover_ends_whatever_call_is_the_last() {
-    enumerate(Story {
+async fn failover_survives_crashes() {
+    check_crash_recovery(CrashScenario {
         name: "failover",
         replicas: 3,
         healthy: true,
         primary: None,
         spec: json!({"replicas": 3}),
-        begin: |scene| {
-            let primary = scene.primary("shop").unwrap();
-            scene.stage("shop", |stage| stage.kill_mysqld(primary));
+        trigger: |env| {
+            let primary = env.primary("shop").unwrap();
+            env.with_model("shop", |stage| stage.kill_mysqld(primary));
         },
-        is_over: |scene| is_healthy(scene) && scene.has_role_on_every_pod("shop"),
+        is_complete: |env| is_healthy(env) && env.has_role_on_every_pod("shop"),
     })
     .await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_switchover_ends_whatever_call_is_the_last() {
-    enumerate(Story {
+async fn switchover_survives_crashes() {
+    check_crash_recovery(CrashScenario {
         name: "switchover",
         replicas: 3,
         healthy: true,
         primary: None,
         spec: json!({"replicas": 3}),
-        begin: |scene| {
-            let primary = scene.primary("shop").unwrap();
+        trigger: |env| {
+            let primary = env.primary("shop").unwrap();
             let to = (primary.0 + 1) % 3;
-            switch_over(scene, to);
+            switch_over(env, to);
         },
-        is_over: |scene| {
+        is_complete: |env| {
             let asked =
-                scene.cluster("shop")["metadata"]["annotations"]["mysql.katazuke.dev/switchover"]
+                env.cluster("shop")["metadata"]["annotations"]["mysql.katazuke.dev/switchover"]
                     .clone();
-            let to = scene
+            let to = env
                 .primary("shop")
                 .map(|primary| format!("r-1 to={primary}"));
-            is_healthy(scene) && to.is_some() && asked.as_str() == to.as_deref()
+            is_healthy(env) && to.is_some() && asked.as_str() == to.as_deref()
         },
     })
     .await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_rollout_ends_whatever_call_is_the_last() {
-    enumerate(Story {
+async fn rollout_survives_crashes() {
+    check_crash_recovery(CrashScenario {
         name: "rollout",
         replicas: 3,
         healthy: true,
         primary: None,
         spec: json!({"replicas": 3}),
-        begin: |scene| {
-            scene.api.change("mysqlclusters", "shop", |shop| {
+        trigger: |env| {
+            env.api.change("mysqlclusters", "shop", |shop| {
                 shop["spec"]["config"] = json!({"max_connections": "321"});
             });
         },
-        is_over: |scene| {
-            let config = scene
+        is_complete: |env| {
+            let config = env
                 .api
                 .get("configmaps", "db", "shop-config")
                 .unwrap_or_default();
-            let generation = scene.cluster("shop")["metadata"]["generation"].clone();
-            is_healthy(scene)
+            let generation = env.cluster("shop")["metadata"]["generation"].clone();
+            is_healthy(env)
                 && config.to_string().contains("321")
-                && scene.status("shop")["observedGeneration"] == generation
+                && env.status("shop")["observedGeneration"] == generation
         },
     })
     .await;
 }
 
 /// Nothing is left but what the policy keeps.
-fn is_gone(scene: &Scene) -> bool {
-    scene.api.with(|store| {
+fn is_deleted(env: &TestEnv) -> bool {
+    env.api.with_store(|store| {
         store.all().all(|(place, _)| {
             ["leases", "events", "persistentvolumeclaims"].contains(&place.plural.as_str())
         })
@@ -420,38 +428,38 @@ fn is_gone(scene: &Scene) -> bool {
 }
 
 /// Every claim that stays says since when.
-fn is_gone_and_told(scene: &Scene) -> bool {
-    let claims = scene.api.all("persistentvolumeclaims");
+fn is_deleted_with_retained_pvcs(env: &TestEnv) -> bool {
+    let claims = env.api.all("persistentvolumeclaims");
     let told = |claim: &Value| {
         claim["metadata"]["annotations"][manifests::labels::RETAINED_SINCE].is_string()
     };
-    is_gone(scene) && claims.len() == 3 && claims.iter().all(told)
+    is_deleted(env) && claims.len() == 3 && claims.iter().all(told)
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_deleted_cluster_leaves_its_data_whatever_call_is_the_last() {
-    enumerate(Story {
+async fn deletion_with_retain_policy_survives_crashes() {
+    check_crash_recovery(CrashScenario {
         name: "delete, Retain",
         replicas: 3,
         healthy: true,
         primary: None,
         spec: json!({"replicas": 3, "deletion": {"policy": "Retain"}}),
-        begin: |scene| scene.delete_foreground("shop"),
-        is_over: is_gone_and_told,
+        trigger: |env| env.delete_foreground("shop"),
+        is_complete: is_deleted_with_retained_pvcs,
     })
     .await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_deleted_cluster_leaves_nothing_whatever_call_is_the_last() {
-    enumerate(Story {
+async fn deletion_with_delete_policy_survives_crashes() {
+    check_crash_recovery(CrashScenario {
         name: "delete, Delete",
         replicas: 3,
         healthy: true,
         primary: None,
         spec: json!({"replicas": 3, "deletion": {"policy": "Delete"}}),
-        begin: |scene| scene.delete_foreground("shop"),
-        is_over: |scene| is_gone(scene) && scene.api.all("persistentvolumeclaims").is_empty(),
+        trigger: |env| env.delete_foreground("shop"),
+        is_complete: |env| is_deleted(env) && env.api.all("persistentvolumeclaims").is_empty(),
     })
     .await;
 }

@@ -7,26 +7,26 @@
     reason = "helpers of tests, which clippy takes for other code"
 )]
 
-mod adopted;
-mod archives;
-mod broken;
+mod adoption;
 mod clusters;
 mod crashes;
-mod definition;
-mod deleted_claims;
+mod crd_schema;
+mod external_changes;
 mod fake;
-mod fenced;
+mod fallback_endpoints;
 mod game_days;
-mod led;
-mod lines;
-mod measured;
-mod names;
-mod others;
-mod own_secret;
+mod logging;
+mod manual_fence;
+mod metrics;
+mod name_conflicts;
+mod operator_faults;
 mod paused;
+mod pending_reasons;
+mod rollback_archives;
 mod secrets;
 mod settings;
-mod stale;
+mod stale_cache;
 mod storms;
-mod untold;
+mod terminating_pvcs;
+mod user_provided_secret;
 mod volumes;

@@ -2,89 +2,91 @@
 
 use serde_json::{Value, json};
 
-use crate::clusters::{LONG, SETTLES, begin, is_quiet};
-use crate::fake::life::Life;
-use crate::fake::scene::{NAMESPACE, Scene};
+use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, assert_idle, start_healthy_cluster};
+use crate::fake::operator_process::OperatorProcess;
+use crate::fake::test_env::{NAMESPACE, TestEnv};
 
-fn get(scene: &Scene, plural: &str, name: &str) -> Value {
-    scene.api.get(plural, NAMESPACE, name).unwrap_or_default()
+fn get(env: &TestEnv, plural: &str, name: &str) -> Value {
+    env.api.get(plural, NAMESPACE, name).unwrap_or_default()
 }
 
-fn set(scene: &Scene, spec: &Value) {
-    scene.api.change("mysqlclusters", "shop", |shop| {
+fn update_spec(env: &TestEnv, spec: &Value) {
+    env.api.change("mysqlclusters", "shop", |shop| {
         for (key, value) in spec.as_object().unwrap() {
             shop["spec"][key] = value.clone();
         }
     });
 }
 
-fn selects(scene: &Scene) -> Value {
-    let service = get(scene, "services", "shop-primary");
+fn selected_cluster(env: &TestEnv) -> Value {
+    let service = get(env, "services", "shop-primary");
     service["spec"]["selector"][manifests::labels::CLUSTER].clone()
 }
 
-fn size(scene: &Scene) -> Value {
-    let claim = get(scene, "persistentvolumeclaims", "data-shop-0-0");
+fn pvc_size(env: &TestEnv) -> Value {
+    let claim = get(env, "persistentvolumeclaims", "data-shop-0-0");
     claim["spec"]["resources"]["requests"]["storage"].clone()
 }
 
 /// Everything that was written but for Secrets and what the cluster says of itself.
-fn written(scene: &Scene) -> Vec<String> {
+fn resource_writes(env: &TestEnv) -> Vec<String> {
     let said = ["secrets", "mysqlclusters", "events"];
     let is_work = |write: &String| !said.iter().any(|plural| write.contains(plural));
-    scene.api.writes().into_iter().filter(is_work).collect()
+    env.api.writes().into_iter().filter(is_work).collect()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_paused_cluster_is_left_to_people_and_keeps_its_certificates() {
-    let scene = Scene::new(65, &[("shop", 2)]);
-    let _life = begin(&scene, "shop", 2).await;
-    scene.pass(SETTLES).await;
-    set(&scene, &json!({"paused": true}));
-    let is_paused = |scene: &Scene| scene.status("shop")["situation"] == "Paused";
-    scene.until("it is paused", LONG, is_paused).await;
-    let before = written(&scene);
+async fn paused_cluster_reconciles_only_secrets() {
+    let env = TestEnv::new(65, &[("shop", 2)]);
+    let _process = start_healthy_cluster(&env, "shop", 2).await;
+    env.advance(SETTLE_TIME).await;
+    update_spec(&env, &json!({"paused": true}));
+    let is_paused = |env: &TestEnv| env.status("shop")["situation"] == "Paused";
+    env.wait_until("it is paused", WAIT_TIMEOUT, is_paused)
+        .await;
+    let before = resource_writes(&env);
 
     let elsewhere = json!({"spec": {"selector": {manifests::labels::CLUSTER: "another"}}});
-    scene.apply_as("kubectl-edit", "services", "shop-primary", &elsewhere);
-    set(&scene, &json!({"storage": {"size": "9Gi"}, "replicas": 1}));
-    scene.api.change("pods", "shop-1", |pod| {
+    env.apply_as("kubectl-edit", "services", "shop-primary", &elsewhere);
+    update_spec(&env, &json!({"storage": {"size": "9Gi"}, "replicas": 1}));
+    env.api.change("pods", "shop-1", |pod| {
         let labels = pod["metadata"]["labels"].as_object_mut().unwrap();
         labels.remove(manifests::labels::CLUSTER);
     });
-    scene.api.delete("poddisruptionbudgets", "shop");
-    scene.api.delete("secrets", "shop-tls-0");
-    let certified = |scene: &Scene| !get(scene, "secrets", "shop-tls-0").is_null();
-    scene.until("it has a certificate", LONG, certified).await;
-    scene.pass(LONG).await;
-    assert_eq!(written(&scene)[before.len()..], [] as [String; 0]);
+    env.api.delete("poddisruptionbudgets", "shop");
+    env.api.delete("secrets", "shop-tls-0");
+    let certified = |env: &TestEnv| !get(env, "secrets", "shop-tls-0").is_null();
+    env.wait_until("it has a certificate", WAIT_TIMEOUT, certified)
+        .await;
+    env.advance(WAIT_TIMEOUT).await;
+    assert_eq!(resource_writes(&env)[before.len()..], [] as [String; 0]);
     assert_eq!(
-        (selects(&scene), size(&scene)),
+        (selected_cluster(&env), pvc_size(&env)),
         (json!("another"), json!("1Gi"))
     );
-    let reconciled = scene.condition("shop", "Reconciled");
+    let reconciled = env.condition("shop", "Reconciled");
     assert_eq!(reconciled["reason"], "Paused", "{reconciled}");
 
-    set(&scene, &json!({"paused": false}));
-    let is_back = |scene: &Scene| selects(scene) == "shop" && size(scene) == "9Gi";
-    scene.until("all is as wanted again", LONG, is_back).await;
-    is_quiet(&scene).await;
+    update_spec(&env, &json!({"paused": false}));
+    let is_back = |env: &TestEnv| selected_cluster(env) == "shop" && pvc_size(env) == "9Gi";
+    env.wait_until("all is as wanted again", WAIT_TIMEOUT, is_back)
+        .await;
+    assert_idle(&env).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn nothing_is_made_of_a_cluster_that_begins_paused() {
-    let scene = Scene::new(66, &[("shop", 1)]);
-    let _life = Life::begin(&scene, "operator-a", 0);
-    scene.create_cluster(
+async fn cluster_created_paused_is_not_provisioned() {
+    let env = TestEnv::new(66, &[("shop", 1)]);
+    let _process = OperatorProcess::start(&env, "operator-a", 0);
+    env.create_cluster(
         "shop",
         "uid-of-shop",
         &json!({"replicas": 1, "paused": true}),
     );
-    scene.pass(LONG).await;
-    assert_eq!(written(&scene), [] as [String; 0]);
-    assert_eq!(scene.api.all("secrets"), [] as [Value; 0]);
-    set(&scene, &json!({"paused": false}));
-    scene
-        .until("it begins", LONG, |scene| scene.is_healthy("shop"))
+    env.advance(WAIT_TIMEOUT).await;
+    assert_eq!(resource_writes(&env), [] as [String; 0]);
+    assert_eq!(env.api.all("secrets"), [] as [Value; 0]);
+    update_spec(&env, &json!({"paused": false}));
+    env.wait_until("it begins", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
         .await;
 }

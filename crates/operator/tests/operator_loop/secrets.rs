@@ -4,31 +4,33 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::clusters::{LONG, SETTLES, begin, is_quiet, told};
-use crate::fake::life::Life;
-use crate::fake::scene::{NAMESPACE, Scene};
-use fake_api::store::Place;
-use sim::Stage;
+use crate::clusters::{
+    SETTLE_TIME, WAIT_TIMEOUT, assert_idle, event_messages, start_healthy_cluster,
+};
+use crate::fake::operator_process::OperatorProcess;
+use crate::fake::test_env::{NAMESPACE, TestEnv};
+use fake_api::store::ObjectKey;
+use sim::SimulatedCluster;
 
 /// Far less than the pause between two looks at what nobody changed.
-const AT_ONCE: Duration = Duration::from_secs(5);
+const REPAIR_TIMEOUT: Duration = Duration::from_secs(5);
 
-fn get(scene: &Scene, plural: &str, name: &str) -> Value {
-    scene.api.get(plural, NAMESPACE, name).unwrap_or_default()
+fn get(env: &TestEnv, plural: &str, name: &str) -> Value {
+    env.api.get(plural, NAMESPACE, name).unwrap_or_default()
 }
 
-fn owner(scene: &Scene, plural: &str, name: &str) -> Value {
-    get(scene, plural, name)["metadata"]["ownerReferences"][0]["uid"].clone()
+fn owner(env: &TestEnv, plural: &str, name: &str) -> Value {
+    get(env, plural, name)["metadata"]["ownerReferences"][0]["uid"].clone()
 }
 
-fn take_owner(object: &mut Value) {
+fn remove_owner(object: &mut Value) {
     let metadata = object["metadata"].as_object_mut().unwrap();
     metadata.remove("ownerReferences");
 }
 
 /// Somebody merges by kubectl, and from then on holds what he set.
-fn patch(scene: &Scene, name: &str, change: impl FnOnce(&mut Value)) {
-    scene.api.with(|store| {
+fn patch(env: &TestEnv, name: &str, change: impl FnOnce(&mut Value)) {
+    env.api.with_store(|store| {
         let place = store.find("secrets", name).cloned().unwrap();
         let mut object = store.get(&place).cloned().unwrap();
         change(&mut object);
@@ -36,133 +38,132 @@ fn patch(scene: &Scene, name: &str, change: impl FnOnce(&mut Value)) {
     });
 }
 
-fn heard(scene: &Scene, reason: &str, words: &[&str]) -> bool {
-    let all = told(scene, reason);
+fn has_event(env: &TestEnv, reason: &str, words: &[&str]) -> bool {
+    let all = event_messages(env, reason);
     all.iter()
         .any(|note| words.iter().all(|word| note.contains(word)))
 }
 
 /// Deletes a Pod, and waits until the next one is heard and all is well.
-async fn restart(scene: &Scene, pod: &str) {
-    let former = get(scene, "pods", pod)["metadata"]["uid"].clone();
-    scene.api.delete("pods", pod);
-    let is_back = |scene: &Scene| {
-        let uid = get(scene, "pods", pod)["metadata"]["uid"].clone();
-        !uid.is_null() && uid != former && scene.is_healthy("shop")
+async fn restart(env: &TestEnv, pod: &str) {
+    let former = get(env, "pods", pod)["metadata"]["uid"].clone();
+    env.api.delete("pods", pod);
+    let is_back = |env: &TestEnv| {
+        let uid = get(env, "pods", pod)["metadata"]["uid"].clone();
+        !uid.is_null() && uid != former && env.is_healthy("shop")
     };
-    scene
-        .until(&format!("{pod} is heard again"), LONG, is_back)
+    env.wait_until(&format!("{pod} is heard again"), WAIT_TIMEOUT, is_back)
         .await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_authority_that_lost_its_owner_gets_it_back_and_restarted_pods_are_heard() {
-    let scene = Scene::new(40, &[("shop", 3)]);
-    let _life = begin(&scene, "shop", 3).await;
+async fn restores_owner_references_and_reconnects_to_agents() {
+    let env = TestEnv::new(40, &[("shop", 3)]);
+    let _process = start_healthy_cluster(&env, "shop", 3).await;
     for name in ["shop-ca", "shop-app"] {
-        patch(&scene, name, take_owner);
+        patch(&env, name, remove_owner);
     }
-    scene.api.change("pods", "shop-2", take_owner);
+    env.api.change("pods", "shop-2", remove_owner);
     for pod in ["shop-0", "shop-1"] {
-        restart(&scene, pod).await;
+        restart(&env, pod).await;
     }
     for (plural, name) in [
         ("secrets", "shop-ca"),
         ("secrets", "shop-app"),
         ("pods", "shop-2"),
     ] {
-        let back = |scene: &Scene| owner(scene, plural, name) == "uid-of-shop";
-        scene.until(name, AT_ONCE, back).await;
+        let back = |env: &TestEnv| owner(env, plural, name) == "uid-of-shop";
+        env.wait_until(name, REPAIR_TIMEOUT, back).await;
     }
     let words = ["Secret shop-ca", ".metadata.ownerReferences"];
-    let said = |scene: &Scene| heard(scene, "FieldPutBack", &words);
-    scene.until("that is told", LONG, said).await;
-    is_quiet(&scene).await;
-    scene.api.delete("mysqlclusters", "shop");
-    let gone = |scene: &Scene| scene.api.all("secrets").is_empty();
-    scene.until("no Secret is left over", LONG, gone).await;
+    let said = |env: &TestEnv| has_event(env, "FieldPutBack", &words);
+    env.wait_until("that is told", WAIT_TIMEOUT, said).await;
+    assert_idle(&env).await;
+    env.api.delete("mysqlclusters", "shop");
+    let gone = |env: &TestEnv| env.api.all("secrets").is_empty();
+    env.wait_until("no Secret is left over", WAIT_TIMEOUT, gone)
+        .await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn restarted_pods_are_heard_though_the_authority_belongs_to_somebody_else() {
-    let scene = Scene::new(41, &[("shop", 3)]);
-    let _life = begin(&scene, "shop", 3).await;
-    scene.create_cluster("other", "uid-of-other", &json!({"paused": true}));
-    patch(&scene, "shop-ca", |secret| {
+async fn reconnects_to_agents_when_ca_has_another_owner() {
+    let env = TestEnv::new(41, &[("shop", 3)]);
+    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    env.create_cluster("other", "uid-of-other", &json!({"paused": true}));
+    patch(&env, "shop-ca", |secret| {
         secret["metadata"]["ownerReferences"][0]["uid"] = json!("uid-of-other");
         secret["metadata"]["ownerReferences"][0]["name"] = json!("other");
     });
     for pod in ["shop-0", "shop-1", "shop-2"] {
-        restart(&scene, pod).await;
+        restart(&env, pod).await;
     }
-    assert_eq!(owner(&scene, "secrets", "shop-ca"), "uid-of-other");
-    assert_eq!(scene.condition("shop", "Reconciled")["reason"], "NameTaken");
+    assert_eq!(owner(&env, "secrets", "shop-ca"), "uid-of-other");
+    assert_eq!(env.condition("shop", "Reconciled")["reason"], "NameTaken");
 }
 
 /// `kubectl delete --cascade=orphan`, as Kubernetes does it: marked, everything without
 /// its owner, gone.
-async fn orphan(scene: &Scene) {
+async fn delete_with_orphan_policy(env: &TestEnv) {
     // Whoever writes while nobody records a primary is not what this is about.
-    scene.stage("shop", Stage::stop_writing);
-    scene.api.change("mysqlclusters", "shop", |shop| {
+    env.with_model("shop", SimulatedCluster::stop_writing);
+    env.api.change("mysqlclusters", "shop", |shop| {
         shop["metadata"]["finalizers"] = json!(["orphan"]);
     });
-    scene.api.delete("mysqlclusters", "shop");
-    scene.api.with(|store| {
+    env.api.delete("mysqlclusters", "shop");
+    env.api.with_store(|store| {
         let owned = |object: &Value| !object["metadata"]["ownerReferences"].is_null();
         let all = store.all().filter(|(_, object)| owned(object));
-        let all: Vec<(Place, Value)> = all.map(|(p, o)| (p.clone(), o.clone())).collect();
+        let all: Vec<(ObjectKey, Value)> = all.map(|(p, o)| (p.clone(), o.clone())).collect();
         for (place, mut object) in all {
-            take_owner(&mut object);
+            remove_owner(&mut object);
             store.update(&place, object, "kube-controller-manager");
         }
     });
-    scene.pass(SETTLES).await;
-    scene.api.change("mysqlclusters", "shop", |shop| {
+    env.advance(SETTLE_TIME).await;
+    env.api.change("mysqlclusters", "shop", |shop| {
         shop["metadata"]["finalizers"] = json!([]);
     });
-    scene.pass(SETTLES).await;
-    assert_eq!(scene.api.all("pods").len(), 3, "orphans are left alone");
+    env.advance(SETTLE_TIME).await;
+    assert_eq!(env.api.all("pods").len(), 3, "orphans are left alone");
 }
 
-fn create_heir(scene: &Scene) {
+fn create_adopting_cluster(env: &TestEnv) {
     let adopts = json!({"replicas": 3, "adopt": {"clusterUid": "uid-of-shop"}});
-    scene.create_cluster("shop", "uid-of-the-second", &adopts);
+    env.create_cluster("shop", "uid-of-the-second", &adopts);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_pod_that_an_orphaning_deletion_left_stays_while_its_claim_is_being_deleted() {
-    let scene = Scene::new(45, &[("shop", 3)]);
-    let _life = begin(&scene, "shop", 3).await;
-    scene.pass(SETTLES).await;
-    orphan(&scene).await;
-    scene.api.delete("persistentvolumeclaims", "data-shop-1-0");
-    let pod = get(&scene, "pods", "shop-1")["metadata"]["uid"].clone();
-    create_heir(&scene);
-    let said = |scene: &Scene| scene.condition("shop", "Reconciled")["reason"] == "ClaimDeleted";
-    scene.until("that is told", LONG, said).await;
-    let message = scene.condition("shop", "Reconciled")["message"].to_string();
+async fn keeps_orphaned_pod_with_terminating_pvc() {
+    let env = TestEnv::new(45, &[("shop", 3)]);
+    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    env.advance(SETTLE_TIME).await;
+    delete_with_orphan_policy(&env).await;
+    env.api.delete("persistentvolumeclaims", "data-shop-1-0");
+    let pod = get(&env, "pods", "shop-1")["metadata"]["uid"].clone();
+    create_adopting_cluster(&env);
+    let said = |env: &TestEnv| env.condition("shop", "Reconciled")["reason"] == "ClaimDeleted";
+    env.wait_until("that is told", WAIT_TIMEOUT, said).await;
+    let message = env.condition("shop", "Reconciled")["message"].to_string();
     assert!(
         message.contains("its PVC data-shop-1-0 is terminating"),
         "{message}"
     );
-    scene.pass(SETTLES).await;
-    assert_eq!(get(&scene, "pods", "shop-1")["metadata"]["uid"], pod);
+    env.advance(SETTLE_TIME).await;
+    assert_eq!(get(&env, "pods", "shop-1")["metadata"]["uid"], pod);
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_a_cluster_left_by_an_orphaning_deletion_is_taken_over_by_the_one_that_adopts_it() {
-    let scene = Scene::new(42, &[("shop", 3)]);
-    let _life = begin(&scene, "shop", 3).await;
-    scene.pass(SETTLES).await;
-    let password = get(&scene, "secrets", "shop-app")["data"]["password"].clone();
-    orphan(&scene).await;
-    create_heir(&scene);
-    scene
-        .until("the heir is Healthy", LONG, |scene| {
-            scene.is_healthy("shop")
-        })
-        .await;
+async fn adopting_cluster_takes_over_orphaned_objects() {
+    let env = TestEnv::new(42, &[("shop", 3)]);
+    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    env.advance(SETTLE_TIME).await;
+    let password = get(&env, "secrets", "shop-app")["data"]["password"].clone();
+    delete_with_orphan_policy(&env).await;
+    create_adopting_cluster(&env);
+    env.wait_until("the heir is Healthy", WAIT_TIMEOUT, |env| {
+        env.is_healthy("shop")
+    })
+    .await;
     for (plural, name) in [
         ("secrets", "shop-ca"),
         ("secrets", "shop-app"),
@@ -170,94 +171,93 @@ async fn what_a_cluster_left_by_an_orphaning_deletion_is_taken_over_by_the_one_t
         ("services", "shop-primary"),
         ("pods", "shop-2"),
     ] {
-        assert_eq!(owner(&scene, plural, name), "uid-of-the-second", "{name}");
+        assert_eq!(owner(&env, plural, name), "uid-of-the-second", "{name}");
     }
-    let now = get(&scene, "secrets", "shop-app")["data"]["password"].clone();
+    let now = get(&env, "secrets", "shop-app")["data"]["password"].clone();
     assert_eq!(now, password);
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_emptied_certificate_is_there_again_at_once_and_whoever_did_it_is_named() {
-    let scene = Scene::new(43, &[("shop", 1)]);
-    let _life = begin(&scene, "shop", 1).await;
-    scene.pass(SETTLES).await;
+async fn restores_emptied_certificate_and_names_field_manager() {
+    let env = TestEnv::new(43, &[("shop", 1)]);
+    let _process = start_healthy_cluster(&env, "shop", 1).await;
+    env.advance(SETTLE_TIME).await;
     let is_whole = |name: &'static str| {
-        move |scene: &Scene| {
-            let data = get(scene, "secrets", name)["data"].clone();
+        move |env: &TestEnv| {
+            let data = get(env, "secrets", name)["data"].clone();
             let has = |key: &str| data[key].as_str().is_some_and(|value| !value.is_empty());
             has("tls.crt") && has("tls.key") && has("ca.crt")
         }
     };
-    let authority = get(&scene, "secrets", "shop-ca")["data"].clone();
+    let authority = get(&env, "secrets", "shop-ca")["data"].clone();
     for name in ["shop-tls-0", "shop-ca"] {
-        patch(&scene, name, |secret| {
+        patch(&env, name, |secret| {
             secret["data"] = json!({"tls.crt": "", "tls.key": ""});
         });
-        scene.until(name, AT_ONCE, is_whole(name)).await;
+        env.wait_until(name, REPAIR_TIMEOUT, is_whole(name)).await;
     }
-    assert_eq!(get(&scene, "secrets", "shop-ca")["data"], authority);
+    assert_eq!(get(&env, "secrets", "shop-ca")["data"], authority);
     for (reason, words) in [
         ("FieldTaken", ["shop-tls-0", "kubectl-patch"]),
         ("FieldPutBack", ["shop-ca", ".data.tls.key"]),
     ] {
-        let said = |scene: &Scene| heard(scene, reason, &words);
-        scene.until(reason, LONG, said).await;
+        let said = |env: &TestEnv| has_event(env, reason, &words);
+        env.wait_until(reason, WAIT_TIMEOUT, said).await;
     }
-    is_quiet(&scene).await;
-    assert_eq!(scene.condition("shop", "FieldConflict")["status"], "False");
+    assert_idle(&env).await;
+    assert_eq!(env.condition("shop", "FieldConflict")["status"], "False");
     // However often it was written within this minute.
     for _ in 0..9 {
-        scene.api.delete("secrets", "shop-tls-0");
-        scene
-            .until("it is made again", AT_ONCE, is_whole("shop-tls-0"))
+        env.api.delete("secrets", "shop-tls-0");
+        env.wait_until("it is made again", REPAIR_TIMEOUT, is_whole("shop-tls-0"))
             .await;
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_emptied_application_secret_is_filled_as_far_as_it_is_known_and_else_its_keys_are_named()
-{
-    let scene = Scene::new(44, &[("shop", 1)]);
-    let life = begin(&scene, "shop", 1).await;
-    let data = |scene: &Scene| get(scene, "secrets", "shop-app")["data"].clone();
-    let before = data(&scene);
-    let empty = |scene: &Scene| {
-        patch(scene, "shop-app", |secret| {
+async fn restores_application_secret_or_reports_missing_keys() {
+    let env = TestEnv::new(44, &[("shop", 1)]);
+    let process = start_healthy_cluster(&env, "shop", 1).await;
+    let data = |env: &TestEnv| get(env, "secrets", "shop-app")["data"].clone();
+    let before = data(&env);
+    let empty = |env: &TestEnv| {
+        patch(env, "shop-app", |secret| {
             secret.as_object_mut().unwrap().remove("data");
         });
     };
-    empty(&scene);
-    let back = |scene: &Scene| data(scene) == before;
-    scene.until("all is back", AT_ONCE, back).await;
+    empty(&env);
+    let back = |env: &TestEnv| data(env) == before;
+    env.wait_until("all is back", REPAIR_TIMEOUT, back).await;
     // Who did not see it before does not know the password, and makes none up.
-    drop(life);
-    empty(&scene);
-    let _next = Life::begin(&scene, "operator-b", 0);
-    let said = |scene: &Scene| scene.condition("shop", "Reconciled")["message"].clone();
-    let names = |scene: &Scene| {
-        let said = said(scene);
+    drop(process);
+    empty(&env);
+    let _next = OperatorProcess::start(&env, "operator-b", 0);
+    let said = |env: &TestEnv| env.condition("shop", "Reconciled")["message"].clone();
+    let names = |env: &TestEnv| {
+        let said = said(env);
         let said = said.as_str().unwrap_or_default();
         said.contains("Secret shop-app is missing keys (user, password, database)")
     };
-    scene.until("the keys are named", LONG, names).await;
-    let now = data(&scene);
+    env.wait_until("the keys are named", WAIT_TIMEOUT, names)
+        .await;
+    let now = data(&env);
     assert_eq!(now["host"], before["host"]);
     assert_eq!(now["password"], Value::Null);
     assert_eq!(now["uri"], Value::Null);
 }
 
 #[tokio::test(start_paused = true)]
-async fn another_authority_than_the_one_that_clients_trust_is_told() {
-    let scene = Scene::new(47, &[("shop", 1)]);
-    let life = begin(&scene, "shop", 1).await;
-    scene.pass(SETTLES).await;
+async fn replaced_ca_emits_event() {
+    let env = TestEnv::new(47, &[("shop", 1)]);
+    let process = start_healthy_cluster(&env, "shop", 1).await;
+    env.advance(SETTLE_TIME).await;
     // Nobody who saw it before is left.
-    drop(life);
-    patch(&scene, "shop-ca", |secret| {
+    drop(process);
+    patch(&env, "shop-ca", |secret| {
         secret["data"] = json!({"tls.crt": "", "tls.key": ""});
     });
-    let _next = Life::begin(&scene, "operator-b", 0);
+    let _next = OperatorProcess::start(&env, "operator-b", 0);
     let words = ["Secret shop-app", "must reload it"];
-    let said = |scene: &Scene| heard(scene, "CertificateRenewed", &words);
-    scene.until("that is told", LONG, said).await;
+    let said = |env: &TestEnv| has_event(env, "CertificateRenewed", &words);
+    env.wait_until("that is told", WAIT_TIMEOUT, said).await;
 }

@@ -5,29 +5,29 @@
 
 use std::time::Duration;
 
-use fake_api::fault::{Decide, Fault, Lag};
+use fake_api::fault::{Fault, FaultPolicy, Lag};
 use serde_json::json;
-use sim::Stage;
+use sim::SimulatedCluster;
 use tokio::time::Instant;
 
-use crate::fake::life::Life;
-use crate::fake::scene::Scene;
+use crate::fake::operator_process::OperatorProcess;
+use crate::fake::test_env::TestEnv;
 
 /// Faults for so long.
-const STORM: Duration = Duration::from_secs(90);
-const LONG: Duration = Duration::from_mins(4);
+const STORM_DURATION: Duration = Duration::from_secs(90);
+const WAIT_TIMEOUT: Duration = Duration::from_mins(4);
 /// Longer than the longest pause before a watch that broke is begun again.
-const SETTLES: Duration = Duration::from_secs(40);
-const QUIET: Duration = Duration::from_secs(20);
+const SETTLE_TIME: Duration = Duration::from_secs(40);
+const IDLE_PERIOD: Duration = Duration::from_secs(20);
 
 /// What happened, for a test that must not test nothing.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
-struct Tally {
-    lives: u32,
+struct StormStats {
+    operator_starts: u32,
     watches: u32,
     changes: u32,
     calls: usize,
-    trace: u64,
+    history_hash: u64,
 }
 
 fn seeds() -> std::ops::Range<u64> {
@@ -37,132 +37,131 @@ fn seeds() -> std::ops::Range<u64> {
     range.unwrap_or(0..4)
 }
 
-fn faults(seed: u64) -> Decide {
+fn random_api_faults(seed: u64) -> FaultPolicy {
     let mut rng = fastrand::Rng::with_seed(seed ^ 0xfa17);
     let conflicts = rng.u32(5..40);
     Box::new(move |call| {
-        let writes = call.writes();
+        let writes = call.is_write();
         Some(match rng.u32(0..100) {
-            0..3 => Fault::LoseAnswer,
-            3..5 => Fault::Cut,
-            5..7 => Fault::Refuse(500),
-            7..9 => Fault::Refuse(429),
+            0..3 => Fault::LoseResponse,
+            3..5 => Fault::Disconnect,
+            5..7 => Fault::Reject(500),
+            7..9 => Fault::Reject(429),
             9 if rng.u32(0..3) == 0 => Fault::Hang,
             10..14 => Fault::Delay(Duration::from_millis(rng.u64(1..1500))),
-            dice if writes && dice >= 100 - conflicts => Fault::Refuse(409),
+            dice if writes && dice >= 100 - conflicts => Fault::Reject(409),
             _ => return None,
         })
     })
 }
 
 /// The weather of the two API servers, for the next while.
-fn weather(scene: &Scene, rng: &mut fastrand::Rng, tally: &mut Tally) {
+fn randomize_api_lag(env: &TestEnv, rng: &mut fastrand::Rng, tally: &mut StormStats) {
     for server in 0..2 {
-        let misses = if rng.bool() { 0 } else { rng.u32(2..6) };
+        let drop_every = if rng.bool() { 0 } else { rng.u32(2..6) };
         let behind = match rng.u32(0..3) {
             0 => rng.u64(0..9_000),
             _ => 0,
         };
-        scene.api.set_lag(
+        env.api.set_lag(
             server,
             Lag {
-                behind: Duration::from_millis(behind),
-                twice: rng.bool(),
-                misses,
+                delay: Duration::from_millis(behind),
+                duplicate_events: rng.bool(),
+                drop_every,
             },
         );
         // What was missed is found by the next list only: such a watch is gone.
-        let gone = misses > 0 || rng.bool();
-        scene.api.break_watches(server, gone);
+        let gone = drop_every > 0 || rng.bool();
+        env.api.break_watches(server, gone);
         tally.watches += 1;
     }
 }
 
 /// What users and machines do meanwhile.
-fn happen(scene: &Scene, rng: &mut fastrand::Rng, tally: &mut Tally) {
-    let Some(primary) = scene.primary("shop") else {
+fn inject_cluster_event(env: &TestEnv, rng: &mut fastrand::Rng, tally: &mut StormStats) {
+    let Some(primary) = env.primary("shop") else {
         return;
     };
     tally.changes += 1;
     match rng.u32(0..3) {
-        0 => scene.stage("shop", |stage| stage.kill_mysqld(primary)),
+        0 => env.with_model("shop", |stage| stage.kill_mysqld(primary)),
         1 => {
             let id = format!("r-{}", tally.changes);
-            scene.api.change("mysqlclusters", "shop", |shop| {
+            env.api.change("mysqlclusters", "shop", |shop| {
                 shop["metadata"]["annotations"]["mysql.katazuke.dev/switchover"] = json!(id);
             });
         }
         _ => {
             let victim = katazuke_core::Ordinal(rng.u32(0..3));
             let time = rng.u64(500..9_000);
-            scene.stage("shop", |stage| stage.lose_power(victim, time));
+            env.with_model("shop", |stage| stage.lose_power(victim, time));
         }
     }
 }
 
-async fn storm(seed: u64) -> Tally {
+async fn run_storm(seed: u64) -> StormStats {
     let mut rng = fastrand::Rng::with_seed(seed);
-    let mut tally = Tally::default();
-    let scene = Scene::new(seed, &[("shop", 3)]);
-    scene.create_cluster("shop", "uid-of-shop", &json!({"replicas": 3}));
-    scene.api.set_faults(Some(faults(seed)));
+    let mut tally = StormStats::default();
+    let env = TestEnv::new(seed, &[("shop", 3)]);
+    env.create_cluster("shop", "uid-of-shop", &json!({"replicas": 3}));
+    env.api.set_faults(Some(random_api_faults(seed)));
     let mut lives = Vec::new();
     let begun = Instant::now();
-    while begun.elapsed() < STORM {
+    while begun.elapsed() < STORM_DURATION {
         lives.retain(|_| rng.u32(0..5) > 0);
         while lives.len() < 2 {
-            tally.lives += 1;
-            lives.push(Life::begin(
-                &scene,
-                &format!("operator-{}", tally.lives),
+            tally.operator_starts += 1;
+            lives.push(OperatorProcess::start(
+                &env,
+                &format!("operator-{}", tally.operator_starts),
                 lives.len(),
             ));
         }
-        weather(&scene, &mut rng, &mut tally);
+        randomize_api_lag(&env, &mut rng, &mut tally);
         if rng.u32(0..3) == 0 {
-            happen(&scene, &mut rng, &mut tally);
+            inject_cluster_event(&env, &mut rng, &mut tally);
         }
-        scene
-            .pass(Duration::from_millis(rng.u64(2_000..9_000)))
+        env.advance(Duration::from_millis(rng.u64(2_000..9_000)))
             .await;
-        assert_eq!(scene.violation(), None, "seed {seed}");
+        assert_eq!(env.violation(), None, "seed {seed}");
     }
-    heal(&scene, seed).await;
-    tally.calls = lives.iter().map(|life| life.border.calls().len()).sum();
-    tally.trace = scene.trace();
+    clear_faults_and_verify(&env, seed).await;
+    tally.calls = lives
+        .iter()
+        .map(|process| process.crash_injector.calls().len())
+        .sum();
+    tally.history_hash = env.history_hash();
     tally
 }
 
-async fn heal(scene: &Scene, seed: u64) {
-    scene.api.set_faults(None);
+async fn clear_faults_and_verify(env: &TestEnv, seed: u64) {
+    env.api.set_faults(None);
     for server in 0..2 {
-        scene.api.set_lag(server, Lag::default());
-        scene.api.break_watches(server, true);
+        env.api.set_lag(server, Lag::default());
+        env.api.break_watches(server, true);
     }
-    let well = |scene: &Scene| {
+    let well = |env: &TestEnv| {
         // What was written often in the storm is told for a minute, and then taken back.
-        let unstable = scene.condition("shop", "ReconcileUnstable");
-        scene.is_healthy("shop")
-            && scene.has_role_on_every_pod("shop")
-            && unstable["status"] == "False"
+        let unstable = env.condition("shop", "ReconcileUnstable");
+        env.is_healthy("shop") && env.has_role_on_every_pod("shop") && unstable["status"] == "False"
     };
-    scene
-        .until(&format!("seed {seed}: Healthy"), LONG, well)
+    env.wait_until(&format!("seed {seed}: Healthy"), WAIT_TIMEOUT, well)
         .await;
-    scene.stage("shop", Stage::stop_writing);
-    scene.pass(SETTLES).await;
-    assert!(well(scene), "seed {seed}: stays Healthy");
-    let before = scene.api.writes_and_events();
-    scene.pass(QUIET).await;
-    let after = scene.api.writes_and_events();
+    env.with_model("shop", SimulatedCluster::stop_writing);
+    env.advance(SETTLE_TIME).await;
+    assert!(well(env), "seed {seed}: stays Healthy");
+    let before = env.api.writes_and_events();
+    env.advance(IDLE_PERIOD).await;
+    let after = env.api.writes_and_events();
     assert_eq!(
         after[before.len()..],
         [] as [String; 0],
         "seed {seed}: quiet"
     );
-    scene.stage("shop", Stage::check_end);
-    assert_eq!(scene.violation(), None, "seed {seed}");
-    let deleted = scene.deleted();
+    env.with_model("shop", SimulatedCluster::check_final_state);
+    assert_eq!(env.violation(), None, "seed {seed}");
+    let deleted = env.deleted();
     assert_eq!(
         deleted,
         [] as [String; 0],
@@ -171,17 +170,17 @@ async fn heal(scene: &Scene, seed: u64) {
 }
 
 /// In a runtime of its own, so that a seed is the same storm wherever it is run.
-fn alone(seed: u64) -> Tally {
+fn run_in_new_runtime(seed: u64) -> StormStats {
     let mut runtime = tokio::runtime::Builder::new_current_thread();
     let runtime = runtime.enable_all().start_paused(true).build().unwrap();
-    runtime.block_on(storm(seed))
+    runtime.block_on(run_storm(seed))
 }
 
 #[test]
-fn a_cluster_comes_through_every_storm_and_is_quiet_afterwards() {
+fn cluster_recovers_from_fault_storms() {
     let mut changes = 0;
     for seed in seeds() {
-        let tally = alone(seed);
+        let tally = run_in_new_runtime(seed);
         println!("seed {seed}: {tally:?}");
         changes += tally.changes;
     }
@@ -189,6 +188,6 @@ fn a_cluster_comes_through_every_storm_and_is_quiet_afterwards() {
 }
 
 #[test]
-fn the_same_seed_is_the_same_storm() {
-    assert_eq!(alone(3), alone(3));
+fn same_seed_is_deterministic() {
+    assert_eq!(run_in_new_runtime(3), run_in_new_runtime(3));
 }

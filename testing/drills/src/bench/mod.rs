@@ -3,9 +3,10 @@
 //! Lease must expire first.
 
 use crate::demo::{
-    AtTheEnd, DemoError, Fault, LeaderWas, Measured, Play, begin, finish, raise_the_curtain,
+    CleanupPolicy, DemoError, DemoRun, Fault, LeaderLocation, StepMeasurement, finish_demo,
+    start_demo, start_test_bed,
 };
-use testbed::image::{Build, MysqlImage};
+use testbed::image::{BuildProfile, MysqlImage};
 use testbed::terminal::{Table, Terminal};
 
 /// How often each fault is measured.
@@ -13,7 +14,7 @@ const RUNS: usize = 5;
 
 /// The measurements for one kind of fault.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Row {
+pub struct FaultTimings {
     /// The fault.
     pub title: String,
     /// Write gaps in milliseconds.
@@ -24,7 +25,7 @@ pub struct Row {
 
 /// A fault to benchmark.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum Part {
+pub enum BenchScenario {
     /// The primary's mysqld is killed.
     Mysqld,
     /// The primary's Pod is deleted by force.
@@ -35,40 +36,44 @@ pub enum Part {
     Node,
 }
 
-impl Part {
+impl BenchScenario {
     /// All scenarios, in execution order.
     pub const ALL: [Self; 4] = [Self::Mysqld, Self::Pod, Self::Switchover, Self::Node];
 }
 
 /// Runs the selected scenarios.
-pub fn bench(parts: &[Part]) -> Result<Vec<Row>, DemoError> {
+pub fn bench(parts: &[BenchScenario]) -> Result<Vec<FaultTimings>, DemoError> {
     let mut terminal = Terminal::new();
-    let stage = raise_the_curtain(Build::Release, &mut terminal)?;
-    let mut play = begin(&stage, MysqlImage::default(), &mut terminal)?;
+    let stage = start_test_bed(BuildProfile::Release, &mut terminal)?;
+    let mut play = start_demo(&stage, MysqlImage::default(), &mut terminal)?;
     let played = parts
         .iter()
         .try_for_each(|part| measure(*part, &mut play, &mut terminal));
-    let history = play.end(&mut terminal)?;
+    let history = play.stop_writer(&mut terminal)?;
     played?;
-    let score = finish(play, &history, AtTheEnd::Delete, &mut terminal)?;
-    println!("{}", score.sentence());
-    Ok(rows(&score.steps))
+    let score = finish_demo(play, &history, CleanupPolicy::Delete, &mut terminal)?;
+    println!("{}", score.summary());
+    Ok(group_by_fault(&score.steps))
 }
 
-fn measure(part: Part, play: &mut Play<'_>, terminal: &mut Terminal) -> Result<(), DemoError> {
+fn measure(
+    part: BenchScenario,
+    play: &mut DemoRun<'_>,
+    terminal: &mut Terminal,
+) -> Result<(), DemoError> {
     let fault = match part {
-        Part::Mysqld => Fault::KillMysqld,
-        Part::Pod => Fault::ForceDeletePod,
-        Part::Switchover => Fault::SwitchOver { to: None },
-        Part::Node => return nodes(play, terminal),
+        BenchScenario::Mysqld => Fault::KillMysqld,
+        BenchScenario::Pod => Fault::ForceDeletePod,
+        BenchScenario::Switchover => Fault::SwitchOver { to: None },
+        BenchScenario::Node => return measure_node_crashes(play, terminal),
     };
     (0..RUNS).try_for_each(|_| play.measure(&fault, terminal))
 }
 
-fn nodes(play: &mut Play<'_>, terminal: &mut Terminal) -> Result<(), DemoError> {
-    for wanted in [LeaderWas::Elsewhere, LeaderWas::OnThatNode] {
+fn measure_node_crashes(play: &mut DemoRun<'_>, terminal: &mut Terminal) -> Result<(), DemoError> {
+    for wanted in [LeaderLocation::Elsewhere, LeaderLocation::OnCrashedNode] {
         for _ in 0..RUNS {
-            arrange(play, wanted, terminal)?;
+            place_primary(play, wanted, terminal)?;
             play.measure(&Fault::CrashNode, terminal)?;
             play.measure(&Fault::StartNode, terminal)?;
         }
@@ -77,14 +82,14 @@ fn nodes(play: &mut Play<'_>, terminal: &mut Terminal) -> Result<(), DemoError> 
 }
 
 /// Moves the primary onto or off the operator leader's node.
-fn arrange(
-    play: &mut Play<'_>,
-    wanted: LeaderWas,
+fn place_primary(
+    play: &mut DemoRun<'_>,
+    wanted: LeaderLocation,
     terminal: &mut Terminal,
 ) -> Result<(), DemoError> {
     let stage = play.stage;
     let leader = stage.node_of(&stage.leader()?)?;
-    let primary = stage.look(&play.name)?;
+    let primary = stage.snapshot(&play.name)?;
     let primary = primary
         .as_ref()
         .and_then(|picture| picture.primary())
@@ -92,7 +97,7 @@ fn arrange(
     let mut fitting = Vec::new();
     for pod in stage.pods(&play.name)? {
         let is_with_leader = stage.node_of(&pod)? == leader;
-        if is_with_leader == (wanted == LeaderWas::OnThatNode) {
+        if is_with_leader == (wanted == LeaderLocation::OnCrashedNode) {
             fitting.extend(pod.metadata.name);
         }
     }
@@ -105,26 +110,30 @@ fn arrange(
         .ok_or_else(|| DemoError::NoInstance {
             cluster: play.name.to_string(),
             wanted: match wanted {
-                LeaderWas::OnThatNode => format!("on node {leader}"),
-                LeaderWas::Elsewhere => format!("outside node {leader}"),
+                LeaderLocation::OnCrashedNode => format!("on node {leader}"),
+                LeaderLocation::Elsewhere => format!("outside node {leader}"),
             },
         })?;
     play.measure(&Fault::SwitchOver { to: Some(to) }, terminal)
 }
 
-fn rows(steps: &[Measured]) -> Vec<Row> {
-    let mut rows: Vec<Row> = Vec::new();
+fn group_by_fault(steps: &[StepMeasurement]) -> Vec<FaultTimings> {
+    let mut rows: Vec<FaultTimings> = Vec::new();
     for step in steps {
         let title = match step.leader {
-            Some(LeaderWas::Elsewhere) => format!("{} (operator leader elsewhere)", step.title),
-            Some(LeaderWas::OnThatNode) => format!("{} (hosts operator leader)", step.title),
+            Some(LeaderLocation::Elsewhere) => {
+                format!("{} (operator leader elsewhere)", step.title)
+            }
+            Some(LeaderLocation::OnCrashedNode) => {
+                format!("{} (hosts operator leader)", step.title)
+            }
             None => step.title.to_owned(),
         };
         let at = rows
             .iter()
             .position(|row| row.title == title)
             .unwrap_or_else(|| {
-                rows.push(Row {
+                rows.push(FaultTimings {
                     title,
                     gaps: Vec::new(),
                     healthy: Vec::new(),
@@ -138,7 +147,7 @@ fn rows(steps: &[Measured]) -> Vec<Row> {
 }
 
 /// Formats the medians and ranges.
-pub fn table(rows: &[Row]) -> Table {
+pub fn table(rows: &[FaultTimings]) -> Table {
     let mut table = Table::new(&["fault", "runs", "write gap", "(min – max)", "Healthy after"]);
     for row in rows {
         let mut gaps = row.gaps.clone();
@@ -164,8 +173,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_median_is_the_middle_one() {
-        let rows = [Row {
+    fn table_shows_median_and_range() {
+        let rows = [FaultTimings {
             title: "x".into(),
             gaps: vec![900, 100, 300],
             healthy: vec![3.0, 1.0, 2.0],

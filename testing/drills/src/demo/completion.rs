@@ -10,8 +10,8 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 
 use super::Fault;
-use testbed::stage::{Picture, pod_is_ready};
-use testbed::workload::{History, PROBE};
+use testbed::harness::{StatusSnapshot, pod_is_ready};
+use testbed::workload::{PROBE_CLIENT, WriteHistory};
 
 /// Acknowledged probe writes that show that writes have recovered.
 const REQUIRED_PROBES: usize = 25;
@@ -59,15 +59,15 @@ pub(super) enum Decision<'a> {
 }
 
 impl Snapshot {
-    pub(super) fn of(picture: &Picture, pods: &[Pod]) -> Self {
+    pub(super) fn of(picture: &StatusSnapshot, pods: &[Pod]) -> Self {
         let ready = pods.iter().filter(|pod| pod_is_ready(pod));
         Self {
             primary: primary(picture),
             epoch: picture.epoch(),
             version: picture.version(),
-            available: picture.is("Available"),
-            healthy: picture.is("Healthy"),
-            health_changed_micros: picture.changed_micros("Healthy"),
+            available: picture.is_condition_true("Available"),
+            healthy: picture.is_condition_true("Healthy"),
+            health_changed_micros: picture.last_transition_micros("Healthy"),
             handled_request: picture.handled_request().map(str::to_owned),
             ready_pods: ready
                 .map(|pod| (pod.name_any(), pod.uid().unwrap_or_default()))
@@ -86,7 +86,7 @@ impl Snapshot {
     }
 }
 
-fn primary(picture: &Picture) -> Option<Primary> {
+fn primary(picture: &StatusSnapshot) -> Option<Primary> {
     let ha = picture.resource.status.as_ref()?.ha.as_ref()?;
     let recorded = ha.primary.as_ref()?;
     let pod = manifests::names::instance(&picture.resource.name_any(), recorded.ordinal);
@@ -109,7 +109,7 @@ impl Step<'_> {
     pub(super) fn decide<'a>(
         &self,
         now: &'a Snapshot,
-        history: &History,
+        history: &WriteHistory,
         recovered_micros: Option<u64>,
     ) -> Decision<'a> {
         if !self.has_taken_effect(now) {
@@ -148,15 +148,15 @@ impl Step<'_> {
 
 /// The time of the latest write on the writer's wall clock, which in a Pod can
 /// differ from the clock of this machine.
-pub(super) fn writer_clock(history: &History) -> u64 {
-    history.on_the_wall(history.attempts.last().map_or(0, |last| last.ended_micros))
+pub(super) fn writer_clock(history: &WriteHistory) -> u64 {
+    history.to_wall_micros(history.attempts.last().map_or(0, |last| last.ended_micros))
 }
 
 /// Whether `primary` acknowledged enough probe writes that began after `since_micros`.
-pub(super) fn accepts_writes(primary: &Primary, history: &History, since_micros: u64) -> bool {
-    let probes = history.acknowledged().filter(|(attempt, server)| {
-        attempt.client == PROBE
-            && history.on_the_wall(attempt.started_micros) > since_micros
+pub(super) fn accepts_writes(primary: &Primary, history: &WriteHistory, since_micros: u64) -> bool {
+    let probes = history.acknowledged_writes().filter(|(attempt, server)| {
+        attempt.client == PROBE_CLIENT
+            && history.to_wall_micros(attempt.started_micros) > since_micros
             && *server == primary.server_uuid
     });
     probes.count() >= REQUIRED_PROBES
@@ -166,7 +166,7 @@ pub(super) fn accepts_writes(primary: &Primary, history: &History, since_micros:
 mod tests {
     use super::Decision::{AwaitEffect, AwaitRecovery, AwaitWrites, Complete, Refused};
     use super::*;
-    use testbed::workload::{Answer, Attempt};
+    use testbed::workload::{WriteAttempt, WriteOutcome};
 
     const RECOVERED: u64 = 1000;
     const SWITCHOVER: Fault = Fault::SwitchOver { to: None };
@@ -189,14 +189,14 @@ mod tests {
         }
     }
 
-    fn probes(server: &str, from_micros: u64) -> History {
-        let mut history = History::default();
-        let probe = |at| Attempt {
+    fn probes(server: &str, from_micros: u64) -> WriteHistory {
+        let mut history = WriteHistory::default();
+        let probe = |at| WriteAttempt {
             id: at,
-            client: PROBE,
+            client: PROBE_CLIENT,
             started_micros: at,
             ended_micros: at + 1,
-            answer: Answer::Acknowledged {
+            answer: WriteOutcome::Acknowledged {
                 server: server.into(),
                 gtid: None,
             },
@@ -207,7 +207,7 @@ mod tests {
     }
 
     /// Before the fault, shop-1 is the primary of epoch 1.
-    fn decide<'a>(fault: &Fault, now: &'a Snapshot, history: &History) -> Decision<'a> {
+    fn decide<'a>(fault: &Fault, now: &'a Snapshot, history: &WriteHistory) -> Decision<'a> {
         let goal = match *fault == Fault::CrashNode {
             true => Goal::Available,
             false => Goal::Healthy,

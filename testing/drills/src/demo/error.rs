@@ -2,17 +2,17 @@
 
 use super::ContextError;
 use testbed::cluster::ClusterError;
+use testbed::harness::{ErrorLine, HarnessError, Leftover};
 use testbed::host::HostError;
 use testbed::image::ImageError;
-use testbed::stage::{ErrorLine, Leftover, StageError};
-use testbed::workload::{Verdict, WorkloadError};
+use testbed::workload::{DurabilityCheck, WorkloadError};
 
 /// A setup error or a failed check.
 #[derive(Debug, thiserror::Error)]
 pub enum DemoError {
     /// The stage.
     #[error(transparent)]
-    Stage(#[from] StageError),
+    Stage(#[from] HarnessError),
     /// The local cluster.
     #[error(transparent)]
     Cluster(#[from] ClusterError),
@@ -66,11 +66,11 @@ pub enum DemoError {
     #[error(
         "data verification failed (acknowledged writes: {acknowledged}, lost: {}, unexpected \
          rows: {}); the write history is in {record}",
-        numbers(.verdict.lost.iter()), numbers(.verdict.unexpected.iter()), acknowledged = .verdict.acknowledged
+        format_ids(.verdict.lost.iter()), format_ids(.verdict.unexpected.iter()), acknowledged = .verdict.acknowledged
     )]
-    Broken {
+    VerificationFailed {
         /// What was found.
-        verdict: Box<Verdict>,
+        verdict: Box<DurabilityCheck>,
         /// The record.
         record: String,
     },
@@ -86,30 +86,33 @@ pub enum DemoError {
         changes: u64,
     },
     /// Something that should be gone.
-    #[error("resources remain after deleting the cluster:\n{}", lines(.found))]
+    #[error("resources remain after deleting the cluster:\n{}", format_leftovers(.found))]
     LeftBehind {
         /// What.
         found: Vec<Leftover>,
     },
     /// Lines that a person should look at.
-    #[error("unexpected errors in the logs:\n{}", errors(.found))]
-    Errors {
+    #[error("unexpected errors in the logs:\n{}", format_log_errors(.found))]
+    LogErrors {
         /// Which.
         found: Vec<ErrorLine>,
     },
     /// The local cluster did not go without a trace.
     #[error("the local cluster was not fully removed; still present: {}", .found.join(", "))]
-    Machine {
+    HostLeftovers {
         /// What.
         found: Vec<String>,
     },
 }
 
-const SHOWN: usize = 20;
+const LISTED_ITEMS_MAX: usize = 20;
 
-fn numbers<'a>(all: impl ExactSizeIterator<Item = &'a u64>) -> String {
+fn format_ids<'a>(all: impl ExactSizeIterator<Item = &'a u64>) -> String {
     let count = all.len();
-    let shown: Vec<String> = all.take(SHOWN).map(ToString::to_string).collect();
+    let shown: Vec<String> = all
+        .take(LISTED_ITEMS_MAX)
+        .map(ToString::to_string)
+        .collect();
     if count == 0 {
         "0".to_owned()
     } else {
@@ -117,7 +120,7 @@ fn numbers<'a>(all: impl ExactSizeIterator<Item = &'a u64>) -> String {
     }
 }
 
-fn lines(found: &[Leftover]) -> String {
+fn format_leftovers(found: &[Leftover]) -> String {
     found
         .iter()
         .map(|leftover| format!("    {leftover}"))
@@ -125,8 +128,8 @@ fn lines(found: &[Leftover]) -> String {
         .join("\n")
 }
 
-fn errors(found: &[ErrorLine]) -> String {
-    let shown = found.iter().take(SHOWN);
+fn format_log_errors(found: &[ErrorLine]) -> String {
+    let shown = found.iter().take(LISTED_ITEMS_MAX);
     let lines = shown.map(|line| format!("    {}: {}", line.log.display(), line.text));
     lines.collect::<Vec<_>>().join("\n")
 }

@@ -5,7 +5,7 @@ use kube::Api;
 use kube::api::PostParams;
 
 use super::DemoError;
-use testbed::stage::{Environment, Name, Picture, Stage, Wait};
+use testbed::harness::{Environment, MysqlClusterName, StatusSnapshot, TestHarness, WaitOptions};
 use testbed::terminal::Terminal;
 
 /// Embedded, so that `demo --context` needs no checkout.
@@ -16,8 +16,8 @@ const READY_SECONDS_MAX: u64 = 600;
 
 /// Returns the seconds until the cluster was Healthy.
 pub(super) fn create<C: Environment>(
-    stage: &Stage<C>,
-    name: &Name,
+    stage: &TestHarness<C>,
+    name: &MysqlClusterName,
     mysql_image: &str,
     terminal: &mut Terminal,
 ) -> Result<f64, DemoError> {
@@ -25,28 +25,28 @@ pub(super) fn create<C: Environment>(
     cluster.metadata.namespace = Some(name.namespace.clone());
     cluster.metadata.name = Some(name.name.clone());
     cluster.spec.image = mysql_image.to_owned();
-    terminal.say(&format!(
+    terminal.log(&format!(
         "creating MySQLCluster {name} from examples/shop.yaml with {mysql_image}"
     ));
     let started = terminal.seconds();
     let clusters = Api::namespaced(stage.client(), &name.namespace);
-    stage.ask(
+    stage.api_request(
         format!("create {name}"),
         clusters.create(&PostParams::default(), &cluster),
     )?;
     let what = format!("a Katazuke operator to reconcile {name}");
-    let wait = Wait {
+    let wait = WaitOptions {
         what: &what,
         seconds_max: STATUS_SECONDS_MAX,
     };
-    stage.wait_until(&wait, terminal, name, Picture::is_current)?;
+    stage.wait_until(&wait, terminal, name, StatusSnapshot::is_current)?;
     let what = format!("{name} to be Healthy");
-    let wait = Wait {
+    let wait = WaitOptions {
         what: &what,
         seconds_max: READY_SECONDS_MAX,
     };
-    stage.wait_until(&wait, terminal, name, Picture::is_settled)?;
+    stage.wait_until(&wait, terminal, name, StatusSnapshot::is_ready_and_healthy)?;
     let seconds = terminal.seconds() - started;
-    terminal.say(&format!("{name} is Healthy after {seconds:.1} s"));
+    terminal.log(&format!("{name} is Healthy after {seconds:.1} s"));
     Ok(seconds)
 }

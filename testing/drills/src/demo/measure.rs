@@ -4,11 +4,11 @@
 use std::time::{Duration, Instant};
 
 use super::completion::{Decision, Goal, Snapshot, Step, accepts_writes, writer_clock};
-use super::score::{Measured, Score, seconds};
-use super::{DemoError, Fault, LeaderWas};
-use testbed::stage::{Environment, Name, Stage, StageError, Wait};
+use super::report::{DemoReport, StepMeasurement, seconds};
+use super::{DemoError, Fault, LeaderLocation};
+use testbed::harness::{Environment, HarnessError, MysqlClusterName, TestHarness, WaitOptions};
 use testbed::terminal::Terminal;
-use testbed::workload::{History, terms, wall_micros, write_gap};
+use testbed::workload::{WriteHistory, primary_terms, wall_micros, write_gap};
 
 /// Long enough for a clone on a small, busy machine.
 const STEP_SECONDS_MAX: u64 = 420;
@@ -20,43 +20,47 @@ const SWITCHOVER_REQUESTS_MAX: u32 = 3;
 /// A running workload.
 pub(super) trait Workload {
     /// The writes attempted so far.
-    fn history(&mut self) -> Result<&History, StageError>;
+    fn history(&mut self) -> Result<&WriteHistory, HarnessError>;
 }
 
 /// Measures the steps of one run.
 #[derive(Debug)]
 pub(super) struct StepRunner<'a, C> {
-    stage: &'a Stage<C>,
-    name: Name,
+    stage: &'a TestHarness<C>,
+    name: MysqlClusterName,
     goal: Goal,
     first_epoch: Option<u64>,
-    pub(super) score: Score,
+    pub(super) report: DemoReport,
 }
 
 /// The state in which a step starts.
-struct Start {
+struct StepStart {
     snapshot: Snapshot,
     primary: String,
     writer_micros: u64,
 }
 
 /// The state in which a step ends.
-struct End {
+struct StepEnd {
     primary: String,
     recovered_at: Instant,
-    history: History,
+    history: WriteHistory,
 }
 
 impl<'a, C: Environment> StepRunner<'a, C> {
-    pub(super) fn new(stage: &'a Stage<C>, name: Name, ready_seconds: f64) -> Self {
+    pub(super) fn new(
+        stage: &'a TestHarness<C>,
+        name: MysqlClusterName,
+        ready_seconds: f64,
+    ) -> Self {
         Self {
             stage,
             name,
             goal: Goal::Healthy,
             first_epoch: None,
-            score: Score {
+            report: DemoReport {
                 ready_seconds,
-                ..Score::default()
+                ..DemoReport::default()
             },
         }
     }
@@ -67,13 +71,13 @@ impl<'a, C: Environment> StepRunner<'a, C> {
         fault: &Fault,
         workload: &mut impl Workload,
         terminal: &mut Terminal,
-        mut inject: impl FnMut(&str) -> Result<Option<LeaderWas>, DemoError>,
+        mut inject: impl FnMut(&str) -> Result<Option<LeaderLocation>, DemoError>,
     ) -> Result<(), DemoError> {
         let mut first_injection = None;
         for _ in 0..SWITCHOVER_REQUESTS_MAX {
             let start = self.wait_until_stable(workload, terminal)?;
             self.first_epoch.get_or_insert(start.snapshot.epoch);
-            terminal.say(&format!("{} (primary: {})", fault.title(), start.primary));
+            terminal.log(&format!("{} (primary: {})", fault.title(), start.primary));
             // A refused switchover can block writes too, so it counts towards the step.
             let (since_micros, injected_at) =
                 *first_injection.get_or_insert((start.writer_micros, Instant::now()));
@@ -84,7 +88,7 @@ impl<'a, C: Environment> StepRunner<'a, C> {
                 Fault::KillMysqld | Fault::ForceDeletePod | Fault::SwitchOver { .. } => {}
             }
             let Some(end) = self.wait_until_complete(fault, &start, workload, terminal)? else {
-                terminal.say("  the operator refused the switchover");
+                terminal.log("  the operator refused the switchover");
                 continue;
             };
             let until_micros = writer_clock(&end.history);
@@ -93,7 +97,7 @@ impl<'a, C: Environment> StepRunner<'a, C> {
                 step: fault.title().to_owned(),
             })?;
             let recovery = end.recovered_at.duration_since(injected_at);
-            let step = Measured {
+            let step = StepMeasurement {
                 title: fault.title(),
                 leader,
                 gap_milliseconds: gap.milliseconds(),
@@ -104,13 +108,13 @@ impl<'a, C: Environment> StepRunner<'a, C> {
                 until_micros,
                 lost: 0,
             };
-            terminal.say(&summary(&step));
-            self.score.steps.push(step);
+            terminal.log(&summary(&step));
+            self.report.steps.push(step);
             return Ok(());
         }
         Err(DemoError::SwitchoverRefused {
             requests: SWITCHOVER_REQUESTS_MAX,
-            details: self.stage.explain(&self.name),
+            details: self.stage.describe_cluster(&self.name),
         })
     }
 
@@ -118,9 +122,9 @@ impl<'a, C: Environment> StepRunner<'a, C> {
         &self,
         workload: &mut impl Workload,
         terminal: &mut Terminal,
-    ) -> Result<Start, StageError> {
+    ) -> Result<StepStart, HarnessError> {
         let what = format!("{} to be stable and accept writes", self.name);
-        let wait = Wait {
+        let wait = WaitOptions {
             what: &what,
             seconds_max: STEP_SECONDS_MAX,
         };
@@ -139,7 +143,7 @@ impl<'a, C: Environment> StepRunner<'a, C> {
             let ready =
                 since.elapsed() > STABLE_PERIOD && accepts_writes(primary, history, since_micros);
             let primary = primary.pod.clone();
-            Ok(ready.then_some(Start {
+            Ok(ready.then_some(StepStart {
                 snapshot,
                 primary,
                 writer_micros,
@@ -151,12 +155,12 @@ impl<'a, C: Environment> StepRunner<'a, C> {
     fn wait_until_complete(
         &self,
         fault: &Fault,
-        start: &Start,
+        start: &StepStart,
         workload: &mut impl Workload,
         terminal: &mut Terminal,
-    ) -> Result<Option<End>, StageError> {
+    ) -> Result<Option<StepEnd>, HarnessError> {
         let what = format!("the effect of \"{}\" and recovery", fault.title());
-        let wait = Wait {
+        let wait = WaitOptions {
             what: &what,
             seconds_max: STEP_SECONDS_MAX,
         };
@@ -176,7 +180,7 @@ impl<'a, C: Environment> StepRunner<'a, C> {
                 }
                 Decision::Refused => return Ok(Some(None)),
                 Decision::Complete(primary) => {
-                    return Ok(Some(Some(End {
+                    return Ok(Some(Some(StepEnd {
                         primary: primary.pod.clone(),
                         recovered_at: recovered.map_or_else(Instant::now, |(at, _)| at),
                         history: history.clone(),
@@ -187,11 +191,11 @@ impl<'a, C: Environment> StepRunner<'a, C> {
         })
     }
 
-    fn snapshot(&self) -> Result<Snapshot, StageError> {
+    fn snapshot(&self) -> Result<Snapshot, HarnessError> {
         // Pods first, so that the status is at least as recent as they are.
         let pods = self.stage.pods(&self.name)?;
-        let picture = self.stage.look(&self.name)?;
-        let picture = picture.ok_or_else(|| StageError::Lacks {
+        let picture = self.stage.snapshot(&self.name)?;
+        let picture = picture.ok_or_else(|| HarnessError::MissingField {
             what: format!("namespace {}", self.name.namespace),
             field: "MySQLCluster",
         })?;
@@ -199,13 +203,13 @@ impl<'a, C: Environment> StepRunner<'a, C> {
     }
 
     /// Checks in the final history that no two servers acknowledged writes at once.
-    pub(super) fn check_single_primary(&mut self, history: &History) -> Result<(), DemoError> {
-        self.score.terms = terms(history);
+    pub(super) fn check_single_primary(&mut self, history: &WriteHistory) -> Result<(), DemoError> {
+        self.report.terms = primary_terms(history);
         let Some(first_epoch) = self.first_epoch else {
             return Ok(());
         };
         let changes = self.snapshot()?.epoch - first_epoch;
-        let terms = self.score.terms.len();
+        let terms = self.report.terms.len();
         if terms as u64 > changes + 1 {
             return Err(DemoError::TwoPrimaries { terms, changes });
         }
@@ -218,7 +222,7 @@ pub(super) fn switchover_id() -> String {
     format!("demo-{}", wall_micros())
 }
 
-fn summary(step: &Measured) -> String {
+fn summary(step: &StepMeasurement) -> String {
     let health = match step.healthy_seconds {
         Some(seconds) => format!("Healthy after {seconds:.1} s"),
         None => "Degraded until the node is back".to_owned(),

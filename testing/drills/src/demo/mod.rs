@@ -3,30 +3,30 @@
 
 mod completion;
 mod context;
-mod ending;
 mod error;
 mod example;
 mod measure;
-mod nuisance;
-mod score;
+mod operator_killer;
+mod report;
 mod step;
+mod teardown;
 
 use std::path::PathBuf;
 
 pub use context::{ContextError, ContextOptions, demo_in_context};
-pub use ending::{delete, lower_the_curtain};
 pub use error::DemoError;
-pub use score::{Measured, Score};
-pub use step::{Fault, LeaderWas, Play};
+pub use report::{DemoReport, StepMeasurement};
+pub use step::{DemoRun, Fault, LeaderLocation};
+pub use teardown::{delete_cluster, stop_test_bed};
 
-use nuisance::Nuisance;
+use operator_killer::OperatorKiller;
 
-use testbed::cluster::{CLIENT_NAMESPACE, Cluster, Existing, Options, up};
+use testbed::cluster::{CLIENT_NAMESPACE, Cluster, ExistingClusterPolicy, UpOptions, up};
+use testbed::harness::{MysqlClusterName, TestHarness};
 use testbed::host::{check_prerequisites, project_root};
-use testbed::image::{Build, MysqlImage, build_katazuke, load_katazuke};
-use testbed::stage::{Name, Stage};
+use testbed::image::{BuildProfile, MysqlImage, build_katazuke, load_katazuke};
 use testbed::terminal::Terminal;
-use testbed::workload::{History, RunArguments, Writer};
+use testbed::workload::{RunArguments, WriteHistory, Writer};
 
 /// The table that the writer fills.
 pub const TABLE: &str = "katazuke_writes";
@@ -35,7 +35,7 @@ const WRITER_SECONDS_MAX: u64 = 5400;
 
 /// What to do with the cluster at the end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum AtTheEnd {
+pub enum CleanupPolicy {
     /// Delete it and show that nothing is left.
     Delete,
     /// Leave it running and say how to use it.
@@ -43,102 +43,108 @@ pub enum AtTheEnd {
 }
 
 /// The cluster of examples/shop.yaml.
-pub fn shop() -> Name {
-    Name::new("db", "shop")
+pub fn demo_cluster_name() -> MysqlClusterName {
+    MysqlClusterName::new("db", "shop")
 }
 
 /// Whether the demo also disrupts the operator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Operator {
+pub enum OperatorDisruption {
     /// It works undisturbed.
     Undisturbed,
     /// The leader is killed repeatedly.
-    KilledAgainAndAgain,
+    KilledRepeatedly,
 }
 
 /// Runs the demo on the local cluster.
 pub fn demo(
-    at_the_end: AtTheEnd,
-    operator: Operator,
+    at_the_end: CleanupPolicy,
+    operator: OperatorDisruption,
     mysql: MysqlImage,
-) -> Result<Score, DemoError> {
+) -> Result<DemoReport, DemoError> {
     mysql.check_available()?;
     let mut terminal = Terminal::new();
-    let stage = raise_the_curtain(Build::Debug, &mut terminal)?;
+    let stage = start_test_bed(BuildProfile::Debug, &mut terminal)?;
     let nuisance = match operator {
-        Operator::Undisturbed => None,
-        Operator::KilledAgainAndAgain => Some(Nuisance::start()),
+        OperatorDisruption::Undisturbed => None,
+        OperatorDisruption::KilledRepeatedly => Some(OperatorKiller::start()),
     };
-    let mut play = begin(&stage, mysql, &mut terminal)?;
-    let played = act_by_act(&mut play, &mut terminal);
-    let history = play.end(&mut terminal)?;
+    let mut play = start_demo(&stage, mysql, &mut terminal)?;
+    let played = run_steps(&mut play, &mut terminal);
+    let history = play.stop_writer(&mut terminal)?;
     if let Some(nuisance) = nuisance {
         let killed = nuisance.stop()?;
-        terminal.say(&format!("killed the operator leader {killed} times"));
+        terminal.log(&format!("killed the operator leader {killed} times"));
     }
     // What was broken stays to be looked at, and the cluster with it.
     played?;
-    finish(play, &history, at_the_end, &mut terminal)
+    finish_demo(play, &history, at_the_end, &mut terminal)
 }
 
 /// Verifies data and logs, then deletes or keeps the cluster.
-pub fn finish(
-    mut play: Play<'_>,
-    history: &History,
-    at_the_end: AtTheEnd,
+pub fn finish_demo(
+    mut play: DemoRun<'_>,
+    history: &WriteHistory,
+    at_the_end: CleanupPolicy,
     terminal: &mut Terminal,
-) -> Result<Score, DemoError> {
-    ending::agreement(&mut play, history, terminal)?;
-    ending::logs(&mut play, terminal)?;
+) -> Result<DemoReport, DemoError> {
+    teardown::verify_data(&mut play, history, terminal)?;
+    teardown::check_logs(&mut play, terminal)?;
     match at_the_end {
-        AtTheEnd::Keep => ending::how_to_use(play.stage, &play.name)?,
-        AtTheEnd::Delete => {
-            delete(play.stage, &play.name, terminal)?;
-            lower_the_curtain(terminal)?;
+        CleanupPolicy::Keep => teardown::print_usage(play.stage, &play.name)?,
+        CleanupPolicy::Delete => {
+            delete_cluster(play.stage, &play.name, terminal)?;
+            stop_test_bed(terminal)?;
         }
     }
-    Ok(play.into_score())
+    Ok(play.into_report())
 }
 
 /// Starts the local Kubernetes cluster and installs Katazuke.
-pub fn raise_the_curtain(build: Build, terminal: &mut Terminal) -> Result<Stage, DemoError> {
-    terminal.say("checking prerequisites");
+pub fn start_test_bed(
+    build: BuildProfile,
+    terminal: &mut Terminal,
+) -> Result<TestHarness, DemoError> {
+    terminal.log("checking prerequisites");
     check_prerequisites()?;
     testbed::cluster::prepare_kernel()?;
-    terminal.say("building katazuke (several minutes the first time)");
+    terminal.log("building katazuke (several minutes the first time)");
     build_katazuke(build)?;
     let progress = terminal.progress();
-    let cluster: Cluster = up(&Options {
+    let cluster: Cluster = up(&UpOptions {
         nodes: 3,
-        existing: Existing::Replace,
+        existing: ExistingClusterPolicy::Replace,
         progress,
     })?;
     load_katazuke(&cluster, build)?;
-    terminal.say("loaded the Katazuke image into every node");
-    let stage = Stage::on(cluster)?;
+    terminal.log("loaded the Katazuke image into every node");
+    let stage = TestHarness::new(cluster)?;
     stage.install(terminal)?;
-    terminal.say("installed Katazuke from deploy/; both operator Pods are available");
+    terminal.log("installed Katazuke from deploy/; both operator Pods are available");
     Ok(stage)
 }
 
 /// Creates the MySQLCluster and starts the writer.
-pub fn begin<'a>(
-    stage: &'a Stage,
+pub fn start_demo<'a>(
+    stage: &'a TestHarness,
     mysql: MysqlImage,
     terminal: &mut Terminal,
-) -> Result<Play<'a>, DemoError> {
-    let name = shop();
-    stage.make_namespace(&name.namespace)?;
+) -> Result<DemoRun<'a>, DemoError> {
+    let name = demo_cluster_name();
+    stage.ensure_namespace(&name.namespace)?;
     let ready_seconds = example::create(stage, &name, mysql.reference(), terminal)?;
-    let writer = Writer::start(CLIENT_NAMESPACE, &writing(stage, &name)?)?;
-    terminal.say("started the writer: four clients and a probe use Service shop-primary");
-    Ok(Play::new(stage, name, writer, ready_seconds))
+    let writer = Writer::start(CLIENT_NAMESPACE, &writer_arguments(stage, &name)?)?;
+    terminal.log("started the writer: four clients and a probe use Service shop-primary");
+    Ok(DemoRun::new(stage, name, writer, ready_seconds))
 }
 
-fn writing(stage: &Stage, name: &Name) -> Result<RunArguments, DemoError> {
+fn writer_arguments(
+    stage: &TestHarness,
+    name: &MysqlClusterName,
+) -> Result<RunArguments, DemoError> {
     Ok(RunArguments {
-        target: stage.primary(name, TABLE)?,
-        record: record(),
+        target: stage.primary_target(name, TABLE)?,
+        record: history_path(),
         clients: 4,
         // Three servers on two slow cores apply about a hundred writes a second. A replica
         // that falls behind is no candidate, and then the machine is measured, not Katazuke.
@@ -148,11 +154,11 @@ fn writing(stage: &Stage, name: &Name) -> Result<RunArguments, DemoError> {
 }
 
 /// The write history, which is kept after the demo.
-fn record() -> PathBuf {
+fn history_path() -> PathBuf {
     project_root().join("target/demo/writes.jsonl")
 }
 
-fn act_by_act(play: &mut Play<'_>, terminal: &mut Terminal) -> Result<(), DemoError> {
+fn run_steps(play: &mut DemoRun<'_>, terminal: &mut Terminal) -> Result<(), DemoError> {
     play.measure(&Fault::KillMysqld, terminal)?;
     play.measure(&Fault::ForceDeletePod, terminal)?;
     play.measure(&Fault::CrashNode, terminal)?;

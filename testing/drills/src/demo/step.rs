@@ -2,11 +2,11 @@
 
 use super::DemoError;
 use super::measure::{StepRunner, Workload, switchover_id};
-use super::score::Score;
+use super::report::DemoReport;
 use testbed::cluster::Cluster;
-use testbed::stage::{LogScan, Name, Stage, StageError};
+use testbed::harness::{HarnessError, LogScan, MysqlClusterName, TestHarness};
 use testbed::terminal::Terminal;
-use testbed::workload::{History, Writer};
+use testbed::workload::{WriteHistory, Writer};
 
 /// A step that disrupts the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,26 +43,26 @@ impl Fault {
 
 /// Where the operator's leader was when a node crashed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum LeaderWas {
+pub enum LeaderLocation {
     /// On another node.
     Elsewhere,
     /// On the node that crashed.
-    OnThatNode,
+    OnCrashedNode,
 }
 
 impl Workload for Writer {
-    fn history(&mut self) -> Result<&History, StageError> {
+    fn history(&mut self) -> Result<&WriteHistory, HarnessError> {
         Ok(Writer::history(self)?)
     }
 }
 
 /// A running demo: the cluster, its writer and the measurements so far.
 #[derive(Debug)]
-pub struct Play<'a> {
+pub struct DemoRun<'a> {
     /// The stage.
-    pub stage: &'a Stage,
+    pub stage: &'a TestHarness,
     /// The cluster.
-    pub name: Name,
+    pub name: MysqlClusterName,
     writer: Option<Writer>,
     /// Errors in logs.
     pub logs: LogScan,
@@ -70,8 +70,13 @@ pub struct Play<'a> {
     node_down: Option<String>,
 }
 
-impl<'a> Play<'a> {
-    pub(super) fn new(stage: &'a Stage, name: Name, writer: Writer, ready_seconds: f64) -> Self {
+impl<'a> DemoRun<'a> {
+    pub(super) fn new(
+        stage: &'a TestHarness,
+        name: MysqlClusterName,
+        writer: Writer,
+        ready_seconds: f64,
+    ) -> Self {
         Self {
             stage,
             steps: StepRunner::new(stage, name.clone(), ready_seconds),
@@ -108,12 +113,12 @@ impl<'a> Play<'a> {
     }
 
     /// Stops the writer; checks that no two servers acknowledged at once.
-    pub fn end(&mut self, terminal: &mut Terminal) -> Result<History, DemoError> {
+    pub fn stop_writer(&mut self, terminal: &mut Terminal) -> Result<WriteHistory, DemoError> {
         let Some(writer) = self.writer.take() else {
-            return Ok(History::default());
+            return Ok(WriteHistory::default());
         };
         let history = writer.stop()?;
-        terminal.say(&format!(
+        terminal.log(&format!(
             "stopped the writer after {} writes",
             history.attempts.len()
         ));
@@ -121,23 +126,23 @@ impl<'a> Play<'a> {
         Ok(history)
     }
 
-    pub(super) fn score_mut(&mut self) -> &mut Score {
-        &mut self.steps.score
+    pub(super) fn report_mut(&mut self) -> &mut DemoReport {
+        &mut self.steps.report
     }
 
     /// Returns the measurements.
-    pub fn into_score(self) -> Score {
-        self.steps.score
+    pub fn into_report(self) -> DemoReport {
+        self.steps.report
     }
 }
 
 /// Returns where the leading operator ran, if there was one.
-fn crash_node(stage: &Stage, node: &str) -> Result<Option<LeaderWas>, DemoError> {
-    let leader = stage.leader_if_any()?;
+fn crash_node(stage: &TestHarness, node: &str) -> Result<Option<LeaderLocation>, DemoError> {
+    let leader = stage.find_leader()?;
     let leader = leader.map(|pod| stage.node_of(&pod)).transpose()?;
     stage.cluster.node(node)?.crash()?;
     Ok(leader.map(|leader| match leader == node {
-        true => LeaderWas::OnThatNode,
-        false => LeaderWas::Elsewhere,
+        true => LeaderLocation::OnCrashedNode,
+        false => LeaderLocation::Elsewhere,
     }))
 }

@@ -4,23 +4,23 @@ use std::path::PathBuf;
 
 use crate::demo::DemoError;
 use testbed::cluster::ClusterError;
+use testbed::harness::{ErrorLine, HarnessError};
 use testbed::host::HostError;
-use testbed::stage::{ErrorLine, StageError};
-use testbed::stale::StaleError;
-use testbed::workload::{Verdict, WorkloadError};
+use testbed::stale_api::StaleApiError;
+use testbed::workload::{DurabilityCheck, WorkloadError};
 
 /// A setup error or a failed check.
 #[derive(Debug, thiserror::Error)]
 pub enum DrillError {
     /// The stage.
     #[error("{}", with_causes(.0))]
-    Stage(#[from] StageError),
+    Stage(#[from] HarnessError),
     /// The local cluster.
     #[error(transparent)]
     Cluster(#[from] ClusterError),
     /// The proxy before the API server.
     #[error("{}", with_causes(.0))]
-    Stale(#[from] StaleError),
+    Stale(#[from] StaleApiError),
     /// The writer.
     #[error(transparent)]
     Workload(#[from] WorkloadError),
@@ -29,7 +29,7 @@ pub enum DrillError {
     Host(#[from] HostError),
     /// Bringing the cluster up.
     #[error(transparent)]
-    Curtain(#[from] DemoError),
+    Setup(#[from] DemoError),
     /// There is no such drill.
     #[error("unknown drill {number}; available drills: {numbers}")]
     Unknown {
@@ -40,13 +40,13 @@ pub enum DrillError {
     },
     /// Something is not as the drill needs it.
     #[error("{0}")]
-    NotSo(String),
+    Assertion(String),
     /// Acknowledged writes are gone, or rows that nobody wrote are there.
     #[error(
         "data verification failed: {} writes acknowledged, {} lost: {:?}; unexpected rows: {:?}",
         .0.acknowledged, .0.lost.len(), .0.lost, .0.unexpected
     )]
-    Lost(Box<Verdict>),
+    VerificationFailed(Box<DurabilityCheck>),
     /// Two servers acknowledged at once.
     #[error(
         "possible split-brain: the write history shows {terms} primary terms, but the primary \
@@ -60,12 +60,12 @@ pub enum DrillError {
     },
     /// A claim that was there is not.
     #[error("PVCs were deleted unexpectedly: {0}")]
-    ClaimsGone(String),
+    PvcsDeleted(String),
     /// It is not quiet afterwards.
     #[error(
         "the operator made {count} API writes in {seconds} s while idle, starting with: {what}"
     )]
-    NotQuiet {
+    NotIdle {
         /// Writes.
         count: usize,
         /// In this time.
@@ -74,16 +74,16 @@ pub enum DrillError {
         what: String,
     },
     /// Status, events, metrics or logs are missing or wrong.
-    #[error("signal checks failed (timeline: {}):\n{}", .story.display(), .amiss.join("\n"))]
-    Voice {
+    #[error("signal checks failed (timeline: {}):\n{}", .timeline.display(), .violations.join("\n"))]
+    Signals {
         /// One message per failed check.
-        amiss: Vec<String>,
+        violations: Vec<String>,
         /// The file with all recorded signals.
-        story: PathBuf,
+        timeline: PathBuf,
     },
     /// An operator or agent logged unexpected errors.
     #[error("unexpected errors in the logs:\n{}", format_log_errors(.0))]
-    Errors(Vec<ErrorLine>),
+    LogErrors(Vec<ErrorLine>),
 }
 
 fn format_log_errors(lines: &[ErrorLine]) -> String {

@@ -7,30 +7,30 @@
 //!
 //! `random` injects faults chosen by a seed, and `soak` runs many seeds.
 
-mod catalogue;
+mod catalog;
+mod context;
 mod error;
-mod follows;
-mod listener;
+mod expected_signals;
 mod oracle;
 mod outages;
-mod past;
-mod person;
 mod random;
-mod rounds;
+mod recorder;
 mod run;
-mod scene;
 mod scripts;
+mod seed_report;
+mod service_routing;
 mod soak;
+mod stale_cache;
 mod tables;
 mod undo;
-mod voices;
+mod user_actions;
 
-pub use catalogue::{Drill, Often, Setup, all, by_number};
+pub use catalog::{ClusterSetup, Drill, DrillSchedule, all, by_number};
 pub use error::DrillError;
-pub use listener::Spoken;
-pub use oracle::Measured;
-pub use random::{Round, Survived, random};
-pub use rounds::{rounds, sentences};
-pub use run::{Report, run};
-pub use soak::{Soaked, soak};
-pub use tables::{markdown, table, voices};
+pub use oracle::DrillMeasurement;
+pub use random::{InjectionResult, SeedResult, run_random};
+pub use recorder::ObservedSignals;
+pub use run::{DrillReport, run};
+pub use seed_report::{seed_summary, seed_table};
+pub use soak::{SoakReport, soak};
+pub use tables::{results_markdown, signals_markdown, table};

@@ -5,24 +5,25 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::DrillError;
-use super::listener::{
-    Heard, Listener, Spoken, amiss, documents, kstatus_disagrees, status_disagrees,
+use super::context::DrillContext;
+use super::expected_signals::ExpectedSignals;
+use super::recorder::{
+    ObservedSignals, SignalRecorder, SignalRecording, check_available_condition, check_kstatus,
+    check_signals, kstatus_input,
 };
-use super::scene::Scene;
-use super::voices::Voice;
+use testbed::harness::{LogScan, MysqlClusterName, StatusSnapshot, TestHarness};
 use testbed::host::{project_root, write};
-use testbed::stage::{LogScan, Name, Picture, Stage};
 use testbed::terminal::Terminal;
-use testbed::workload::{History, terms, wall_micros, write_gap};
+use testbed::workload::{WriteHistory, primary_terms, wall_micros, write_gap};
 
 /// How long the operator must make no API writes.
-const QUIET: Duration = Duration::from_secs(6);
+const IDLE_PERIOD: Duration = Duration::from_secs(6);
 /// Short, because the cluster should already be Ready.
-const READY_AT_ONCE: &str = "--timeout=5s";
+const READY_TIMEOUT_FLAG: &str = "--timeout=5s";
 
 /// The measurements of a passed drill.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Measured {
+pub struct DrillMeasurement {
     /// Longest time without an acknowledged write.
     pub gap_milliseconds: Option<u64>,
     /// From the last undo to Healthy.
@@ -32,40 +33,40 @@ pub struct Measured {
     /// Acknowledged writes.
     pub acknowledged: usize,
     /// Of these, what is not there and was consented to.
-    pub given_up: usize,
+    pub accepted_losses: usize,
     /// How it was heard.
-    pub spoken: Spoken,
+    pub signals: ObservedSignals,
 }
 
 /// The baseline and recorders that are set up before the fault.
-pub(super) struct Witness<'a> {
+pub(super) struct DrillObservers<'a> {
     /// Claims that were there.
-    pub(super) claims: BTreeSet<(String, String)>,
+    pub(super) pvcs: BTreeSet<(String, String)>,
     pub(super) logs: &'a mut LogScan,
-    pub(super) listener: Listener,
+    pub(super) recorder: SignalRecorder,
     /// What must be heard; `None`: faults by chance.
-    pub(super) voice: Option<&'a Voice>,
+    pub(super) expected_signals: Option<&'a ExpectedSignals>,
 }
 
 /// Undoes the faults and runs all checks.
-pub(super) fn judge(
-    mut scene: Scene<'_>,
+pub(super) fn verify_drill(
+    mut scene: DrillContext<'_>,
     table: &str,
-    witness: Witness<'_>,
-) -> Result<Measured, DrillError> {
-    let Witness {
-        claims,
+    witness: DrillObservers<'_>,
+) -> Result<DrillMeasurement, DrillError> {
+    let DrillObservers {
+        pvcs,
         logs,
-        listener,
-        voice,
+        recorder,
+        expected_signals,
     } = witness;
-    let settled = settle(&mut scene, &claims, logs);
-    let heard = take_down(&scene, table, listener);
+    let settled = verify_recovery(&mut scene, &pvcs, logs);
+    let heard = save_recording(&scene, table, recorder);
     let (last, healthy_seconds) = settled?;
     let heard = heard?;
-    let changes = last.epoch().saturating_sub(scene.first.epoch());
+    let changes = last.epoch().saturating_sub(scene.initial.epoch());
     let began = scene.began_micros;
-    let Scene {
+    let DrillContext {
         stage,
         name,
         terminal,
@@ -74,92 +75,97 @@ pub(super) fn judge(
         ..
     } = scene;
     let history = writer.stop()?;
-    one_at_a_time(&history, changes)?;
-    let given_up = promises(stage, &name, (table, &history), loss_accepted, terminal)?;
-    let spoken = voices(stage, table, (&heard, voice), &history)?;
-    Ok(Measured {
+    verify_single_primary(&history, changes)?;
+    let accepted_losses = verify_writes(stage, &name, (table, &history), loss_accepted, terminal)?;
+    let signals = verify_signals(stage, table, (&heard, expected_signals), &history)?;
+    Ok(DrillMeasurement {
         gap_milliseconds: write_gap(&history, began, wall_micros()).map(|gap| gap.milliseconds()),
         healthy_seconds,
         attempted: history.attempts.len(),
-        acknowledged: history.acknowledged().count(),
-        given_up,
-        spoken,
+        acknowledged: history.acknowledged_writes().count(),
+        accepted_losses,
+        signals,
     })
 }
 
 /// Checks that the cluster becomes Healthy, Ready and idle, with all PVCs and no logged errors.
 /// Returns its state and the recovery time in seconds.
-fn settle(
-    scene: &mut Scene<'_>,
+fn verify_recovery(
+    scene: &mut DrillContext<'_>,
     claims: &BTreeSet<(String, String)>,
     logs: &mut LogScan,
-) -> Result<(Picture, f64), DrillError> {
+) -> Result<(StatusSnapshot, f64), DrillError> {
     logs.scan(scene.stage)?;
-    scene.heal()?;
+    scene.undo_faults()?;
     let healed = wall_micros();
-    scene.until_writes_flow()?;
-    let last = scene.until_healthy()?;
+    scene.wait_for_writes()?;
+    let last = scene.wait_until_healthy()?;
     let healthy_seconds = Duration::from_micros(wall_micros() - healed).as_secs_f64();
-    let Name { namespace, name } = &scene.name;
+    let MysqlClusterName { namespace, name } = &scene.name;
     let (here, which) = (["--namespace", namespace], format!("mysqlcluster/{name}"));
-    let wait = ["wait", &which, "--for=condition=Ready", READY_AT_ONCE];
+    let wait = ["wait", &which, "--for=condition=Ready", READY_TIMEOUT_FLAG];
     // The context's kubectl would record a fault time.
     scene.stage.cluster.kubectl(here.iter().chain(&wait))?;
-    quiet(scene)?;
-    let now = scene.claims()?;
+    verify_idle(scene)?;
+    let now = scene.pvcs()?;
     let gone = claims.difference(&now);
-    let gone = gone.filter(|claim| !scene.claims_lost.contains(claim));
+    let gone = gone.filter(|claim| !scene.deleted_pvcs.contains(claim));
     let gone: Vec<String> = gone.map(|(name, _)| name.clone()).collect();
     if !gone.is_empty() {
-        return Err(DrillError::ClaimsGone(gone.join(", ")));
+        return Err(DrillError::PvcsDeleted(gone.join(", ")));
     }
     logs.scan(scene.stage)?;
-    match logs.found().is_empty() {
+    match logs.errors().is_empty() {
         true => Ok((last, healthy_seconds)),
-        false => Err(DrillError::Errors(logs.found().iter().cloned().collect())),
+        false => Err(DrillError::LogErrors(
+            logs.errors().iter().cloned().collect(),
+        )),
     }
 }
 
 /// Stops the recorder and saves the timeline, which outlives the cluster.
-pub(super) fn take_down(
-    scene: &Scene<'_>,
+pub(super) fn save_recording(
+    scene: &DrillContext<'_>,
     table: &str,
-    listener: Listener,
-) -> Result<Heard, DrillError> {
-    let heard = listener.end(
+    listener: SignalRecorder,
+) -> Result<SignalRecording, DrillError> {
+    let heard = listener.finish(
         scene.stage,
-        (scene.struck.borrow().clone(), scene.unled.clone()),
+        (
+            scene.fault_times.borrow().clone(),
+            scene.stale_routing.clone(),
+        ),
     )?;
-    write(&story(table), heard.story())?;
+    write(&timeline_path(table), heard.timeline())?;
     Ok(heard)
 }
 
-fn story(table: &str) -> PathBuf {
+fn timeline_path(table: &str) -> PathBuf {
     project_root().join(format!("target/e2e/{table}.timeline.txt"))
 }
 
 /// Checks that the recorded signals are complete and accurate.
-fn voices(
-    stage: &Stage,
+fn verify_signals(
+    stage: &TestHarness,
     table: &str,
-    (heard, voice): (&Heard, Option<&Voice>),
-    history: &History,
-) -> Result<Spoken, DrillError> {
-    let (mut amiss, spoken) = amiss(voice, heard);
-    amiss.extend(status_disagrees(heard, history));
-    let judged = stage.cluster.kstatus(&documents(heard))?;
-    amiss.extend(kstatus_disagrees(heard, &judged));
-    match amiss.is_empty() {
+    (heard, voice): (&SignalRecording, Option<&ExpectedSignals>),
+    history: &WriteHistory,
+) -> Result<ObservedSignals, DrillError> {
+    let (mut violations, spoken) = check_signals(voice, heard);
+    violations.extend(check_available_condition(heard, history));
+    let judged = stage.cluster.kstatus(&kstatus_input(heard))?;
+    violations.extend(check_kstatus(heard, &judged));
+    match violations.is_empty() {
         true => Ok(spoken),
-        false => Err(DrillError::Voice {
-            amiss,
-            story: story(table),
+        false => Err(DrillError::Signals {
+            violations,
+            timeline: timeline_path(table),
         }),
     }
 }
 
-fn one_at_a_time(history: &History, changes: u64) -> Result<(), DrillError> {
-    let terms = terms(history).len();
+fn verify_single_primary(history: &WriteHistory, changes: u64) -> Result<(), DrillError> {
+    let terms = primary_terms(history).len();
     match terms as u64 > changes + 1 {
         true => Err(DrillError::TwoPrimaries { terms, changes }),
         false => Ok(()),
@@ -168,33 +174,35 @@ fn one_at_a_time(history: &History, changes: u64) -> Result<(), DrillError> {
 
 /// Fails on unexpected rows, and on lost writes unless the loss was approved. Returns the number of
 /// lost writes.
-fn promises(
-    stage: &Stage,
-    name: &Name,
-    (table, history): (&str, &History),
+fn verify_writes(
+    stage: &TestHarness,
+    name: &MysqlClusterName,
+    (table, history): (&str, &WriteHistory),
     loss_accepted: bool,
     terminal: &mut Terminal,
 ) -> Result<usize, DrillError> {
-    let verdict = stage.agreement(name, table, history, terminal)?.verdict;
-    match verdict.holds() || (loss_accepted && verdict.unexpected.is_empty()) {
+    let verdict = stage
+        .check_consistency(name, table, history, terminal)?
+        .verdict;
+    match verdict.is_consistent() || (loss_accepted && verdict.unexpected.is_empty()) {
         true => Ok(verdict.lost.len()),
-        false => Err(DrillError::Lost(Box::new(verdict))),
+        false => Err(DrillError::VerificationFailed(Box::new(verdict))),
     }
 }
 
 /// Checks that the audit log shows no operator writes, except events.
-fn quiet(scene: &mut Scene<'_>) -> Result<(), DrillError> {
+fn verify_idle(scene: &mut DrillContext<'_>) -> Result<(), DrillError> {
     // What a change of health still has to write (status, labels of claims).
-    scene.hold(QUIET);
+    scene.hold_fault(IDLE_PERIOD);
     let position = scene.stage.cluster.audit_log().position()?;
-    scene.hold(QUIET);
+    scene.hold_fault(IDLE_PERIOD);
     let mut writes = scene.stage.operator_writes(position)?;
     writes.retain(|write| !write.is_event());
     match writes.first() {
         None => Ok(()),
-        Some(first) => Err(DrillError::NotQuiet {
+        Some(first) => Err(DrillError::NotIdle {
             count: writes.len(),
-            seconds: QUIET.as_secs(),
+            seconds: IDLE_PERIOD.as_secs(),
             what: first.to_string(),
         }),
     }

@@ -8,17 +8,20 @@ use kube::api::DeleteParams;
 use serde_json::{Value, json};
 
 use super::DrillError;
-use super::catalogue::{Drill, Setup};
-use super::listener::Listener;
-use super::oracle::{self, Measured, Witness};
-use super::scene::{HEALTHY_SECONDS_MAX, Scene};
+use super::catalog::{ClusterSetup, Drill};
+use super::context::{DrillContext, HEALTHY_SECONDS_MAX};
+use super::expected_signals::{self, ExpectedSignals};
+use super::oracle::{self, DrillMeasurement, DrillObservers};
+use super::recorder::SignalRecorder;
 use super::tables::seconds;
-use super::voices::{self, Voice};
-use crate::demo::raise_the_curtain;
+use crate::demo::start_test_bed;
 use testbed::cluster::CLIENT_NAMESPACE;
+use testbed::harness::{
+    AgentPasswordWatcher, HarnessError, LogScan, MysqlClusterName, StatusSnapshot, TestHarness,
+    WaitOptions,
+};
 use testbed::host::project_root;
-use testbed::image::{Build, MYSQL};
-use testbed::stage::{LogScan, Name, Passwords, Picture, Stage, StageError, Wait};
+use testbed::image::{BuildProfile, MYSQL};
 use testbed::terminal::Terminal;
 use testbed::workload::{RunArguments, Writer};
 
@@ -27,68 +30,68 @@ const WRITER_SECONDS_MAX: u64 = 1800;
 
 /// How a drill ended.
 #[derive(Debug)]
-pub struct Report {
+pub struct DrillReport {
     /// Its number.
     pub number: u16,
     /// Its name.
     pub name: String,
     /// What was measured, or what failed.
-    pub result: Result<Measured, String>,
+    pub result: Result<DrillMeasurement, String>,
     /// How long it took.
     pub seconds: f64,
 }
 
 /// Brings a local Kubernetes up and runs these drills on it.
-pub fn run(drills: &[&Drill]) -> Result<Vec<Report>, DrillError> {
+pub fn run(drills: &[&Drill]) -> Result<Vec<DrillReport>, DrillError> {
     let mut terminal = Terminal::new();
-    let stage = raise_the_curtain(Build::Debug, &mut terminal)?;
-    let passwords = Passwords::listen();
-    let mut hall = Hall::new(&stage, &passwords);
+    let stage = start_test_bed(BuildProfile::Debug, &mut terminal)?;
+    let passwords = AgentPasswordWatcher::start();
+    let mut hall = DrillRunner::new(&stage, &passwords);
     let mut reports = Vec::new();
     for drill in drills {
-        reports.push(hall.play(drill, &mut terminal));
+        reports.push(hall.run_drill(drill, &mut terminal));
     }
     testbed::cluster::down()?;
     Ok(reports)
 }
 
 /// The cluster of every drill.
-pub(super) fn shop() -> Name {
-    Name::new("drills", "shop")
+pub(super) fn drill_cluster_name() -> MysqlClusterName {
+    MysqlClusterName::new("drills", "shop")
 }
 
 /// Runs drills and reuses the MySQLCluster when possible.
-pub(super) struct Hall<'a> {
-    stage: &'a Stage,
-    passwords: &'a Passwords,
-    standing: Option<Setup>,
+pub(super) struct DrillRunner<'a> {
+    stage: &'a TestHarness,
+    passwords: &'a AgentPasswordWatcher,
+    current_setup: Option<ClusterSetup>,
     runs: u32,
 }
 
-impl<'a> Hall<'a> {
-    pub(super) fn new(stage: &'a Stage, passwords: &'a Passwords) -> Self {
+impl<'a> DrillRunner<'a> {
+    pub(super) fn new(stage: &'a TestHarness, passwords: &'a AgentPasswordWatcher) -> Self {
         Self {
             stage,
             passwords,
-            standing: None,
+            current_setup: None,
             runs: 0,
         }
     }
 
-    fn play(&mut self, drill: &Drill, terminal: &mut Terminal) -> Report {
+    fn run_drill(&mut self, drill: &Drill, terminal: &mut Terminal) -> DrillReport {
         let began = Instant::now();
-        terminal.say(&format!("{drill:?}"));
-        let result = self.judged(drill, terminal);
+        terminal.log(&format!("{drill:?}"));
+        let result = self.try_run_drill(drill, terminal);
         let seconds = began.elapsed().as_secs_f64();
         let result = result.map_err(|error| error.to_string());
         match &result {
-            Ok(measured) => terminal.say(&format!("  passed: {}", sentence(measured))),
-            Err(why) => terminal.say(&format!("  FAILED: {why}")),
+            Ok(measured) => terminal.log(&format!("  passed: {}", summary(measured))),
+            Err(why) => terminal.log(&format!("  FAILED: {why}")),
         }
         if result.is_err() {
-            self.leave();
+            self.discard_cluster();
         }
-        Report {
+        DrillReport {
             number: drill.number,
             name: drill.name.to_owned(),
             result,
@@ -96,54 +99,59 @@ impl<'a> Hall<'a> {
         }
     }
 
-    fn judged(&mut self, drill: &Drill, terminal: &mut Terminal) -> Result<Measured, DrillError> {
-        let plot = Plot {
+    fn try_run_drill(
+        &mut self,
+        drill: &Drill,
+        terminal: &mut Terminal,
+    ) -> Result<DrillMeasurement, DrillError> {
+        let plot = RunSpec {
             table: format!("drill_{}_{}", drill.number, self.runs),
-            voice: voices::of(drill.number),
+            expected_signals: expected_signals::for_drill(drill.number),
         };
-        let scene = self.scene(drill.setup, &plot.table, terminal)?;
-        judged(scene, &plot, |scene, _| (drill.script)(scene))
+        let scene = self.prepare_context(drill.setup, &plot.table, terminal)?;
+        run_and_verify(scene, &plot, |scene, _| (drill.script)(scene))
     }
 
     /// Makes the next drill recreate the cluster.
-    pub(super) fn leave(&mut self) {
-        self.standing = None;
+    pub(super) fn discard_cluster(&mut self) {
+        self.current_setup = None;
     }
 
     /// Prepares a Healthy cluster with a running writer.
-    pub(super) fn scene<'b>(
+    pub(super) fn prepare_context<'b>(
         &mut self,
-        setup: Setup,
+        setup: ClusterSetup,
         table: &str,
         terminal: &'b mut Terminal,
-    ) -> Result<Scene<'b>, DrillError>
+    ) -> Result<DrillContext<'b>, DrillError>
     where
         'a: 'b,
     {
-        let name = shop();
+        let name = drill_cluster_name();
         self.runs += 1;
-        if self.standing != Some(setup) {
-            self.anew(&name, setup, terminal)?;
+        if self.current_setup != Some(setup) {
+            self.recreate_cluster(&name, setup, terminal)?;
         }
-        let first = healthy(self.stage, &name, terminal)?;
-        let record = record(table);
+        let first = wait_until_healthy(self.stage, &name, terminal)?;
+        let record = history_path(table);
         let arguments = RunArguments {
-            target: self.stage.primary(&name, table)?,
+            target: self.stage.primary_target(&name, table)?,
             record,
             clients: 4,
             pause_milliseconds: 10,
             seconds_max: WRITER_SECONDS_MAX,
         };
         let writer = Writer::start(CLIENT_NAMESPACE, &arguments)?;
-        let mut scene = Scene::new(self.stage, name, terminal, (writer, self.passwords), first);
-        scene.until_writes_flow()?;
+        let mut scene =
+            DrillContext::new(self.stage, name, terminal, (writer, self.passwords), first);
+        scene.wait_for_writes()?;
         Ok(scene)
     }
 
-    fn anew(
+    fn recreate_cluster(
         &mut self,
-        name: &Name,
-        setup: Setup,
+        name: &MysqlClusterName,
+        setup: ClusterSetup,
         terminal: &mut Terminal,
     ) -> Result<(), DrillError> {
         let (stage, namespace) = (self.stage, &name.namespace);
@@ -157,81 +165,85 @@ impl<'a> Hall<'a> {
                 other => other.map(drop),
             }
         };
-        stage.ask("delete the namespace of the last drill", delete)?;
-        let wait = Wait {
+        stage.api_request("delete the namespace of the last drill", delete)?;
+        let wait = WaitOptions {
             what: "the previous drill's namespace to be deleted",
             seconds_max: HEALTHY_SECONDS_MAX,
         };
         stage.wait(&wait, terminal, name, |stage| {
-            let found = stage.ask("read the namespace", namespaces.get_opt(namespace))?;
+            let found = stage.api_request("read the namespace", namespaces.get_opt(namespace))?;
             Ok(found.is_none().then_some(()))
         })?;
-        stage.make_namespace(namespace)?;
-        stage.apply_text(&resource(name, setup).to_string())?;
-        self.standing = Some(setup);
+        stage.ensure_namespace(namespace)?;
+        stage.apply_text(&cluster_manifest(name, setup).to_string())?;
+        self.current_setup = Some(setup);
         Ok(())
     }
 }
 
 /// The parameters of one drill or seed.
-pub(super) struct Plot {
+pub(super) struct RunSpec {
     /// Which table the writer fills; what is kept of a failure has its name as well.
     pub(super) table: String,
     /// What must be heard; `None`: faults by chance.
-    pub(super) voice: Option<&'static Voice>,
+    pub(super) expected_signals: Option<&'static ExpectedSignals>,
 }
 
 /// Runs a script, undoes its faults and verifies the result. Saves diagnostics on failure.
-pub(super) fn judged(
-    mut scene: Scene<'_>,
-    plot: &Plot,
-    script: impl FnOnce(&mut Scene<'_>, &mut LogScan) -> Result<(), DrillError>,
-) -> Result<Measured, DrillError> {
+pub(super) fn run_and_verify(
+    mut scene: DrillContext<'_>,
+    plot: &RunSpec,
+    script: impl FnOnce(&mut DrillContext<'_>, &mut LogScan) -> Result<(), DrillError>,
+) -> Result<DrillMeasurement, DrillError> {
     let (stage, name) = (scene.stage, scene.name.clone());
     let mut logs = LogScan::default();
     // What was said before is not this drill's.
-    logs.skip(stage)?;
-    let witness = Witness {
-        claims: scene.claims()?,
+    logs.skip_existing(stage)?;
+    let witness = DrillObservers {
+        pvcs: scene.pvcs()?,
         logs: &mut logs,
-        listener: Listener::start(stage, &name)?,
-        voice: plot.voice,
+        recorder: SignalRecorder::start(stage, &name)?,
+        expected_signals: plot.expected_signals,
     };
     let played = script(&mut scene, witness.logs);
-    let healed = scene.heal();
+    let healed = scene.undo_faults();
     let result = match played.and(healed) {
-        Ok(()) => oracle::judge(scene, &plot.table, witness),
+        Ok(()) => oracle::verify_drill(scene, &plot.table, witness),
         Err(error) => {
             // The failure is the script's, whatever becomes of the story.
-            let _ = oracle::take_down(&scene, &plot.table, witness.listener);
+            let _ = oracle::save_recording(&scene, &plot.table, witness.recorder);
             Err(error)
         }
     };
     if result.is_err() {
         // As well.
-        let _ = stage.keep_evidence(&name, &evidence(&plot.table));
+        let _ = stage.save_diagnostics(&name, &diagnostics_path(&plot.table));
     }
     result
 }
 
 /// Next to the write history and the timeline.
-pub(super) fn evidence(table: &str) -> PathBuf {
+pub(super) fn diagnostics_path(table: &str) -> PathBuf {
     project_root().join(format!("target/e2e/{table}.diagnostics"))
 }
 
-fn healthy(stage: &Stage, name: &Name, terminal: &mut Terminal) -> Result<Picture, StageError> {
-    let wait = Wait {
+fn wait_until_healthy(
+    stage: &TestHarness,
+    name: &MysqlClusterName,
+    terminal: &mut Terminal,
+) -> Result<StatusSnapshot, HarnessError> {
+    let wait = WaitOptions {
         what: "the cluster to be Healthy before the drill",
         seconds_max: HEALTHY_SECONDS_MAX,
     };
-    stage.wait_until(&wait, terminal, name, Picture::is_settled)
+    stage.wait_until(&wait, terminal, name, StatusSnapshot::is_ready_and_healthy)
 }
 
-fn record(table: &str) -> PathBuf {
+fn history_path(table: &str) -> PathBuf {
     project_root().join(format!("target/e2e/{table}.jsonl"))
 }
 
-fn resource(name: &Name, setup: Setup) -> Value {
+fn cluster_manifest(name: &MysqlClusterName, setup: ClusterSetup) -> Value {
     let mut spec = json!({
         "replicas": 3,
         "image": MYSQL,
@@ -251,12 +263,12 @@ fn resource(name: &Name, setup: Setup) -> Value {
     })
 }
 
-fn sentence(measured: &Measured) -> String {
+fn summary(measured: &DrillMeasurement) -> String {
     format!(
         "write gap {}, Healthy {:.1} s after the fault ended, {} of {} acknowledged writes lost",
         seconds(measured.gap_milliseconds),
         measured.healthy_seconds,
-        measured.given_up,
+        measured.accepted_losses,
         measured.acknowledged
     )
 }

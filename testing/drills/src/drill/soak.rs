@@ -5,111 +5,111 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use super::DrillError;
-use super::random::{Round, play};
-use super::run::{Hall, shop};
-use super::tables::in_short;
-use crate::demo::{delete, lower_the_curtain, raise_the_curtain};
+use super::random::{SeedResult, run_seed};
+use super::run::{DrillRunner, drill_cluster_name};
+use super::tables::error_summary;
+use crate::demo::{delete_cluster, start_test_bed, stop_test_bed};
+use testbed::harness::{AgentPasswordWatcher, TestHarness};
 use testbed::host::{project_root, read, write};
-use testbed::image::Build;
-use testbed::stage::{Passwords, Stage};
+use testbed::image::BuildProfile;
 use testbed::terminal::Terminal;
 
 /// Small, so that a failure is quick to reproduce.
-const BLOWS: u32 = 3;
+const INJECTIONS_PER_SEED: u32 = 3;
 /// With more seeds, binary logs would start to fill the volumes.
-const SEEDS_OF_A_CLUSTER: usize = 15;
+const SEEDS_PER_CLUSTER: usize = 15;
 
 /// The results of a soak test.
 #[derive(Debug)]
-pub struct Soaked {
+pub struct SoakReport {
     /// The seeds, in order.
-    pub rounds: Vec<Round>,
+    pub rounds: Vec<SeedResult>,
     /// Why it ended before its time, or what was left behind.
-    pub broke_off: Option<DrillError>,
+    pub fatal_error: Option<DrillError>,
 }
 
 /// Runs the regression seeds, then new seeds from `first` until the time is up.
-pub fn soak(minutes: u64, first: u64) -> Result<Soaked, DrillError> {
-    let kept = kept(&read(&seeds())?);
+pub fn soak(minutes: u64, first: u64) -> Result<SoakReport, DrillError> {
+    let kept = parse_seeds(&read(&seeds_path())?);
     let mut terminal = Terminal::new();
-    let stage = raise_the_curtain(Build::Debug, &mut terminal)?;
+    let stage = start_test_bed(BuildProfile::Debug, &mut terminal)?;
     let end = Instant::now() + Duration::from_secs(60 * minutes);
     let new = (first..).filter(|seed| !kept.contains(seed));
     let new = new.take_while(|_| Instant::now() < end);
     let mut rounds = Vec::new();
-    let played = until_the_end(
+    let played = run_seeds(
         &stage,
         kept.iter().copied().chain(new),
         &mut rounds,
         &mut terminal,
     );
-    let broke_off = played.and_then(|()| Ok(lower_the_curtain(&mut terminal)?));
-    Ok(Soaked {
+    let broke_off = played.and_then(|()| Ok(stop_test_bed(&mut terminal)?));
+    Ok(SoakReport {
         rounds,
-        broke_off: broke_off.err(),
+        fatal_error: broke_off.err(),
     })
 }
 
-fn until_the_end(
-    stage: &Stage,
+fn run_seeds(
+    stage: &TestHarness,
     seeds: impl Iterator<Item = u64>,
-    rounds: &mut Vec<Round>,
+    rounds: &mut Vec<SeedResult>,
     terminal: &mut Terminal,
 ) -> Result<(), DrillError> {
-    let passwords = Passwords::listen();
-    let mut hall = Hall::new(stage, &passwords);
+    let passwords = AgentPasswordWatcher::start();
+    let mut hall = DrillRunner::new(stage, &passwords);
     let mut well = 0;
     for seed in seeds {
-        let round = play(&mut hall, BLOWS, seed, terminal)?;
+        let round = run_seed(&mut hall, INJECTIONS_PER_SEED, seed, terminal)?;
         match &round.result {
             Ok(_) => well += 1,
             Err(why) => {
-                terminal.say(&format!(
+                terminal.log(&format!(
                     "  FAILED: {why}\n  to reproduce: {}",
                     round.command()
                 ));
-                keep(&round)?;
-                hall.leave();
+                save_failed_seed(&round)?;
+                hall.discard_cluster();
                 well = 0;
             }
         }
         rounds.push(round);
-        if well == SEEDS_OF_A_CLUSTER {
-            delete(stage, &shop(), terminal)?;
-            hall.leave();
+        if well == SEEDS_PER_CLUSTER {
+            delete_cluster(stage, &drill_cluster_name(), terminal)?;
+            hall.discard_cluster();
             well = 0;
         }
     }
     match well {
         0 => Ok(()),
-        _ => Ok(delete(stage, &shop(), terminal)?),
+        _ => Ok(delete_cluster(stage, &drill_cluster_name(), terminal)?),
     }
 }
 
 /// The regression seeds. Commit a new entry together with its fix.
-fn seeds() -> PathBuf {
+fn seeds_path() -> PathBuf {
     project_root().join("testing/drills/seeds.txt")
 }
 
-fn kept(text: &str) -> Vec<u64> {
+fn parse_seeds(text: &str) -> Vec<u64> {
     let first = |line: &str| line.split_whitespace().next()?.parse().ok();
     text.lines().filter_map(first).collect()
 }
 
 /// Appends the seed and its error unless it is already listed.
-fn keep(round: &Round) -> Result<(), DrillError> {
-    let path: &Path = &seeds();
+fn save_failed_seed(round: &SeedResult) -> Result<(), DrillError> {
+    let path: &Path = &seeds_path();
     let text = read(path)?;
-    match kept(&text).contains(&round.seed) {
+    match parse_seeds(&text).contains(&round.seed) {
         true => Ok(()),
-        false => Ok(write(path, text + &line(round))?),
+        false => Ok(write(path, text + &seed_line(round))?),
     }
 }
 
-fn line(Round { seed, result, .. }: &Round) -> String {
+fn seed_line(SeedResult { seed, result, .. }: &SeedResult) -> String {
     let why = result.as_ref().err().map(ToString::to_string);
     let why = why.unwrap_or_default();
-    format!("{seed} {}\n", in_short(&why))
+    format!("{seed} {}\n", error_summary(&why))
 }
 
 #[cfg(test)]
@@ -117,15 +117,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_seed_that_failed_is_found_again() {
-        let round = Round {
+    fn failed_seed_round_trips() {
+        let round = SeedResult {
             seed: 419,
-            blows: 3,
-            survived: Vec::new(),
-            result: Err(DrillError::NotSo("it burnt\nat both ends".to_owned())),
+            injections: 3,
+            completed: Vec::new(),
+            result: Err(DrillError::Assertion("it burnt\nat both ends".to_owned())),
         };
-        assert_eq!(line(&round), "419 it burnt\n");
-        let text = format!("# Seeds\n7 it drowned\n{}", line(&round));
-        assert_eq!(kept(&text), [7, 419]);
+        assert_eq!(seed_line(&round), "419 it burnt\n");
+        let text = format!("# Seeds\n7 it drowned\n{}", seed_line(&round));
+        assert_eq!(parse_seeds(&text), [7, 419]);
     }
 }

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use super::listener::Spoken;
-use super::oracle::Measured;
-use super::run::Report;
+use super::oracle::DrillMeasurement;
+use super::recorder::ObservedSignals;
+use super::run::DrillReport;
 use testbed::terminal::Table;
 
 /// Formats milliseconds as seconds, or a dash if unknown.
@@ -16,7 +16,7 @@ pub(super) fn seconds(milliseconds: Option<u64>) -> String {
     })
 }
 
-fn cells(report: &Report) -> [String; 6] {
+fn cells(report: &DrillReport) -> [String; 6] {
     let (result, gap, healthy, acknowledged) = match &report.result {
         Ok(measured) => (
             "passed".to_owned(),
@@ -26,7 +26,12 @@ fn cells(report: &Report) -> [String; 6] {
         ),
         Err(why) => {
             let dash = || "–".to_owned();
-            (format!("FAILED: {}", in_short(why)), dash(), dash(), dash())
+            (
+                format!("FAILED: {}", error_summary(why)),
+                dash(),
+                dash(),
+                dash(),
+            )
         }
     };
     [
@@ -40,21 +45,21 @@ fn cells(report: &Report) -> [String; 6] {
 }
 
 /// The first line of an error, without the local timeline path.
-pub(super) fn in_short(why: &str) -> &str {
+pub(super) fn error_summary(why: &str) -> &str {
     let first = why.lines().next().unwrap_or_default();
     first
         .split_once(" (timeline: ")
         .map_or(first, |(what, _)| what)
 }
 
-fn acknowledged(measured: &Measured) -> String {
-    match measured.given_up {
+fn acknowledged(measured: &DrillMeasurement) -> String {
+    match measured.accepted_losses {
         0 => measured.acknowledged.to_string(),
         some => format!("{}; {some} lost with approval", measured.acknowledged),
     }
 }
 
-const HEAD: [&str; 6] = [
+const RESULTS_HEADER: [&str; 6] = [
     "no.",
     "fault",
     "write gap",
@@ -64,8 +69,8 @@ const HEAD: [&str; 6] = [
 ];
 
 /// The results table for the terminal.
-pub fn table(reports: &[Report]) -> Table {
-    let mut table = Table::new(&HEAD);
+pub fn table(reports: &[DrillReport]) -> Table {
+    let mut table = Table::new(&RESULTS_HEADER);
     for report in reports {
         table.row(cells(report));
     }
@@ -73,12 +78,12 @@ pub fn table(reports: &[Report]) -> Table {
 }
 
 /// The results in Markdown, merged into the table of an earlier run.
-pub fn markdown(former: &str, reports: &[Report]) -> String {
+pub fn results_markdown(former: &str, reports: &[DrillReport]) -> String {
     let rows = reports.iter().map(|report| (report.number, cells(report)));
-    merged(former, &HEAD, rows)
+    merge_rows(former, &RESULTS_HEADER, rows)
 }
 
-const VOICES: [&str; 8] = [
+const SIGNALS_HEADER: [&str; 8] = [
     "no.",
     "fault",
     "situation",
@@ -91,15 +96,15 @@ const VOICES: [&str; 8] = [
 
 /// The observed signals in Markdown, merged into an earlier table. A failed drill keeps its
 /// previous row.
-pub fn voices(former: &str, reports: &[Report]) -> String {
+pub fn signals_markdown(former: &str, reports: &[DrillReport]) -> String {
     let rows = reports.iter().filter_map(|report| {
         let measured = report.result.as_ref().ok()?;
-        Some((report.number, heard(report, &measured.spoken)))
+        Some((report.number, signal_cells(report, &measured.signals)))
     });
-    merged(former, &VOICES, rows)
+    merge_rows(former, &SIGNALS_HEADER, rows)
 }
 
-fn heard(report: &Report, spoken: &Spoken) -> [String; 8] {
+fn signal_cells(report: &DrillReport, spoken: &ObservedSignals) -> [String; 8] {
     let words = spoken.cells.iter().map(|cell| match cell.is_empty() {
         true => "–".to_owned(),
         false => cell.clone(),
@@ -112,7 +117,7 @@ fn heard(report: &Report, spoken: &Spoken) -> [String; 8] {
     std::array::from_fn(|_| cells.next().unwrap_or_default())
 }
 
-fn merged<const N: usize>(
+fn merge_rows<const N: usize>(
     former: &str,
     head: &[&str; N],
     new: impl Iterator<Item = (u16, [String; N])>,
@@ -135,8 +140,8 @@ fn merged<const N: usize>(
 mod tests {
     use super::*;
 
-    fn report(number: u16, result: Result<Measured, String>) -> Report {
-        Report {
+    fn report(number: u16, result: Result<DrillMeasurement, String>) -> DrillReport {
+        DrillReport {
             number,
             name: format!("Drill{number}"),
             result,
@@ -145,19 +150,19 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_run_keeps_its_row() {
-        let former = markdown(
+    fn skipped_drill_keeps_its_row() {
+        let former = results_markdown(
             "",
             &[
-                report(2, Ok(Measured::default())),
+                report(2, Ok(DrillMeasurement::default())),
                 report(30, Err("it burnt\nat both ends".to_owned())),
             ],
         );
-        let table = markdown(
+        let table = results_markdown(
             &former,
             &[
-                report(7, Ok(Measured::default())),
-                report(30, Ok(Measured::default())),
+                report(7, Ok(DrillMeasurement::default())),
+                report(30, Ok(DrillMeasurement::default())),
             ],
         );
         let numbers: Vec<&str> = table
@@ -172,28 +177,28 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_is_told_without_the_file_that_holds_the_rest() {
+    fn error_summary_omits_timeline_path() {
         let why = "signal checks failed (timeline: target/e2e/a.txt):\nno event";
-        assert_eq!(in_short(why), "signal checks failed");
-        assert_eq!(in_short("it burnt (twice)"), "it burnt (twice)");
+        assert_eq!(error_summary(why), "signal checks failed");
+        assert_eq!(error_summary("it burnt (twice)"), "it burnt (twice)");
     }
 
     #[test]
-    fn a_fault_whose_drill_failed_keeps_the_voice_that_was_heard_before() {
-        let spoken = |seconds| {
+    fn failed_drill_keeps_previous_signals() {
+        let signals = |seconds| {
             let cells = ["Blocked", "", "", "", ""].map(str::to_owned);
-            let spoken = Spoken {
+            let signals = ObservedSignals {
                 cells,
                 seconds: Some(seconds),
             };
-            Ok(Measured {
-                spoken,
-                ..Measured::default()
+            Ok(DrillMeasurement {
+                signals,
+                ..DrillMeasurement::default()
             })
         };
-        let former = voices("", &[report(2, spoken(1.0)), report(3, spoken(1.0))]);
+        let former = signals_markdown("", &[report(2, signals(1.0)), report(3, signals(1.0))]);
         let failed = report(2, Err("it burnt".to_owned()));
-        let table = voices(&former, &[failed, report(3, spoken(2.0))]);
+        let table = signals_markdown(&former, &[failed, report(3, signals(2.0))]);
         let rows: Vec<&str> = table.lines().skip(2).collect();
         assert_eq!(
             rows,

@@ -5,39 +5,39 @@ use std::sync::Arc;
 use nix::sys::signal::Signal;
 
 use super::DrillError;
-use super::past::speak_with;
-use super::person::set_paused;
-use super::scene::Scene;
-use testbed::cluster::{Cut, Node};
-use testbed::stage::{Name, Processes, Stage, Volume};
-use testbed::stale::StaleApi;
+use super::context::DrillContext;
+use super::stale_cache::set_api_server_address;
+use super::user_actions::set_paused;
+use testbed::cluster::{LinkCut, Node};
+use testbed::harness::{DataVolume, MysqlClusterName, PodProcesses, TestHarness};
+use testbed::stale_api::StaleApi;
 use testbed::workload::wall_micros;
 
 /// The action that undoes one fault.
 #[derive(Debug)]
 pub(super) enum Undo {
     /// The processes go on.
-    Continue(Processes),
+    Continue(PodProcesses),
     /// A node goes on.
     Thaw(Node),
     /// A node is plugged in again.
-    Heal(Node),
+    Reconnect(Node),
     /// A node boots.
     Start(Node),
     /// What is sent to its Pods arrives as ever.
-    Fast(Node),
+    RemoveLatency(Node),
     /// One direction of a link works again.
-    Mend(Cut),
+    RestoreLink(LinkCut),
     /// The API server runs.
     ApiServer,
     /// etcd runs.
     Etcd,
     /// mysqld may write as fast as it can.
-    Unthrottle(Processes, String),
+    Unthrottle(PodProcesses, String),
     /// A container may use the memory that it needs.
-    Unbind(Processes),
+    RemoveMemoryLimit(PodProcesses),
     /// Something is done for the cluster again.
-    Resume(Name),
+    Resume(MysqlClusterName),
     /// Nodes take Pods again.
     Uncordon(Vec<String>),
     /// Kubernetes' own controllers go on.
@@ -45,9 +45,9 @@ pub(super) enum Undo {
     /// Names resolve again.
     Dns,
     /// The operators speak with the API server itself, and the proxy ends.
-    Direct(Arc<StaleApi>),
+    RemoveProxy(Arc<StaleApi>),
     /// The volume has space again.
-    Empty(Volume),
+    FreeDiskSpace(DataVolume),
     /// The deployment has its replicas again.
     Scale {
         namespace: &'static str,
@@ -56,32 +56,32 @@ pub(super) enum Undo {
     },
 }
 
-impl Scene<'_> {
+impl DrillContext<'_> {
     /// Records the time of a fault or manual change, from which detection is measured.
-    pub(super) fn strike(&self) {
-        self.struck.borrow_mut().push(wall_micros());
+    pub(super) fn record_fault_time(&self) {
+        self.fault_times.borrow_mut().push(wall_micros());
     }
 
     /// Records the time of a fault and its undo action.
-    pub(super) fn breaks(&mut self, undo: Undo) {
-        self.strike();
-        self.broken.push(undo);
+    pub(super) fn register_fault(&mut self, undo: Undo) {
+        self.record_fault_time();
+        self.undo_stack.push(undo);
     }
 }
 
 /// Undoes only the most recent fault.
-pub(super) fn undo_last(stage: &Stage, broken: &mut Vec<Undo>) -> Result<(), DrillError> {
-    broken.pop().map_or(Ok(()), |last| one(stage, &last))
+pub(super) fn undo_last(stage: &TestHarness, broken: &mut Vec<Undo>) -> Result<(), DrillError> {
+    broken.pop().map_or(Ok(()), |last| apply_undo(stage, &last))
 }
 
-pub(super) fn undo(stage: &Stage, broken: &mut Vec<Undo>) -> Result<(), DrillError> {
+pub(super) fn undo(stage: &TestHarness, broken: &mut Vec<Undo>) -> Result<(), DrillError> {
     while let Some(last) = broken.pop() {
-        one(stage, &last)?;
+        apply_undo(stage, &last)?;
     }
     Ok(())
 }
 
-fn one(stage: &Stage, broken: &Undo) -> Result<(), DrillError> {
+fn apply_undo(stage: &TestHarness, broken: &Undo) -> Result<(), DrillError> {
     match broken {
         Undo::Continue(processes) => {
             // Killed meanwhile: nothing to let go on.
@@ -89,11 +89,11 @@ fn one(stage: &Stage, broken: &Undo) -> Result<(), DrillError> {
             let _ = processes.signal_agent(Signal::SIGCONT);
         }
         Undo::Thaw(node) => node.thaw()?,
-        Undo::Heal(node) => node.heal()?,
+        Undo::Reconnect(node) => node.heal()?,
         Undo::Start(node) if node.is_running() => {}
         Undo::Start(node) => node.start()?,
-        Undo::Fast(node) => node.remove_latency()?,
-        Undo::Mend(cut) => stage.cluster.mend(*cut)?,
+        Undo::RemoveLatency(node) => node.remove_latency()?,
+        Undo::RestoreLink(cut) => stage.cluster.restore_link(*cut)?,
         Undo::ApiServer => stage.cluster.api_server_start()?,
         Undo::Etcd => stage.cluster.etcd_start()?,
         Undo::Unthrottle(processes, device) => {
@@ -101,9 +101,9 @@ fn one(stage: &Stage, broken: &Undo) -> Result<(), DrillError> {
             let _ = processes.throttle_mysqld(device, 0);
         }
         Undo::Resume(name) => set_paused(stage, name, false)?,
-        Undo::Unbind(processes) => {
+        Undo::RemoveMemoryLimit(processes) => {
             // As well.
-            let _ = processes.bound_memory(None);
+            let _ = processes.set_memory_headroom(None);
         }
         Undo::Uncordon(nodes) => {
             let words = ["uncordon"]
@@ -113,13 +113,13 @@ fn one(stage: &Stage, broken: &Undo) -> Result<(), DrillError> {
         }
         Undo::Controllers => stage.cluster.controllers_thaw()?,
         Undo::Dns => stage.cluster.dns_start()?,
-        Undo::Direct(proxy) => {
+        Undo::RemoveProxy(proxy) => {
             // A proxy that is dead keeps nothing back; away from it all the same.
-            let released = proxy.release();
-            speak_with(stage, None)?;
+            let released = proxy.unfreeze_all();
+            set_api_server_address(stage, None)?;
             released?;
         }
-        Undo::Empty(volume) => volume.empty()?,
+        Undo::FreeDiskSpace(volume) => volume.remove_filler()?,
         Undo::Scale {
             namespace,
             deployment,

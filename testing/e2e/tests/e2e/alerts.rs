@@ -1,138 +1,147 @@
 //! Injects faults and checks that the shipped alerts, with shortened durations, fire and resolve.
 //! One test shares two clusters to save time. `monitoring.rs` covers the remaining alerts.
 
-use e2e::{Alarms, Field, NOT_CAUSED, stage};
+use e2e::{AlertWatcher, ClusterFixture, SIMULATED_ALERTS, test_bed};
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::json;
-use testbed::cluster::Cut;
+use testbed::cluster::LinkCut;
+use testbed::harness::{AgentPasswordWatcher, Signal, extract_approval, pod_address};
 use testbed::prometheus::{RULES, alerts};
-use testbed::stage::{Passwords, Signal, consent_in, pod_address};
 use testbed::terminal::Terminal;
 
 /// About 3% of the volume: low enough to alert, but writes still succeed.
 const NEARLY_FULL_BYTES: u64 = 14 * 1024 * 1024;
 /// Enough changes of primary in an hour to trigger the alert.
-const CHANGES: u32 = 5;
+const SWITCHOVERS: u32 = 5;
 
-struct Story {
-    shop: Field,
-    small: Field,
-    alarms: Alarms,
-    passwords: Passwords,
+struct AlertScenario {
+    shop: ClusterFixture,
+    small: ClusterFixture,
+    alarms: AlertWatcher,
+    passwords: AgentPasswordWatcher,
 }
 
 /// An alert of this cluster.
-fn of(field: &Field, alert: &str) -> String {
+fn cluster_alert(field: &ClusterFixture, alert: &str) -> String {
     format!("{alert} {}", field.name)
 }
 
 #[test]
 fn every_alert_fires_for_its_cause_and_clears() {
-    let passwords = Passwords::listen();
-    let shop = Field::with("alerts", &json!({"replicas": 3}));
-    let small = Field::with("alerts-small", &json!({}));
-    shop.is_healthy();
-    small.is_healthy();
-    let alarms = Alarms::watch(&shop.name);
-    let mut story = Story {
+    let passwords = AgentPasswordWatcher::start();
+    let shop = ClusterFixture::create("alerts", &json!({"replicas": 3}));
+    let small = ClusterFixture::create("alerts-small", &json!({}));
+    shop.wait_until_healthy();
+    small.wait_until_healthy();
+    let alarms = AlertWatcher::watch(&shop.name);
+    let mut story = AlertScenario {
         shop,
         small,
         alarms,
         passwords,
     };
-    story.alarms.all_is_well();
-    story.things_that_people_do();
-    story.a_primary_that_changes_and_a_status_that_is_restored();
+    story.alarms.wait_until_healthy();
+    story.misconfiguration();
+    story.frequent_switchovers_and_stale_status();
     story.full_and_slow_disks_errant_writes_and_lag();
-    story.a_pause_and_an_operator_that_does_not_hear();
+    story.pause_and_operator_partition();
     story.lost_data_and_no_ackers();
     story.no_operator();
-    let Story { shop, alarms, .. } = story;
+    let AlertScenario { shop, alarms, .. } = story;
     // They look back for a while.
     let late = ["KatazukePrimaryChangesOften", "KatazukeObjectFoughtOver"];
-    alarms.clear(&late.map(|alert| of(&shop, alert)));
+    alarms.wait_until_resolved(&late.map(|alert| cluster_alert(&shop, alert)));
     let mut shown = alarms.fired();
-    shown.extend(NOT_CAUSED);
+    shown.extend(SIMULATED_ALERTS);
     assert_eq!(shown, alerts(RULES), "every alert was seen");
 }
 
-impl Story {
+impl AlertScenario {
     fn replicas(&self) -> [String; 2] {
-        let picture = self.shop.is_healthy();
+        let picture = self.shop.wait_until_healthy();
         let pods = self.shop.pods().into_iter().map(|(name, _)| name);
         let replicas = pods.filter(|name| Some(name.as_str()) != picture.primary());
         replicas.collect::<Vec<_>>().try_into().unwrap()
     }
 
-    fn things_that_people_do(&mut self) {
+    fn misconfiguration(&mut self) {
         let [one, other] = self.replicas();
         let secret = json!({"podTemplate": {"imagePullSecrets": [{"name": "registry"}]}});
-        self.small.set(&secret);
+        self.small.apply_spec(&secret);
         let namespace = &self.shop.name.namespace;
         // They are there before the bound is lowered, and stay.
-        let session = |_| stage().admin(namespace, &one, &self.passwords).unwrap();
+        let session = |_| {
+            test_bed()
+                .admin_session(namespace, &one, &self.passwords)
+                .unwrap()
+        };
         let mut sessions: Vec<_> = (0..5).map(session).collect();
         sessions[0].run("SET GLOBAL max_connections=5").unwrap();
-        self.alarms.prometheus.overlook(&other);
+        self.alarms.prometheus.exclude_pod(&other);
         let (shop, service) = (&self.shop, "service/shop-replica");
         let wrong = json!({"spec": {"selector": {"mysql.katazuke.dev/role": "nobody"}}});
-        shop.until("condition ReconcileUnstable", |picture| {
+        shop.wait_until("condition ReconcileUnstable", |picture| {
             shop.apply_as("argocd", service, &wrong);
-            picture.is("ReconcileUnstable")
+            picture.is_condition_true("ReconcileUnstable")
         });
-        let fought = of(shop, "KatazukeObjectFoughtOver");
+        let fought = cluster_alert(shop, "KatazukeObjectFoughtOver");
         let others = [
-            of(shop, "KatazukeConnectionsExhausted"),
-            of(&self.small, "KatazukeNotReconciled"),
+            cluster_alert(shop, "KatazukeConnectionsExhausted"),
+            cluster_alert(&self.small, "KatazukeNotReconciled"),
             "KatazukeInstancesNotScraped".to_owned(),
         ];
-        self.alarms.fire(&[&others[..], &[fought]].concat());
+        self.alarms
+            .wait_until_firing(&[&others[..], &[fought]].concat());
 
         shop.apply_as("argocd", service, &json!({}));
         sessions[0].run("SET GLOBAL max_connections=151").unwrap();
-        self.alarms.prometheus.overlook_none();
-        self.small.set(&json!({}));
-        self.small.is_healthy();
-        self.alarms.clear(&others);
+        self.alarms.prometheus.include_all_pods();
+        self.small.apply_spec(&json!({}));
+        self.small.wait_until_healthy();
+        self.alarms.wait_until_resolved(&others);
     }
 
-    fn a_primary_that_changes_and_a_status_that_is_restored(&mut self) {
+    fn frequent_switchovers_and_stale_status(&mut self) {
         let shop = &self.shop;
-        let older = shop.is_healthy();
-        for change in 1..=CHANGES {
-            let epoch = shop.is_healthy().epoch();
+        let older = shop.wait_until_healthy();
+        for change in 1..=SWITCHOVERS {
+            let epoch = shop.wait_until_healthy().epoch();
             let id = format!("alerts-{change}");
-            stage().switch_over(&shop.name, &id, None).unwrap();
-            shop.until("another primary", |picture| picture.epoch() > epoch);
+            test_bed().switch_over(&shop.name, &id, None).unwrap();
+            shop.wait_until("another primary", |picture| picture.epoch() > epoch);
         }
-        shop.is_healthy();
+        shop.wait_until_healthy();
         // Now: the epoch of a status that is restored is an older one.
-        let often = of(shop, "KatazukePrimaryChangesOften");
-        self.alarms.fire(&[often]);
-        stage().restore_record(&shop.name, &older).unwrap();
-        let picture = shop.until("StatusBehind, with a command", |picture| {
-            picture.situation() == "StatusBehind" && picture.why().contains("/adopt='")
+        let often = cluster_alert(shop, "KatazukePrimaryChangesOften");
+        self.alarms.wait_until_firing(&[often]);
+        test_bed().restore_ha_record(&shop.name, &older).unwrap();
+        let picture = shop.wait_until("StatusBehind, with a command", |picture| {
+            picture.situation() == "StatusBehind" && picture.message().contains("/adopt='")
         });
-        let record = of(shop, "KatazukeRecordUnusable");
-        self.alarms.fire(std::slice::from_ref(&record));
+        let record = cluster_alert(shop, "KatazukeRecordUnusable");
+        self.alarms.wait_until_firing(std::slice::from_ref(&record));
 
-        consent(shop, picture.why(), "adopt");
-        shop.is_healthy();
-        self.alarms.clear(&[record]);
+        approve(shop, picture.message(), "adopt");
+        shop.wait_until_healthy();
+        self.alarms.wait_until_resolved(&[record]);
     }
 
     fn full_and_slow_disks_errant_writes_and_lag(&mut self) {
         let [errant, slow] = self.replicas();
         let (shop, small) = (&self.shop, &self.small);
         let writer = shop.writer(1);
-        let processes = stage().processes(&small.name.namespace, "shop-0").unwrap();
+        let processes = test_bed()
+            .processes(&small.name.namespace, "shop-0")
+            .unwrap();
         let volume = processes.volume().unwrap();
-        volume.fill_up_to(NEARLY_FULL_BYTES).unwrap();
+        volume.fill_leaving(NEARLY_FULL_BYTES).unwrap();
         let device = volume.device().unwrap();
         processes.throttle_mysqld(&device, 1).unwrap();
         let admin = |pod: &str| {
             let namespace = &shop.name.namespace;
-            stage().admin(namespace, pod, &self.passwords).unwrap()
+            test_bed()
+                .admin_session(namespace, pod, &self.passwords)
+                .unwrap()
         };
         let mut lock = admin(&slow);
         lock.run("FLUSH TABLES WITH READ LOCK").unwrap();
@@ -146,76 +155,77 @@ impl Story {
         }
         drop(by_hand);
         let all = [
-            of(small, "KatazukeDiskFilling"),
-            of(small, "KatazukeDiskNearlyFull"),
-            of(small, "KatazukeDiskSlow"),
-            of(shop, "KatazukeErrantTransactions"),
-            of(shop, "KatazukeReplicationLag"),
+            cluster_alert(small, "KatazukeDiskFilling"),
+            cluster_alert(small, "KatazukeDiskNearlyFull"),
+            cluster_alert(small, "KatazukeDiskSlow"),
+            cluster_alert(shop, "KatazukeErrantTransactions"),
+            cluster_alert(shop, "KatazukeReplicationLag"),
         ];
-        self.alarms.fire(&all);
+        self.alarms.wait_until_firing(&all);
 
         drop(lock);
         processes.throttle_mysqld(&device, 0).unwrap();
-        volume.empty().unwrap();
-        let picture = shop.until("the discard command", |picture| {
-            picture.told_of(&errant).contains("/discard='")
+        volume.remove_filler().unwrap();
+        let picture = shop.wait_until("the discard command", |picture| {
+            picture.instance_message(&errant).contains("/discard='")
         });
-        consent(shop, picture.told_of(&errant), "discard");
-        shop.is_healthy();
-        shop.keeps_its_promises(writer);
-        self.alarms.clear(&all);
+        approve(shop, picture.instance_message(&errant), "discard");
+        shop.wait_until_healthy();
+        shop.stop_and_verify(writer);
+        self.alarms.wait_until_resolved(&all);
     }
 
-    fn a_pause_and_an_operator_that_does_not_hear(&mut self) {
+    fn pause_and_operator_partition(&mut self) {
         let (shop, small) = (&self.shop, &self.small);
-        let picture = shop.is_healthy();
-        small.set(&json!({"paused": true}));
-        let primary: Pod = stage()
+        let picture = shop.wait_until_healthy();
+        small.apply_spec(&json!({"paused": true}));
+        let primary: Pod = test_bed()
             .get(&shop.name.namespace, picture.primary().unwrap())
             .unwrap();
-        let cuts = cuts(&primary);
+        let cuts = operator_partitions(&primary);
         for cut in &cuts {
-            stage().cluster.cut(*cut).unwrap();
+            test_bed().cluster.cut_link(*cut).unwrap();
         }
         let all = [
-            of(small, "KatazukePauseForgotten"),
+            cluster_alert(small, "KatazukePauseForgotten"),
             "KatazukePrimaryUnclear".to_owned(),
         ];
-        self.alarms.fire(&all);
-        let pages = of(shop, "KatazukeWritesUnavailable");
-        let firing = self.alarms.prometheus.firing().unwrap();
+        self.alarms.wait_until_firing(&all);
+        let pages = cluster_alert(shop, "KatazukeWritesUnavailable");
+        let firing = self.alarms.prometheus.firing_alerts().unwrap();
         assert!(!firing.contains(&pages), "it does take writes: {firing:?}");
 
         for cut in &cuts {
-            stage().cluster.mend(*cut).unwrap();
+            test_bed().cluster.restore_link(*cut).unwrap();
         }
-        small.set(&json!({}));
-        small.is_healthy();
-        shop.is_healthy();
-        self.alarms.clear(&all);
+        small.apply_spec(&json!({}));
+        small.wait_until_healthy();
+        shop.wait_until_healthy();
+        self.alarms.wait_until_resolved(&all);
     }
 
     fn lost_data_and_no_ackers(&mut self) {
         let replicas = self.replicas();
         let (shop, small) = (&self.shop, &self.small);
         small.kubectl(&["delete", "--wait=false", "pvc/data-shop-0-0", "pod/shop-0"]);
-        let processes = replicas.map(|pod| stage().processes(&shop.name.namespace, &pod).unwrap());
+        let processes =
+            replicas.map(|pod| test_bed().processes(&shop.name.namespace, &pod).unwrap());
         for replica in &processes {
             replica.signal_both(Signal::SIGSTOP).unwrap();
         }
         // Whether commits wait is known when there is one.
         let writer = shop.writer(1);
         let mut all = vec![
-            of(small, "KatazukeDecisionNeeded"),
-            of(shop, "KatazukeWritesUnavailable"),
-            of(shop, "KatazukeFailoverImpossible"),
-            of(shop, "KatazukeClusterUnhealthy"),
+            cluster_alert(small, "KatazukeDecisionNeeded"),
+            cluster_alert(shop, "KatazukeWritesUnavailable"),
+            cluster_alert(shop, "KatazukeFailoverImpossible"),
+            cluster_alert(shop, "KatazukeClusterUnhealthy"),
         ];
-        self.alarms.fire(&all);
+        self.alarms.wait_until_firing(&all);
         // Writes without a copy, as somebody wants it.
-        shop.set(&json!({"replicas": 3, "durability": {"whenShort": "Continue"}}));
-        let short = of(shop, "KatazukeNotDurable");
-        self.alarms.fire(std::slice::from_ref(&short));
+        shop.apply_spec(&json!({"replicas": 3, "durability": {"whenShort": "Continue"}}));
+        let short = cluster_alert(shop, "KatazukeNotDurable");
+        self.alarms.wait_until_firing(std::slice::from_ref(&short));
         writer.stop().unwrap();
         all.push(short);
 
@@ -225,32 +235,32 @@ impl Story {
         }
         // Its data is gone for good.
         small.delete();
-        shop.set(&json!({"replicas": 3}));
-        shop.is_healthy();
-        self.alarms.clear(&all);
+        shop.apply_spec(&json!({"replicas": 3}));
+        shop.wait_until_healthy();
+        self.alarms.wait_until_resolved(&all);
     }
 
     fn no_operator(&mut self) {
         let alone = ["KatazukeOperatorNotLeading".to_owned()];
-        stage().scale_operator(0, &mut Terminal::new()).unwrap();
-        self.alarms.fire(&alone);
-        stage().scale_operator(2, &mut Terminal::new()).unwrap();
-        self.alarms.clear(&alone);
+        test_bed().scale_operator(0, &mut Terminal::new()).unwrap();
+        self.alarms.wait_until_firing(&alone);
+        test_bed().scale_operator(2, &mut Terminal::new()).unwrap();
+        self.alarms.wait_until_resolved(&alone);
     }
 }
 
 /// Both directions between a Pod and every operator.
-fn cuts(pod: &Pod) -> Vec<Cut> {
+fn operator_partitions(pod: &Pod) -> Vec<LinkCut> {
     let address = |pod: &Pod| pod_address(pod).unwrap();
-    let operators = stage().operator_pods().unwrap();
+    let operators = test_bed().operator_pods().unwrap();
     let cuts = operators
         .iter()
-        .flat_map(|operator| Cut::between(address(operator), address(pod)));
+        .flat_map(|operator| LinkCut::between(address(operator), address(pod)));
     cuts.collect()
 }
 
 /// Applies the approval annotation suggested in a status message.
-fn consent(field: &Field, said: &str, kind: &str) {
-    let consent = consent_in(said, kind).unwrap();
+fn approve(field: &ClusterFixture, said: &str, kind: &str) {
+    let consent = extract_approval(said, kind).unwrap();
     field.kubectl(&["annotate", "mysqlcluster/shop", "--overwrite", &consent]);
 }

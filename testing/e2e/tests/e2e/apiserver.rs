@@ -10,11 +10,11 @@ use kube::api::{
 };
 use serde::Deserialize;
 use serde_json::Value;
-use testbed::host::{feed, project_root};
-use testbed::stage::{Stage, StageError};
+use testbed::harness::{HarnessError, TestHarness};
+use testbed::host::{project_root, run_with_stdin};
 
 /// A fixture: setup documents followed by the document to validate.
-struct Case {
+struct ValidationCase {
     file: String,
     /// Where and with which sentence; `None`: accepted.
     refused: Option<(String, String)>,
@@ -22,7 +22,7 @@ struct Case {
     judged: DynamicObject,
 }
 
-fn cases(folder: &str) -> Vec<Case> {
+fn cases(folder: &str) -> Vec<ValidationCase> {
     let folder = project_root().join("crates/api/tests").join(folder);
     let entries = std::fs::read_dir(folder).unwrap();
     let mut files: Vec<PathBuf> = entries.map(|entry| entry.unwrap().path()).collect();
@@ -30,7 +30,7 @@ fn cases(folder: &str) -> Vec<Case> {
     files.iter().map(|path| case(path)).collect()
 }
 
-fn case(path: &Path) -> Case {
+fn case(path: &Path) -> ValidationCase {
     let text = std::fs::read_to_string(path).unwrap();
     let header = |key: &str| {
         let line = text.lines().find_map(|line| line.strip_prefix(key));
@@ -41,7 +41,7 @@ fn case(path: &Path) -> Case {
         .map(|document| DynamicObject::deserialize(document).unwrap())
         .collect();
     let judged = documents.pop().unwrap();
-    Case {
+    ValidationCase {
         file: path.file_name().unwrap().to_string_lossy().into_owned(),
         refused: header("# refused:").map(|says| (header("# at:").unwrap_or_default(), says)),
         before: documents,
@@ -49,7 +49,7 @@ fn case(path: &Path) -> Case {
     }
 }
 
-fn resources(stage: &Stage, kind: &str) -> Api<DynamicObject> {
+fn resources(stage: &TestHarness, kind: &str) -> Api<DynamicObject> {
     let plural = format!("{}s", kind.to_lowercase());
     let kind = GroupVersionKind::gvk(GROUP, VERSION, kind);
     let resource = ApiResource::from_gvk_with_plural(&kind, &plural);
@@ -57,7 +57,7 @@ fn resources(stage: &Stage, kind: &str) -> Api<DynamicObject> {
 }
 
 /// Submits the last document and returns any validation error.
-fn judge(stage: &Stage, case: &Case) -> Result<(), String> {
+fn validate_case(stage: &TestHarness, case: &ValidationCase) -> Result<(), String> {
     let kind = &case.judged.types.as_ref().unwrap().kind;
     let resources = resources(stage, kind);
     let name = case.judged.metadata.name.clone().unwrap();
@@ -66,7 +66,7 @@ fn judge(stage: &Stage, case: &Case) -> Result<(), String> {
     for document in &case.before {
         let document = Patch::Apply(document);
         stage
-            .ask("apply", resources.patch(&name, &apply, &document))
+            .api_request("apply", resources.patch(&name, &apply, &document))
             .unwrap();
     }
     let answer = if case.before.is_empty() {
@@ -74,24 +74,26 @@ fn judge(stage: &Stage, case: &Case) -> Result<(), String> {
             dry_run: true,
             ..PostParams::default()
         };
-        stage.ask("create", resources.create(&dry, &case.judged))
+        stage.api_request("create", resources.create(&dry, &case.judged))
     } else {
         let dry = apply.dry_run();
         let judged = Patch::Apply(&case.judged);
-        let answer = stage.ask("apply", resources.patch(&name, &dry, &judged));
+        let answer = stage.api_request("apply", resources.patch(&name, &dry, &judged));
         let now = DeleteParams::default();
-        stage.ask("delete", resources.delete(&name, &now)).unwrap();
+        stage
+            .api_request("delete", resources.delete(&name, &now))
+            .unwrap();
         answer
     };
     match answer {
         Ok(_) => Ok(()),
-        Err(StageError::Api { source, .. }) => Err(source.to_string()),
+        Err(HarnessError::Api { source, .. }) => Err(source.to_string()),
         Err(other) => panic!("{other}"),
     }
 }
 
 /// Describes how the result differs from the fixture's expectation.
-fn difference(case: &Case, answer: &Result<(), String>) -> Option<String> {
+fn difference(case: &ValidationCase, answer: &Result<(), String>) -> Option<String> {
     let wrong = match (&case.refused, answer) {
         (None, Ok(())) => return None,
         (None, Err(says)) => format!("should be accepted: {says}"),
@@ -107,17 +109,17 @@ fn difference(case: &Case, answer: &Result<(), String>) -> Option<String> {
 }
 
 #[test]
-fn every_spec_is_accepted_or_refused_as_its_file_says() {
-    as_the_files_say("specs", "deploy/00-crd.yaml");
+fn validates_cluster_fixtures() {
+    check_fixtures("specs", "deploy/00-crd.yaml");
 }
 
 #[test]
-fn every_game_day_is_accepted_or_refused_as_its_file_says() {
+fn validates_game_day_fixtures() {
     let definitions = "deploy/game-days/00-crds.yaml";
-    as_the_files_say("game_days", definitions);
+    check_fixtures("game_days", definitions);
 }
 
-fn install_crds(stage: &Stage, file: &str) {
+fn install_crds(stage: &TestHarness, file: &str) {
     let path = project_root().join(file);
     stage.apply(&path).unwrap();
     let file = format!("--filename={}", path.display());
@@ -159,7 +161,7 @@ fn documented_resources() -> Vec<(PathBuf, Value)> {
 
 #[test]
 fn every_resource_in_the_documentation_is_valid() {
-    let stage = e2e::bare_stage();
+    let stage = e2e::bare_test_bed();
     install_crds(&stage, "deploy/00-crd.yaml");
     install_crds(&stage, "deploy/game-days/00-crds.yaml");
     let validate = |resource: &Value| {
@@ -170,7 +172,7 @@ fn every_resource_in_the_documentation_is_valid() {
             "--validate=strict",
             "--filename=-",
         ]);
-        feed(&mut kubectl, &resource.to_string())
+        run_with_stdin(&mut kubectl, &resource.to_string())
     };
     let resources = documented_resources();
     assert!(resources.len() > 5, "only {} examples", resources.len());
@@ -185,8 +187,8 @@ fn every_resource_in_the_documentation_is_valid() {
     }
 }
 
-fn as_the_files_say(folder: &str, definitions: &str) {
-    let stage = e2e::bare_stage();
+fn check_fixtures(folder: &str, definitions: &str) {
+    let stage = e2e::bare_test_bed();
     install_crds(&stage, definitions);
     let cases = cases(folder);
     let refused = cases.iter().filter(|case| case.refused.is_some()).count();
@@ -197,7 +199,7 @@ fn as_the_files_say(folder: &str, definitions: &str) {
     );
     let wrong: Vec<String> = cases
         .iter()
-        .filter_map(|case| difference(case, &judge(&stage, case)))
+        .filter_map(|case| difference(case, &validate_case(&stage, case)))
         .collect();
     assert!(
         wrong.is_empty(),
@@ -209,8 +211,8 @@ fn as_the_files_say(folder: &str, definitions: &str) {
 }
 
 #[test]
-fn what_deploy_holds_is_accepted() {
-    let stage = e2e::bare_stage();
+fn validates_deploy_manifests() {
+    let stage = e2e::bare_test_bed();
     for folder in ["deploy", "deploy/game-days"] {
         stage.apply(&project_root().join(folder)).unwrap();
     }
@@ -219,11 +221,11 @@ fn what_deploy_holds_is_accepted() {
 /// Runs without an operator. The default is needed because kstatus treats a missing status as
 /// success.
 #[test]
-fn a_resource_that_nobody_looked_at_says_so_itself() {
-    let stage = e2e::bare_stage();
+fn default_status_is_unseen() {
+    let stage = e2e::bare_test_bed();
     install_crds(&stage, "deploy/00-crd.yaml");
     let namespace = "e2e-unseen";
-    stage.make_namespace(namespace).unwrap();
+    stage.ensure_namespace(namespace).unwrap();
     let resource = serde_json::json!({
         "apiVersion": format!("{GROUP}/{VERSION}"),
         "kind": KIND,

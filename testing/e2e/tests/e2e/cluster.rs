@@ -3,58 +3,59 @@
 
 use std::sync::OnceLock;
 
-use e2e::{Field, stage};
+use e2e::{ClusterFixture, test_bed};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::Api;
 use kube::api::ListParams;
 use serde_json::{Value, json};
-use testbed::stage::{Passwords, Picture};
+use testbed::harness::{AgentPasswordWatcher, StatusSnapshot};
 
 /// A cluster that has nothing to do with the others.
-fn neighbour() -> &'static Field {
-    static NEIGHBOUR: OnceLock<Field> = OnceLock::new();
+fn unrelated_cluster() -> &'static ClusterFixture {
+    static NEIGHBOUR: OnceLock<ClusterFixture> = OnceLock::new();
     NEIGHBOUR.get_or_init(|| {
-        let field = Field::with("neighbour", &json!({}));
-        field.is_healthy();
-        field
+        let cluster = ClusterFixture::create("neighbour", &json!({}));
+        cluster.wait_until_healthy();
+        cluster
     })
 }
 
 #[test]
-fn an_image_that_cannot_be_pulled_is_named_and_a_right_one_heals() {
-    neighbour();
-    let field = Field::with("image", &json!({"image": "localhost/katazuke/no-such:1"}));
-    field.says(&["shop-0", "localhost/katazuke/no-such:1"]);
-    let explained = field.explained();
-    let (picture, outcome) = explained.split_once("---\n").unwrap();
-    for part in [picture, outcome] {
+fn reports_image_pull_failure_and_recovers() {
+    unrelated_cluster();
+    let cluster =
+        ClusterFixture::create("image", &json!({"image": "localhost/katazuke/no-such:1"}));
+    cluster.wait_for_problem(&["shop-0", "localhost/katazuke/no-such:1"]);
+    let explained = cluster.explain();
+    let (snapshot, outcome) = explained.split_once("---\n").unwrap();
+    for part in [snapshot, outcome] {
         assert!(part.contains("localhost/katazuke/no-such:1"), "{explained}");
     }
-    neighbour().is_healthy();
-    field.set(&json!({}));
-    field.is_healthy();
+    unrelated_cluster().wait_until_healthy();
+    cluster.apply_spec(&json!({}));
+    cluster.wait_until_healthy();
 }
 
 #[test]
-fn a_pull_secret_that_does_not_exist_is_named_and_nothing_stops() {
-    neighbour();
+fn reports_missing_pull_secret_and_stays_healthy() {
+    unrelated_cluster();
     let pull = |name: &str| json!({"podTemplate": {"imagePullSecrets": [{"name": name}]}});
-    let field = Field::with("pull-secret", &pull("registry"));
-    let says = |picture: &Picture, reason: &str, words: &str| {
-        let said = picture.condition("ReferencesResolved");
+    let cluster = ClusterFixture::create("pull-secret", &pull("registry"));
+    let says = |snapshot: &StatusSnapshot, reason: &str, words: &str| {
+        let said = snapshot.condition("ReferencesResolved");
         said.is_some_and(|said| said.reason == reason && said.message.contains(words))
     };
-    field.until("the missing Secret to be reported", |picture| {
+    cluster.wait_until("the missing Secret to be reported", |snapshot| {
         says(
-            picture,
+            snapshot,
             "SecretMissing",
             "Secret registry, which does not exist",
         )
     });
-    field.is_healthy();
-    neighbour().is_healthy();
-    let namespace = &field.name.namespace;
-    stage()
+    cluster.wait_until_healthy();
+    unrelated_cluster().wait_until_healthy();
+    let namespace = &cluster.name.namespace;
+    test_bed()
         .cluster
         .kubectl([
             "--namespace",
@@ -68,67 +69,67 @@ fn a_pull_secret_that_does_not_exist_is_named_and_nothing_stops() {
             "--docker-password=p",
         ])
         .unwrap();
-    field.until("the Secret to be found", |picture| {
-        says(picture, "AllFound", "exists")
+    cluster.wait_until("the Secret to be found", |snapshot| {
+        says(snapshot, "AllFound", "exists")
     });
-    field.is_healthy();
+    cluster.wait_until_healthy();
 }
 
 #[test]
-fn a_pod_that_fits_nowhere_is_named_with_what_it_lacks() {
-    neighbour();
-    let field = Field::with(
+fn reports_unschedulable_pod() {
+    unrelated_cluster();
+    let cluster = ClusterFixture::create(
         "unschedulable",
         &json!({"resources": {"requests": {"cpu": "900"}}}),
     );
-    field.says(&["shop-0", "Insufficient cpu"]);
-    neighbour().is_healthy();
-    field.set(&json!({}));
-    field.is_healthy();
+    cluster.wait_for_problem(&["shop-0", "Insufficient cpu"]);
+    unrelated_cluster().wait_until_healthy();
+    cluster.apply_spec(&json!({}));
+    cluster.wait_until_healthy();
 }
 
 #[test]
-fn a_setting_that_mysqld_does_not_know_is_named() {
-    neighbour();
-    let field = Field::with("my-cnf", &json!({"config": {"no_such_setting": "1"}}));
-    field.says(&["shop-0", "no_such_setting"]);
-    neighbour().is_healthy();
-    field.set(&json!({}));
-    field.is_healthy();
+fn reports_unknown_mysqld_option() {
+    unrelated_cluster();
+    let cluster = ClusterFixture::create("my-cnf", &json!({"config": {"no_such_setting": "1"}}));
+    cluster.wait_for_problem(&["shop-0", "no_such_setting"]);
+    unrelated_cluster().wait_until_healthy();
+    cluster.apply_spec(&json!({}));
+    cluster.wait_until_healthy();
 }
 
 #[test]
-fn a_typo_in_the_settings_of_a_running_cluster_restarts_nothing() {
-    let field = Field::with("typo", &json!({"replicas": 2}));
-    field.is_healthy();
-    let before = field.pods();
+fn invalid_config_restarts_no_pod() {
+    let cluster = ClusterFixture::create("typo", &json!({"replicas": 2}));
+    cluster.wait_until_healthy();
+    let before = cluster.pods();
     let typo = json!({"replicas": 2, "config": {"max_conections": "50"}});
-    field.set(&typo);
-    field.until("the invalid setting to be reported", |picture| {
-        let reconciled = picture.condition("Reconciled");
+    cluster.apply_spec(&typo);
+    cluster.wait_until("the invalid setting to be reported", |snapshot| {
+        let reconciled = snapshot.condition("Reconciled");
         reconciled.is_some_and(|it| it.message.contains("max_conections"))
     });
-    assert_eq!(field.pods(), before);
-    field.set(&json!({"replicas": 2, "config": {"max_connections": "50"}}));
-    field.is_healthy();
-    assert!(field.pods().iter().all(|pod| !before.contains(pod)));
+    assert_eq!(cluster.pods(), before);
+    cluster.apply_spec(&json!({"replicas": 2, "config": {"max_connections": "50"}}));
+    cluster.wait_until_healthy();
+    assert!(cluster.pods().iter().all(|pod| !before.contains(pod)));
 }
 
 #[test]
-fn a_storage_class_that_does_not_exist_is_named_and_works_once_it_does() {
-    neighbour();
+fn reports_missing_storage_class_and_recovers() {
+    unrelated_cluster();
     let class = "e2e-late";
-    let field = Field::with("class", &json!({"storage": {"storageClassName": class}}));
-    field.says(&["shop-0", class]);
-    neighbour().is_healthy();
-    let stage = stage();
+    let cluster = ClusterFixture::create("class", &json!({"storage": {"storageClassName": class}}));
+    cluster.wait_for_problem(&["shop-0", class]);
+    unrelated_cluster().wait_until_healthy();
+    let stage = test_bed();
     let local = stage
         .cluster
         .kubectl(["get", "storageclass", "local", "--output", "json"]);
     let mut late: serde_json::Value = serde_json::from_str(&local.unwrap()).unwrap();
     late["metadata"] = json!({"name": class});
     stage.apply_text(&late.to_string()).unwrap();
-    field.is_healthy();
+    cluster.wait_until_healthy();
     stage
         .cluster
         .kubectl(["delete", "storageclass", class])
@@ -136,47 +137,50 @@ fn a_storage_class_that_does_not_exist_is_named_and_works_once_it_does() {
 }
 
 #[test]
-fn an_operator_that_dies_in_the_middle_of_a_failover_loses_nothing() {
-    let field = Field::with("failover", &json!({"replicas": 3}));
-    let before = field.is_healthy();
-    let mut writer = field.writer(4);
-    field.until("a thousand writes", |_| {
+fn operator_crash_during_failover_loses_no_writes() {
+    let cluster = ClusterFixture::create("failover", &json!({"replicas": 3}));
+    let before = cluster.wait_until_healthy();
+    let mut writer = cluster.writer(4);
+    cluster.wait_until("a thousand writes", |_| {
         writer.history().unwrap().attempts.len() > 1000
     });
     let primary = before.primary().unwrap().to_owned();
-    let leader = stage().leader().unwrap().metadata.name.unwrap();
-    stage()
-        .kill_mysqld(&field.name.namespace, &primary)
+    let leader = test_bed().leader().unwrap().metadata.name.unwrap();
+    test_bed()
+        .kill_mysqld(&cluster.name.namespace, &primary)
         .unwrap();
-    stage()
+    test_bed()
         .force_delete(manifests::OPERATOR_NAMESPACE, &leader)
         .unwrap();
-    field.until("a new epoch", |picture| picture.epoch() > before.epoch());
-    field.is_healthy();
-    field.keeps_its_promises(writer);
+    cluster.wait_until("a new epoch", |snapshot| snapshot.epoch() > before.epoch());
+    cluster.wait_until_healthy();
+    cluster.stop_and_verify(writer);
 }
 
 #[test]
 fn scaling_up_and_down_loses_nothing_and_keeps_the_volumes() {
-    let passwords = Passwords::listen();
-    let field = Field::with("scale", &json!({"replicas": 3}));
-    field.is_healthy();
+    let passwords = AgentPasswordWatcher::start();
+    let cluster = ClusterFixture::create("scale", &json!({"replicas": 3}));
+    cluster.wait_until_healthy();
     // Five instances share few cores: one that falls behind takes over from nobody.
-    let writer = field.writer_that_pauses(1, 200);
-    scale(&field, &json!({"replicas": 5}), 5);
-    hand_over(&field, 4);
-    scale(&field, &json!({"replicas": 3}), 3);
+    let writer = cluster.throttled_writer(1, 200);
+    scale(&cluster, &json!({"replicas": 5}), 5);
+    switch_over(&cluster, 4);
+    scale(&cluster, &json!({"replicas": 3}), 3);
     // C7, of what five instances left in three.
-    field.holds_nothing_but_ours(&passwords, 3, 5);
-    assert_eq!(kept(&field), ["data-shop-3-0", "data-shop-4-0"]);
-    hand_over(&field, 2);
-    scale(&field, &json!({"replicas": 1}), 1);
+    cluster.assert_no_extra_mysql_objects(&passwords, 3, 5);
+    assert_eq!(
+        retained_pvc_names(&cluster),
+        ["data-shop-3-0", "data-shop-4-0"]
+    );
+    switch_over(&cluster, 2);
+    scale(&cluster, &json!({"replicas": 1}), 1);
     let all = [1, 2, 3, 4].map(|ordinal| format!("data-shop-{ordinal}-0"));
-    assert_eq!(kept(&field), all);
-    listed(&field, &all);
+    assert_eq!(retained_pvc_names(&cluster), all);
+    wait_for_retained_volumes(&cluster, &all);
     // As a person or an autoscaler does it; the volumes that were kept go on.
-    let namespace = &field.name.namespace;
-    stage()
+    let namespace = &cluster.name.namespace;
+    test_bed()
         .cluster
         .kubectl([
             "--namespace",
@@ -186,59 +190,63 @@ fn scaling_up_and_down_loses_nothing_and_keeps_the_volumes() {
             "--replicas=3",
         ])
         .unwrap();
-    has_instances(&field, 3);
-    assert_eq!(kept(&field), all[2..], "the others are used again");
-    assert_eq!(claims(&field).len(), 5, "no volume was recreated");
-    field.keeps_its_promises(writer);
-    neighbour().is_healthy();
-    let uid = field.uid();
-    field.delete();
-    field.leaves_nothing(&uid, false);
+    wait_for_instances(&cluster, 3);
+    assert_eq!(
+        retained_pvc_names(&cluster),
+        all[2..],
+        "the others are used again"
+    );
+    assert_eq!(pvc_names(&cluster).len(), 5, "no volume was recreated");
+    cluster.stop_and_verify(writer);
+    unrelated_cluster().wait_until_healthy();
+    let uid = cluster.uid();
+    cluster.delete();
+    cluster.assert_no_leftovers(&uid, false);
 }
 
 #[test]
-fn scaling_down_with_policy_delete_deletes_what_left_and_nothing_else() {
+fn scaling_down_with_policy_delete_removes_only_unused_pvcs() {
     let spec = |replicas: u32| json!({"replicas": replicas, "deletion": {"onScaleDown": "Delete"}});
-    let field = Field::with("scale-delete", &spec(3));
-    field.is_healthy();
-    let writer = field.writer(4);
-    hand_over(&field, 2);
-    scale(&field, &spec(1), 1);
-    field.until("the volumes to be gone", |_| {
-        claims(&field) == ["data-shop-0-0"]
+    let cluster = ClusterFixture::create("scale-delete", &spec(3));
+    cluster.wait_until_healthy();
+    let writer = cluster.writer(4);
+    switch_over(&cluster, 2);
+    scale(&cluster, &spec(1), 1);
+    cluster.wait_until("the volumes to be gone", |_| {
+        pvc_names(&cluster) == ["data-shop-0-0"]
     });
     let secrets = |ordinal: u32| {
         let name = manifests::names::tls_secret("shop", ordinal);
-        stage().secret(&field.name.namespace, &name, "tls.crt")
+        test_bed().secret(&cluster.name.namespace, &name, "tls.crt")
     };
     assert!(secrets(0).is_ok() && secrets(1).is_err() && secrets(2).is_err());
-    scale(&field, &spec(3), 3);
+    scale(&cluster, &spec(3), 3);
     let anew = ["data-shop-0-0", "data-shop-1-1", "data-shop-2-1"];
-    assert_eq!(claims(&field), anew, "on new generations");
-    listed(&field, &[]);
-    field.keeps_its_promises(writer);
-    let uid = field.uid();
-    field.delete();
-    field.leaves_nothing(&uid, false);
+    assert_eq!(pvc_names(&cluster), anew, "on new generations");
+    wait_for_retained_volumes(&cluster, &[]);
+    cluster.stop_and_verify(writer);
+    let uid = cluster.uid();
+    cluster.delete();
+    cluster.assert_no_leftovers(&uid, false);
 }
 
 /// Applies the spec and waits for exactly this many instances.
-fn scale(field: &Field, spec: &Value, instances: usize) {
-    field.set(spec);
-    has_instances(field, instances);
+fn scale(cluster: &ClusterFixture, spec: &Value, instances: usize) {
+    cluster.apply_spec(spec);
+    wait_for_instances(cluster, instances);
 }
 
-fn has_instances(field: &Field, instances: usize) {
-    field.until(&format!("{instances} instances"), |picture| {
-        picture.is_settled() && pods(field).len() == instances
+fn wait_for_instances(cluster: &ClusterFixture, instances: usize) {
+    cluster.wait_until(&format!("{instances} instances"), |snapshot| {
+        snapshot.is_ready_and_healthy() && pods(cluster).len() == instances
     });
 }
 
 /// Requests a switchover and waits for it to complete.
-fn hand_over(field: &Field, ordinal: u32) {
-    let namespace = &field.name.namespace;
+fn switch_over(cluster: &ClusterFixture, ordinal: u32) {
+    let namespace = &cluster.name.namespace;
     let request = format!("mysql.katazuke.dev/switchover=to-{ordinal} to={ordinal}");
-    stage()
+    test_bed()
         .cluster
         .kubectl([
             "--namespace",
@@ -250,15 +258,15 @@ fn hand_over(field: &Field, ordinal: u32) {
         ])
         .unwrap();
     let primary = format!("shop-{ordinal}");
-    field.until(&format!("{primary} to be the primary"), |picture| {
-        picture.primary() == Some(&primary) && picture.is_settled()
+    cluster.wait_until(&format!("{primary} to be the primary"), |snapshot| {
+        snapshot.primary() == Some(&primary) && snapshot.is_ready_and_healthy()
     });
 }
 
 /// The PVCs annotated as retained. Asserts that each records its GTID set.
-fn kept(field: &Field) -> Vec<String> {
+fn retained_pvc_names(cluster: &ClusterFixture) -> Vec<String> {
     let mut names = Vec::new();
-    for claim in kept_claims(field) {
+    for claim in list_pvcs(cluster) {
         let annotations = claim.metadata.annotations.unwrap_or_default();
         if annotations.contains_key("mysql.katazuke.dev/kept-since") {
             assert!(
@@ -273,11 +281,11 @@ fn kept(field: &Field) -> Vec<String> {
 }
 
 /// Waits until the status lists exactly these volumes.
-fn listed(field: &Field, names: &[String]) {
-    field.until(
+fn wait_for_retained_volumes(cluster: &ClusterFixture, names: &[String]) {
+    cluster.wait_until(
         &format!("status.retainedVolumes to be {names:?}"),
-        |picture| {
-            let status = picture.resource.status.clone().unwrap_or_default();
+        |snapshot| {
+            let status = snapshot.resource.status.clone().unwrap_or_default();
             let listed = status.retained_volumes.into_iter();
             listed.map(|volume| volume.name).collect::<Vec<_>>() == names
         },
@@ -285,21 +293,23 @@ fn listed(field: &Field, names: &[String]) {
 }
 
 /// Names and uids of the cluster's Pods.
-fn pods(field: &Field) -> Vec<(String, String)> {
-    field.pods()
+fn pods(cluster: &ClusterFixture) -> Vec<(String, String)> {
+    cluster.pods()
 }
 
-fn claims(field: &Field) -> Vec<String> {
-    kept_claims(field)
+fn pvc_names(cluster: &ClusterFixture) -> Vec<String> {
+    list_pvcs(cluster)
         .into_iter()
         .filter_map(|claim| claim.metadata.name)
         .collect()
 }
 
-fn kept_claims(field: &Field) -> Vec<PersistentVolumeClaim> {
+fn list_pvcs(cluster: &ClusterFixture) -> Vec<PersistentVolumeClaim> {
     let claims: Api<PersistentVolumeClaim> =
-        Api::namespaced(stage().client(), &field.name.namespace);
+        Api::namespaced(test_bed().client(), &cluster.name.namespace);
     let all = ListParams::default();
-    let list = stage().ask("list PVCs", claims.list(&all)).unwrap();
+    let list = test_bed()
+        .api_request("list PVCs", claims.list(&all))
+        .unwrap();
     list.items
 }

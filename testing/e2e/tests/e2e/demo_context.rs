@@ -9,7 +9,7 @@ use std::io::{BufRead, BufReader};
 use std::os::unix::fs::{PermissionsExt, chown};
 use std::process::{Command, Stdio};
 
-use e2e::{Field, bare_stage};
+use e2e::{ClusterFixture, bare_test_bed};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use testbed::image::{KATAZUKE, MYSQL};
@@ -18,7 +18,7 @@ const NOBODY: u32 = 65534;
 const CRD: &str = "mysqlclusters.mysql.katazuke.dev";
 
 fn kubectl(arguments: &str) -> String {
-    bare_stage()
+    bare_test_bed()
         .cluster
         .kubectl(arguments.split_whitespace())
         .unwrap()
@@ -50,7 +50,7 @@ impl User {
         edit_credentials(&mut config["users"][0]["user"]);
         let (kubeconfig, xtask) = (home.path().join("kubeconfig"), home.path().join("xtask"));
         std::fs::write(&kubeconfig, config.to_string()).unwrap();
-        std::fs::copy(testbed::workload::program().unwrap(), &xtask).unwrap();
+        std::fs::copy(testbed::workload::xtask_binary().unwrap(), &xtask).unwrap();
         for path in [home.path(), &kubeconfig, &xtask] {
             chown(path, Some(NOBODY), Some(NOBODY)).unwrap();
         }
@@ -156,7 +156,7 @@ fn spares_a_mysqlcluster_created_during_the_run() {
     let user = User::admin();
     let (code, output) = user.run("local", KATAZUKE, |line, pid| {
         if line.contains("creating MySQLCluster") {
-            bare_stage().apply_text(&other.to_string()).unwrap();
+            bare_test_bed().apply_text(&other.to_string()).unwrap();
             interrupt(pid);
         }
     });
@@ -173,8 +173,8 @@ fn spares_a_mysqlcluster_created_during_the_run() {
 
 #[test]
 fn uses_an_existing_installation_and_cleans_up_after_ctrl_c() {
-    let other = Field::with("demo-context", &json!({}));
-    let uid = other.is_healthy().resource.metadata.uid;
+    let other = ClusterFixture::create("demo-context", &json!({}));
+    let uid = other.wait_until_healthy().resource.metadata.uid;
     let before = inventory();
     let (code, output) = User::admin().run("local", KATAZUKE, |line, pid| {
         if line.contains("kill -9") {
@@ -185,5 +185,5 @@ fn uses_an_existing_installation_and_cleans_up_after_ctrl_c() {
     assert!(output.contains("using the existing Katazuke installation"));
     assert!(output.contains("interrupted by a signal"));
     assert_eq!(inventory(), before);
-    assert_eq!(other.is_healthy().resource.metadata.uid, uid);
+    assert_eq!(other.wait_until_healthy().resource.metadata.uid, uid);
 }

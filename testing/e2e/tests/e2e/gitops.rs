@@ -2,17 +2,17 @@
 
 use std::time::Duration;
 
-use e2e::{Field, position, stage};
+use e2e::{ClusterFixture, audit_log_position, test_bed};
 use serde_json::{Value, json};
 
 const RESOURCE: &str = "mysqlcluster/shop";
 /// The label that the tool sets on its objects.
-const SET: &str = "gitops.example/set";
+const OWNER_LABEL: &str = "gitops.example/set";
 
 /// The kstatus result and whether the current generation is Ready, from a single read.
-fn judged(field: &Field) -> (String, bool) {
-    let object = field.json(RESOURCE);
-    let judged = stage().cluster.kstatus(&object.to_string()).unwrap();
+fn kstatus_and_ready(cluster: &ClusterFixture) -> (String, bool) {
+    let object = cluster.json(RESOURCE);
+    let judged = test_bed().cluster.kstatus(&object.to_string()).unwrap();
     let judged: Value = serde_json::from_str(&judged).unwrap();
     let conditions = object["status"]["conditions"].as_array().cloned();
     let ready = conditions
@@ -25,16 +25,11 @@ fn judged(field: &Field) -> (String, bool) {
 }
 
 /// Waits for a kstatus result, asserting on every poll that it agrees with Ready.
-fn agree_until(field: &Field, what: &str, word: &str) {
+fn wait_for_kstatus(cluster: &ClusterFixture, what: &str, word: &str) {
     let mut seen = Vec::new();
-    field.until(what, |picture| {
-        let (said, is_ready) = judged(field);
-        assert_eq!(
-            said == "Current",
-            is_ready,
-            "{said}: {}",
-            picture.sentence()
-        );
+    cluster.wait_until(what, |picture| {
+        let (said, is_ready) = kstatus_and_ready(cluster);
+        assert_eq!(said == "Current", is_ready, "{said}: {}", picture.summary());
         seen.push(said.clone());
         said == word
     });
@@ -43,19 +38,26 @@ fn agree_until(field: &Field, what: &str, word: &str) {
 }
 
 #[test]
-fn w6_kstatus_calls_it_current_when_it_serves_as_the_spec_says_and_at_no_other_time() {
-    let field = Field::with("kstatus", &json!({}));
-    assert_ne!(judged(&field).0, "Current", "not reconciled yet");
-    agree_until(&field, "the new cluster to be current", "Current");
-    field.is_healthy();
-    field.set(&json!({"image": "localhost/katazuke/no-such:1"}));
-    agree_until(&field, "the broken one to be in progress", "InProgress");
-    field.says(&["localhost/katazuke/no-such:1"]);
-    assert_eq!(judged(&field), ("InProgress".to_owned(), false));
-    field.set(&json!({}));
-    agree_until(&field, "the fixed one to be current", "Current");
+fn w6_kstatus_matches_ready_condition() {
+    let cluster = ClusterFixture::create("kstatus", &json!({}));
+    assert_ne!(
+        kstatus_and_ready(&cluster).0,
+        "Current",
+        "not reconciled yet"
+    );
+    wait_for_kstatus(&cluster, "the new cluster to be current", "Current");
+    cluster.wait_until_healthy();
+    cluster.apply_spec(&json!({"image": "localhost/katazuke/no-such:1"}));
+    wait_for_kstatus(&cluster, "the broken one to be in progress", "InProgress");
+    cluster.wait_for_problem(&["localhost/katazuke/no-such:1"]);
+    assert_eq!(
+        kstatus_and_ready(&cluster),
+        ("InProgress".to_owned(), false)
+    );
+    cluster.apply_spec(&json!({}));
+    wait_for_kstatus(&cluster, "the fixed one to be current", "Current");
     let wait = ["wait", RESOURCE, "--for=condition=Ready", "--timeout=5s"];
-    field.kubectl(&wait);
+    cluster.kubectl(&wait);
 }
 
 /// The manifests in the simulated Git repository.
@@ -64,7 +66,7 @@ fn repository(namespace: &str, names: &[&str]) -> String {
         json!({
             "apiVersion": format!("{}/{}", api::GROUP, api::VERSION),
             "kind": api::KIND,
-            "metadata": {"name": name, "namespace": namespace, "labels": {SET: "one"}},
+            "metadata": {"name": name, "namespace": namespace, "labels": {OWNER_LABEL: "one"}},
             "spec": {
                 "replicas": 1,
                 "image": testbed::image::MYSQL,
@@ -80,7 +82,7 @@ fn repository(namespace: &str, names: &[&str]) -> String {
 }
 
 /// Applies the repository and prunes all kinds that a cluster uses.
-fn synchronise(namespace: &str, names: &[&str]) -> String {
+fn apply_and_prune(namespace: &str, names: &[&str]) -> String {
     let allowed = [
         "mysql.katazuke.dev/v1alpha1/MySQLCluster",
         "core/v1/Pod",
@@ -91,54 +93,54 @@ fn synchronise(namespace: &str, names: &[&str]) -> String {
         "policy/v1/PodDisruptionBudget",
     ];
     let kinds = allowed.map(|kind| format!("--prune-allowlist={kind}"));
-    let selector = format!("--selector={SET}=one");
+    let selector = format!("--selector={OWNER_LABEL}=one");
     let mut words = vec!["--namespace", namespace, "apply", "--prune", &selector];
     words.extend(kinds.iter().map(String::as_str));
     words.extend(["--filename", "-"]);
     let text = repository(namespace, names);
-    stage().cluster.kubectl_fed(words, &text).unwrap()
+    test_bed().cluster.kubectl_with_stdin(words, &text).unwrap()
 }
 
 #[test]
-fn w6_a_pruner_deletes_what_left_its_repository_and_touches_nothing_else() {
-    let field = Field::empty("prune");
-    let namespace = field.name.namespace.clone();
-    synchronise(&namespace, &["shop", "other"]);
-    field.is_healthy();
-    let other = Field::beside(&field, "other");
-    other.is_healthy();
+fn w6_prune_deletes_only_removed_cluster() {
+    let cluster = ClusterFixture::namespace_only("prune");
+    let namespace = cluster.name.namespace.clone();
+    apply_and_prune(&namespace, &["shop", "other"]);
+    cluster.wait_until_healthy();
+    let other = ClusterFixture::sibling(&cluster, "other");
+    other.wait_until_healthy();
     let uid = other.uid();
     // It labels all that it shows as its own, as some do.
-    for child in field.children() {
-        field.apply_as(
+    for child in cluster.children() {
+        cluster.apply_as(
             "gitops",
             &child,
-            &json!({"metadata": {"labels": {SET: "one"}}}),
+            &json!({"metadata": {"labels": {OWNER_LABEL: "one"}}}),
         );
     }
-    Field::settle(&[&field]);
-    let (pods, begun) = (field.pods(), position());
-    let said = synchronise(&namespace, &["shop"]);
+    ClusterFixture::wait_until_idle(&[&cluster]);
+    let (pods, begun) = (cluster.pods(), audit_log_position());
+    let said = apply_and_prune(&namespace, &["shop"]);
     assert!(
         said.contains("mysqlcluster.mysql.katazuke.dev/other pruned"),
         "{said}"
     );
     assert_eq!(said.matches(" pruned").count(), 1, "{said}");
-    other.leaves_nothing(&uid, false);
+    other.assert_no_leftovers(&uid, false);
     for _ in 0..3 {
-        let said = synchronise(&namespace, &["shop"]);
+        let said = apply_and_prune(&namespace, &["shop"]);
         assert!(
             said.contains("mysqlcluster.mysql.katazuke.dev/shop unchanged"),
             "{said}"
         );
     }
-    Field::are_quiet(&[&field], Duration::from_secs(10));
-    assert_eq!(field.pods(), pods, "no Pod was recreated");
+    ClusterFixture::assert_idle(&[&cluster], Duration::from_secs(10));
+    assert_eq!(cluster.pods(), pods, "no Pod was recreated");
     let about_it = |name: &str| name == "shop" || name.starts_with("shop-");
-    let mut written = field.written_since(begun);
+    let mut written = cluster.operator_writes_since(begun);
     written.retain(|write| about_it(&write.name));
     assert!(written.is_empty(), "{written:?}");
-    let uid = field.uid();
-    field.delete();
-    field.leaves_nothing(&uid, false);
+    let uid = cluster.uid();
+    cluster.delete();
+    cluster.assert_no_leftovers(&uid, false);
 }

@@ -4,12 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 
-use e2e::NOT_CAUSED;
+use e2e::SIMULATED_ALERTS;
 use manifests::monitoring::meta_label;
 use testbed::host::{Progress, project_root, run};
 use testbed::prometheus::{
-    DASHBOARD, Exposition, Port, Prometheus, PrometheusError, Query, RULES, alerts, programs,
-    queries, quick,
+    DASHBOARD, DashboardQuery, FakeExporter, Prometheus, PrometheusError, RULES, ScrapeTarget,
+    accelerate_rules, alerts, ensure_binaries, queries,
 };
 
 const OPERATOR: &str = include_str!("exposition/operator.txt");
@@ -28,12 +28,12 @@ fn every_alert_has_a_unit_test_and_all_of_them_pass() {
         let is_expected = texts.iter().flatten().any(|text| text.contains(&expected));
         assert!(is_expected, "no unit test expects {alert}");
     }
-    let promtool = programs(&Progress::shown()).unwrap().promtool;
+    let promtool = ensure_binaries(&Progress::stderr()).unwrap().promtool;
     run(Command::new(promtool).args(["test", "rules"]).args(files)).unwrap();
 }
 
 /// A port of a Pod as Kubernetes would show it.
-fn port(of: &Exposition, pod: &str, labels: &[(&str, &str)]) -> Port {
+fn port(of: &FakeExporter, pod: &str, labels: &[(&str, &str)]) -> ScrapeTarget {
     let known = [
         ("namespace", "db"),
         ("pod_name", pod),
@@ -43,20 +43,22 @@ fn port(of: &Exposition, pod: &str, labels: &[(&str, &str)]) -> Port {
     let known = known.map(|(name, value)| (format!("__meta_kubernetes_{name}"), value.to_owned()));
     let labels = labels.iter();
     let labels = labels.map(|(name, value)| (meta_label(name), (*value).to_owned()));
-    Port {
+    ScrapeTarget {
         address: of.address().to_string(),
         labels: known.into_iter().chain(labels).collect::<BTreeMap<_, _>>(),
     }
 }
 
 /// These alerts fire, and no other.
-fn fire(alerts: &[&str]) -> impl Fn(&Prometheus) -> Result<bool, PrometheusError> + use<> {
+fn firing_exactly(
+    alerts: &[&str],
+) -> impl Fn(&Prometheus) -> Result<bool, PrometheusError> + use<> {
     let alerts: BTreeSet<String> = alerts.iter().map(|name| (*name).to_owned()).collect();
-    move |prometheus| Ok(prometheus.firing()? == alerts)
+    move |prometheus| Ok(prometheus.firing_alerts()? == alerts)
 }
 
 /// The queries of the dashboard that find nothing.
-fn unanswered(prometheus: &Prometheus) -> Result<Vec<Query>, PrometheusError> {
+fn empty_queries(prometheus: &Prometheus) -> Result<Vec<DashboardQuery>, PrometheusError> {
     let mut left = Vec::new();
     for query in queries(DASHBOARD, "db", "shop")? {
         if prometheus.query(&query.expr)?.is_empty() {
@@ -67,12 +69,12 @@ fn unanswered(prometheus: &Prometheus) -> Result<Vec<Query>, PrometheusError> {
 }
 
 #[test]
-fn a_real_prometheus_answers_the_dashboard_and_fires_what_nobody_can_cause() {
-    let [operator, agent] = [OPERATOR, AGENT].map(|text| Exposition::new(text).unwrap());
+fn prometheus_serves_dashboard_and_fires_simulated_alerts() {
+    let [operator, agent] = [OPERATOR, AGENT].map(|text| FakeExporter::new(text).unwrap());
     let replica = AGENT.replace("read_only 0", "read_only 1");
     let replica = format!("{replica}katazuke_agent_mysqld_lag_seconds 0\n");
-    let replica = Exposition::new(&replica).unwrap();
-    let prometheus = Prometheus::start(&quick(RULES).unwrap(), None).unwrap();
+    let replica = FakeExporter::new(&replica).unwrap();
+    let prometheus = Prometheus::start(&accelerate_rules(RULES).unwrap(), None).unwrap();
     let operators = [
         ("app.kubernetes.io/name", "katazuke"),
         ("app.kubernetes.io/component", "operator"),
@@ -87,12 +89,12 @@ fn a_real_prometheus_answers_the_dashboard_and_fires_what_nobody_can_cause() {
         port(&agent, "shop-0", &instances),
         port(&replica, "shop-1", &instances),
     ];
-    prometheus.ports(&ports).unwrap();
+    prometheus.set_targets(&ports).unwrap();
     let mut left = Vec::new();
     let all = "all dashboard queries to return data and no alert to fire";
-    let well = prometheus.until(all, SECONDS_MAX, |prometheus| {
-        left = unanswered(prometheus)?;
-        Ok(left.is_empty() && prometheus.firing()?.is_empty())
+    let well = prometheus.wait_until(all, SECONDS_MAX, |prometheus| {
+        left = empty_queries(prometheus)?;
+        Ok(left.is_empty() && prometheus.firing_alerts()?.is_empty())
     });
     assert!(well.is_ok(), "{well:?}; without an answer: {left:#?}");
 
@@ -101,8 +103,8 @@ fn a_real_prometheus_answers_the_dashboard_and_fires_what_nobody_can_cause() {
     let failed =
         "katazuke_gameday_last_verdict{namespace=\"db\",cluster=\"shop\",verdict=\"Fail\"} 1\n";
     let missed = "katazuke_gameday_missed{namespace=\"db\",cluster=\"shop\"} 1\n";
-    operator.now(&format!("{panicked}{refused}{failed}{missed}"));
-    agent.now(&AGENT.replace("expiry_time_seconds 4102444800", "expiry_time_seconds 1"));
+    operator.set_metrics(&format!("{panicked}{refused}{failed}{missed}"));
+    agent.set_metrics(&AGENT.replace("expiry_time_seconds 4102444800", "expiry_time_seconds 1"));
     let wanted = [
         "KatazukeApiRefuses",
         "KatazukeCertificateEnding db/shop",
@@ -111,14 +113,16 @@ fn a_real_prometheus_answers_the_dashboard_and_fires_what_nobody_can_cause() {
         "KatazukePanicked",
     ];
     let bare = wanted.map(|name| name.split(' ').next().unwrap());
-    assert_eq!(bare, NOT_CAUSED, "those that alerts.rs leaves out");
+    assert_eq!(bare, SIMULATED_ALERTS, "those that alerts.rs leaves out");
     let what = "the five alerts to fire, and no other";
-    prometheus.until(what, SECONDS_MAX, fire(&wanted)).unwrap();
+    prometheus
+        .wait_until(what, SECONDS_MAX, firing_exactly(&wanted))
+        .unwrap();
 
-    operator.now(&panicked);
-    agent.now(AGENT);
+    operator.set_metrics(&panicked);
+    agent.set_metrics(AGENT);
     let what = "all alerts to resolve except KatazukePanicked, which lasts an hour";
     prometheus
-        .until(what, SECONDS_MAX, fire(&wanted[4..]))
+        .wait_until(what, SECONDS_MAX, firing_exactly(&wanted[4..]))
         .unwrap();
 }

@@ -4,12 +4,12 @@
 use std::fs;
 use std::process::{Command, Output};
 
-use e2e::{Field, stage};
+use e2e::{ClusterFixture, test_bed};
 use manifests::names;
 use serde_json::json;
+use testbed::harness::pod_is_ready;
 use testbed::host::Progress;
-use testbed::image::{self, Build, MYSQL_8_4, MysqlImage};
-use testbed::stage::pod_is_ready;
+use testbed::image::{self, BuildProfile, MYSQL_8_4, MysqlImage};
 use testbed::terminal::Terminal;
 
 const LOOKUP_FAILED: &str = "failed to lookup address information";
@@ -24,7 +24,7 @@ fn run_in_image(command: &str, etc: &[(&str, &str)]) -> Output {
         mount --bind "$programs" "$root/run"
         exec timeout 120 env -i PATH=/run "$(command -v chroot)" "$root" "$@"
     "#;
-    let root = image::mysql_root(MysqlImage::V8_4, &Progress::shown()).unwrap();
+    let root = image::mysql_root(MysqlImage::V8_4, &Progress::stderr()).unwrap();
     let directory = tempfile::tempdir().unwrap();
     for name in ["nsswitch.conf", "hosts", "passwd"] {
         fs::copy(root.join("etc").join(name), directory.path().join(name)).unwrap();
@@ -34,7 +34,11 @@ fn run_in_image(command: &str, etc: &[(&str, &str)]) -> Output {
     }
     Command::new("unshare")
         .args(["--mount", "--net", "sh", "-ec", SCRIPT, "sh"])
-        .args([&root, directory.path(), &image::programs(Build::Debug)])
+        .args([
+            &root,
+            directory.path(),
+            &image::binary_dir(BuildProfile::Debug),
+        ])
         .args(command.split(' '))
         .output()
         .unwrap()
@@ -105,14 +109,14 @@ struct OperatorOutage;
 impl OperatorOutage {
     fn start() -> Self {
         let outage = Self;
-        stage().scale_operator(0, &mut Terminal::new()).unwrap();
+        test_bed().scale_operator(0, &mut Terminal::new()).unwrap();
         outage
     }
 }
 
 impl Drop for OperatorOutage {
     fn drop(&mut self) {
-        let restored = stage().scale_operator(2, &mut Terminal::new());
+        let restored = test_bed().scale_operator(2, &mut Terminal::new());
         if !std::thread::panicking() {
             restored.unwrap();
         }
@@ -120,14 +124,14 @@ impl Drop for OperatorOutage {
 }
 
 #[track_caller]
-fn assert_no_restart(field: &Field, pod: &str) {
+fn assert_no_restart(field: &ClusterFixture, pod: &str) {
     let statuses = field.field(&format!("pod/{pod}"), "/status/containerStatuses");
     for status in statuses.as_array().unwrap() {
         assert_eq!(status["restartCount"], 0, "Pod {pod} restarted: {status:#}");
     }
 }
 
-fn resolves(field: &Field, pod: &str, host: &str) -> bool {
+fn resolves(field: &ClusterFixture, pod: &str, host: &str) -> bool {
     // getent exits with 2 for an unknown name.
     let script = format!("getent ahosts {host} || [ $? = 2 ]");
     let addresses = field.kubectl(&["exec", pod, "-c", "mysqld", "--", "sh", "-c", &script]);
@@ -137,23 +141,23 @@ fn resolves(field: &Field, pod: &str, host: &str) -> bool {
 #[test]
 fn agent_survives_an_unresolvable_peer_name() {
     MysqlImage::V8_4.check_available().unwrap();
-    let field = Field::with("mysql-image", &json!({"replicas": 2, "image": MYSQL_8_4}));
+    let field = ClusterFixture::create("mysql-image", &json!({"replicas": 2, "image": MYSQL_8_4}));
     let (namespace, cluster) = (&field.name.namespace, &field.name.name);
-    let primary = field.is_healthy().primary().unwrap().to_owned();
+    let primary = field.wait_until_healthy().primary().unwrap().to_owned();
     let replica = u32::from(primary == names::instance(cluster, 0));
-    let peer = names::advertised(namespace, cluster, replica);
+    let peer = names::instance_host(namespace, cluster, replica);
     let pods = field.pods();
     assert!(resolves(&field, &primary, &peer));
 
     // Without an operator, the primary's agent queries its peers before it restarts
     // mysqld. Without the headless Service, their names do not resolve.
     let outage = OperatorOutage::start();
-    field.kubectl(&["delete", "service", &names::headless(cluster)]);
-    field.until_there("the peer's DNS record to expire", || {
+    field.kubectl(&["delete", "service", &names::headless_service(cluster)]);
+    field.poll_until("the peer's DNS record to expire", || {
         !resolves(&field, &primary, &peer)
     });
-    stage().kill_mysqld(namespace, &primary).unwrap();
-    field.until_there("the agent to log the failed lookup", || {
+    test_bed().kill_mysqld(namespace, &primary).unwrap();
+    field.poll_until("the agent to log the failed lookup", || {
         assert_no_restart(&field, &primary);
         let log = field.kubectl(&["logs", &primary, "-c", "mysqld"]);
         log.lines()
@@ -161,11 +165,11 @@ fn agent_survives_an_unresolvable_peer_name() {
     });
 
     // The MySQLCluster status is stale during the outage, so check the Pod too.
-    let is_ready = || pod_is_ready(&stage().get(namespace, &primary).unwrap());
-    field.until_there("the primary's Pod to become unready", || !is_ready());
+    let is_ready = || pod_is_ready(&test_bed().get(namespace, &primary).unwrap());
+    field.poll_until("the primary's Pod to become unready", || !is_ready());
     drop(outage);
-    field.until("the cluster to recover", |status| {
-        status.is_settled() && is_ready()
+    field.wait_until("the cluster to recover", |status| {
+        status.is_ready_and_healthy() && is_ready()
     });
     assert_eq!(field.pods(), pods);
     for (pod, _) in &pods {

@@ -3,17 +3,17 @@
 
 use std::time::{Duration, Instant};
 
-use e2e::{Field, position, situations, stage};
+use e2e::{ClusterFixture, audit_log_position, situations, test_bed};
 use serde_json::{Value, json};
 
 /// How long an idle cluster must cause no API writes (W1).
-const REST: Duration = Duration::from_mins(10);
+const IDLE_PERIOD: Duration = Duration::from_mins(10);
 /// How long the simulated GitOps tool keeps applying.
-const APPLIED_FOR: Duration = Duration::from_mins(5);
-const APPLIED_EVERY: Duration = Duration::from_secs(5);
+const APPLY_DURATION: Duration = Duration::from_mins(5);
+const APPLY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Sets every optional field, with values that fit the local nodes.
-fn everything(replicas: u32) -> Value {
+fn full_spec(replicas: u32) -> Value {
     json!({
         "replicas": replicas,
         "resources": {"requests": {"cpu": "0.05", "memory": "256Mi"}, "limits": {"memory": "0.75Gi"}},
@@ -39,79 +39,86 @@ fn everything(replicas: u32) -> Value {
 
 #[test]
 fn c2_a_namespace_can_be_deleted_in_every_situation() {
-    let fields = situations("c2");
-    let uids: Vec<String> = fields.iter().map(Field::uid).collect();
+    let clusters = create_unhealthy_clusters("c2");
+    let uids: Vec<String> = clusters.iter().map(ClusterFixture::uid).collect();
     let begun = Instant::now();
-    fields.iter().for_each(Field::delete_namespace);
-    for (field, uid) in fields.iter().zip(&uids) {
-        field.leaves_nothing(uid, false);
-        field.namespace_ends(120);
-        println!("{}: {:.0} s", field.name, begun.elapsed().as_secs_f64());
+    clusters.iter().for_each(ClusterFixture::delete_namespace);
+    for (cluster, uid) in clusters.iter().zip(&uids) {
+        cluster.assert_no_leftovers(uid, false);
+        cluster.wait_for_namespace_deletion(120);
+        println!("{}: {:.0} s", cluster.name, begun.elapsed().as_secs_f64());
     }
 }
 
 #[test]
-fn w1_at_rest_nothing_is_written_for_ten_minutes() {
-    let fields = [
-        Field::with("w1-a", &everything(3)),
-        Field::with("w1-b", &everything(2)),
-        Field::with("w1-c", &everything(1)),
+fn w1_idle_clusters_cause_no_api_writes() {
+    let clusters = [
+        ClusterFixture::create("w1-a", &full_spec(3)),
+        ClusterFixture::create("w1-b", &full_spec(2)),
+        ClusterFixture::create("w1-c", &full_spec(1)),
     ];
-    for field in &fields {
-        field.is_healthy();
+    for cluster in &clusters {
+        cluster.wait_until_healthy();
     }
-    let fields: Vec<&Field> = fields.iter().collect();
-    Field::settle(&fields);
-    Field::are_quiet(&fields, REST);
+    let clusters: Vec<&ClusterFixture> = clusters.iter().collect();
+    ClusterFixture::wait_until_idle(&clusters);
+    ClusterFixture::assert_idle(&clusters, IDLE_PERIOD);
 }
 
 #[test]
-fn w6_somebody_who_applies_again_and_again_keeps_their_fields_and_we_keep_ours() {
-    let field = Field::with("w6", &json!({"replicas": 3}));
-    field.is_healthy();
-    Field::settle(&[&field]);
-    let (children, pods) = (field.children(), field.pods());
+fn w6_repeated_apply_preserves_field_ownership() {
+    let cluster = ClusterFixture::create("w6", &json!({"replicas": 3}));
+    cluster.wait_until_healthy();
+    ClusterFixture::wait_until_idle(&[&cluster]);
+    let (children, pods) = (cluster.children(), cluster.pods());
     let foreign = json!({"metadata": {
         "labels": {"argocd.example/instance": "shop"},
         "annotations": {"argocd.example/tracking": "shop"},
     }});
     for child in &children {
-        field.apply_as("argocd", child, &foreign);
+        cluster.apply_as("argocd", child, &foreign);
     }
-    Field::settle(&[&field]);
-    let (before, ours) = (position(), shape(&field, &children));
+    ClusterFixture::wait_until_idle(&[&cluster]);
+    let (before, ours) = (
+        audit_log_position(),
+        metadata_and_specs(&cluster, &children),
+    );
     let begun = Instant::now();
     let mut applied = 0;
-    while begun.elapsed() < APPLIED_FOR {
-        let next = Instant::now() + APPLIED_EVERY;
+    while begun.elapsed() < APPLY_DURATION {
+        let next = Instant::now() + APPLY_INTERVAL;
         for child in &children {
-            field.apply_as("argocd", child, &foreign);
+            cluster.apply_as("argocd", child, &foreign);
         }
         applied += 1;
         std::thread::sleep(next.saturating_duration_since(Instant::now()));
     }
-    let writes = field.written_since(before);
+    let writes = cluster.operator_writes_since(before);
     println!(
         "applied {applied} times to {} objects; operator writes: {}",
         children.len(),
         writes.len()
     );
     assert_eq!(writes, []);
-    assert_eq!(field.pods(), pods, "no Pod was recreated");
-    assert_eq!(shape(&field, &children), ours, "both keep their fields");
-    let conflict = field.until("no conflict", |picture| {
+    assert_eq!(cluster.pods(), pods, "no Pod was recreated");
+    assert_eq!(
+        metadata_and_specs(&cluster, &children),
+        ours,
+        "both keep their fields"
+    );
+    let conflict = cluster.wait_until("no conflict", |picture| {
         picture.condition("FieldConflict").is_some()
     });
     assert_eq!(conflict.condition("FieldConflict").unwrap().status, "False");
 
     // Then it takes a field.
     let taken = Instant::now();
-    field.apply_as(
+    cluster.apply_as(
         "argocd",
         "service/shop-primary",
         &json!({"spec": {"type": "NodePort"}}),
     );
-    field.until("the conflict to be reported", |picture| {
+    cluster.wait_until("the conflict to be reported", |picture| {
         let said = picture.condition("FieldConflict").unwrap();
         said.status == "True"
             && said.message.contains(".spec.type")
@@ -123,25 +130,25 @@ fn w6_somebody_who_applies_again_and_again_keeps_their_fields_and_we_keep_ours()
         "{:?}",
         taken.elapsed()
     );
-    Field::settle(&[&field]);
-    let before = position();
+    ClusterFixture::wait_until_idle(&[&cluster]);
+    let before = audit_log_position();
     for _ in 0..6 {
-        let next = Instant::now() + APPLIED_EVERY;
-        field.apply_as(
+        let next = Instant::now() + APPLY_INTERVAL;
+        cluster.apply_as(
             "argocd",
             "service/shop-primary",
             &json!({"spec": {"type": "NodePort"}}),
         );
         std::thread::sleep(next.saturating_duration_since(Instant::now()));
     }
-    assert_eq!(field.written_since(before), [], "no update loop");
-    assert_eq!(stage().pods(&field.name).unwrap().len(), 3);
+    assert_eq!(cluster.operator_writes_since(before), [], "no update loop");
+    assert_eq!(test_bed().pods(&cluster.name).unwrap().len(), 3);
 }
 
 /// Labels, annotations and specs.
-fn shape(field: &Field, children: &[String]) -> Vec<Value> {
+fn metadata_and_specs(cluster: &ClusterFixture, children: &[String]) -> Vec<Value> {
     let of = |child: &String| {
-        let object = field.json(child);
+        let object = cluster.json(child);
         json!([
             child,
             object["metadata"]["labels"],

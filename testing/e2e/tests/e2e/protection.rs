@@ -5,33 +5,33 @@ use api::MySQLCluster;
 use kube::api::{DeleteParams, ListParams};
 use kube::{Api, CustomResourceExt};
 use serde_json::json;
+use testbed::harness::{MysqlClusterName, TestHarness, WaitOptions};
 use testbed::host::project_root;
-use testbed::stage::{Name, Stage, Wait};
 use testbed::terminal::Terminal;
 
 const LABEL: &str = manifests::labels::PROTECTED;
 
 /// A namespace, with the policies in force.
-struct Place {
-    stage: Stage,
+struct TestNamespace {
+    stage: TestHarness,
     namespace: &'static str,
 }
 
-impl Place {
+impl TestNamespace {
     fn new(namespace: &'static str) -> Self {
-        let stage = e2e::bare_stage();
+        let stage = e2e::bare_test_bed();
         for file in ["00-crd.yaml", "10-namespace.yaml", "25-protection.yaml"] {
             stage
                 .apply(&project_root().join("deploy").join(file))
                 .unwrap();
         }
-        stage.make_namespace(namespace).unwrap();
+        stage.ensure_namespace(namespace).unwrap();
         let place = Self { stage, namespace };
         // A policy that was just applied lets everything through for a moment.
         place.kubectl(&["create", "configmap", "probe"]).unwrap();
         place.label("namespace", namespace, "true");
         let probe = ["delete", "namespace", namespace, "--dry-run=server"];
-        place.until("the policies to be in force", |place| {
+        place.wait_until("the policies to be in force", |place| {
             place.kubectl(&probe).is_err()
         });
         place.unlabel("namespace", namespace);
@@ -56,19 +56,19 @@ impl Place {
             .unwrap();
     }
 
-    fn until(&self, what: &str, is_so: impl Fn(&Self) -> bool) {
-        let wait = Wait {
+    fn wait_until(&self, what: &str, is_so: impl Fn(&Self) -> bool) {
+        let wait = WaitOptions {
             what,
             seconds_max: 90,
         };
-        let about = Name::new(self.namespace, "kept");
-        let found = |_: &Stage| Ok(is_so(self).then_some(()));
+        let about = MysqlClusterName::new(self.namespace, "kept");
+        let found = |_: &TestHarness| Ok(is_so(self).then_some(()));
         self.stage
             .wait(&wait, &mut Terminal::new(), &about, found)
             .unwrap();
     }
 
-    fn cluster(&self, name: &str, deletion: &serde_json::Value) {
+    fn create_cluster(&self, name: &str, deletion: &serde_json::Value) {
         let resource = json!({
             "apiVersion": format!("{}/{}", api::GROUP, api::VERSION), "kind": api::KIND,
             "metadata": {"name": name, "namespace": self.namespace},
@@ -83,11 +83,11 @@ impl Place {
     }
 
     /// The names of clusters that are not being deleted.
-    fn names(&self) -> Vec<String> {
+    fn cluster_names(&self) -> Vec<String> {
         let (clusters, all) = (self.clusters(), ListParams::default());
         let listed = self
             .stage
-            .ask("list", async { clusters.list(&all).await })
+            .api_request("list", async { clusters.list(&all).await })
             .unwrap();
         let stays = listed
             .items
@@ -96,7 +96,7 @@ impl Place {
         stays.filter_map(|one| one.metadata.name).collect()
     }
 
-    fn claim(&self, name: &str) {
+    fn create_pvc(&self, name: &str) {
         let claim = json!({
             "apiVersion": "v1", "kind": "PersistentVolumeClaim",
             "metadata": {"name": name, "namespace": self.namespace},
@@ -109,7 +109,7 @@ impl Place {
     }
 
     /// Deletes the namespace and waits until it is gone.
-    fn ends(&self) {
+    fn delete(&self) {
         let namespace = format!("namespace/{}", self.namespace);
         self.kubectl(&["delete", &namespace, "--wait=false"])
             .unwrap();
@@ -119,11 +119,11 @@ impl Place {
 }
 
 #[test]
-fn a_protected_cluster_is_not_deleted_until_that_is_lifted_as_the_sentence_says() {
-    let place = Place::new("protected-cluster");
-    place.cluster("kept", &json!({"protection": true}));
-    place.cluster("free", &json!({"protection": false}));
-    place.cluster("unset", &json!({}));
+fn rejects_deleting_protected_cluster() {
+    let place = TestNamespace::new("protected-cluster");
+    place.create_cluster("kept", &json!({"protection": true}));
+    place.create_cluster("free", &json!({"protection": false}));
+    place.create_cluster("unset", &json!({}));
     let said = place
         .kubectl(&["delete", "mysqlcluster", "kept"])
         .unwrap_err();
@@ -143,12 +143,12 @@ fn a_protected_cluster_is_not_deleted_until_that_is_lifted_as_the_sentence_says(
         DeleteParams::default(),
     );
     let collection = async { clusters.delete_collection(&now, &all).await };
-    let answer = place.stage.ask("delete all", collection);
+    let answer = place.stage.api_request("delete all", collection);
     assert!(answer.is_err(), "a collection with a protected one in it");
     assert!(
-        place.names().contains(&"kept".to_owned()),
+        place.cluster_names().contains(&"kept".to_owned()),
         "{:?}",
-        place.names()
+        place.cluster_names()
     );
     let patch = r#"{"spec":{"deletion":{"protection":false}}}"#;
     place
@@ -162,15 +162,15 @@ fn a_protected_cluster_is_not_deleted_until_that_is_lifted_as_the_sentence_says(
         ])
         .unwrap();
     place.kubectl(&["delete", "mysqlcluster", "--all"]).unwrap();
-    assert_eq!(place.names(), Vec::<String>::new());
-    place.ends();
+    assert_eq!(place.cluster_names(), Vec::<String>::new());
+    place.delete();
 }
 
 #[test]
-fn a_labelled_namespace_and_the_claims_of_a_protected_cluster_are_not_deleted() {
-    let place = Place::new("protected-objects");
-    place.claim("data-kept-0-0");
-    place.claim("data-free-0-0");
+fn rejects_deleting_protected_namespace_and_pvcs() {
+    let place = TestNamespace::new("protected-objects");
+    place.create_pvc("data-kept-0-0");
+    place.create_pvc("data-free-0-0");
     place.label("pvc", "data-kept-0-0", "true");
     place.label("pvc", "data-free-0-0", "false");
     let said = place
@@ -209,13 +209,13 @@ fn a_labelled_namespace_and_the_claims_of_a_protected_cluster_are_not_deleted() 
         "{said}"
     );
     place.unlabel("namespace", place.namespace);
-    place.ends();
+    place.delete();
 }
 
 /// A dry run, because deleting the CRD would delete the clusters of other tests.
 #[test]
-fn the_definition_of_clusters_is_not_deleted_with_all_of_them() {
-    let place = Place::new("protected-definition");
+fn rejects_deleting_the_crd() {
+    let place = TestNamespace::new("protected-definition");
     let definition = MySQLCluster::crd_name();
     let said = place
         .kubectl(&["delete", "crd", definition, "--dry-run=server"])
@@ -224,29 +224,29 @@ fn the_definition_of_clusters_is_not_deleted_with_all_of_them() {
     for words in ["Kubernetes deletes every MySQLCluster with it", &lift] {
         assert!(said.contains(words), "{words}: {said}");
     }
-    place.ends();
+    place.delete();
 }
 
 #[test]
-fn a_namespace_that_is_deleted_leaves_a_protected_cluster_and_its_claims_and_says_so() {
-    let place = Place::new("protected-namespace");
-    place.cluster("kept", &json!({"protection": true}));
-    place.cluster("free", &json!({}));
-    place.claim("data-kept-0-0");
+fn protected_cluster_blocks_namespace_deletion() {
+    let place = TestNamespace::new("protected-namespace");
+    place.create_cluster("kept", &json!({"protection": true}));
+    place.create_cluster("free", &json!({}));
+    place.create_pvc("data-kept-0-0");
     place.label("pvc", "data-kept-0-0", "true");
     place
         .kubectl(&["delete", "namespace", place.namespace, "--wait=false"])
         .unwrap();
     let words = ["get", "namespace", place.namespace, "--output=json"];
-    place.until("the namespace to report the blocked deletion", |place| {
+    place.wait_until("the namespace to report the blocked deletion", |place| {
         let said = place.kubectl(&words).unwrap();
         said.contains("MySQLCluster kept is protected")
             || said.contains("claim data-kept-0-0 holds")
     });
-    place.until("all else to be gone", |place| {
+    place.wait_until("all else to be gone", |place| {
         place.kubectl(&["get", "configmap", "probe"]).is_err()
     });
-    assert!(place.names().contains(&"kept".to_owned()));
+    assert!(place.cluster_names().contains(&"kept".to_owned()));
     assert!(place.kubectl(&["get", "pvc", "data-kept-0-0"]).is_ok());
     let patch = r#"{"spec":{"deletion":{"protection":false}}}"#;
     place

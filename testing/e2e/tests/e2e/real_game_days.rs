@@ -4,74 +4,75 @@
 use std::sync::Once;
 use std::time::Instant;
 
-use api::{FaultRecord, GameDayRun, GameDayRunStatus, Phase, Verdict};
-use e2e::{Field, stage};
+use api::{FaultRecord, GameDayRun, GameDayRunStatus, RunPhase, Verdict};
+use e2e::{ClusterFixture, test_bed};
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
 use manifests::OPERATOR_NAMESPACE;
 use manifests::labels::COMPONENT;
 use serde_json::{Value, json};
+use testbed::harness::MysqlClusterName;
 use testbed::host::project_root;
-use testbed::image::{Build, load_katazuke, load_planted};
-use testbed::source_edit::Edit;
-use testbed::stage::Name;
+use testbed::image::{BuildProfile, load_katazuke, load_with_injected_bugs};
+use testbed::source_edit::SourceEdit;
 use testbed::terminal::Terminal;
 
 /// How long a fault lasts unless it is undone.
-const LASTS_SECONDS: u32 = 120;
+const FAULT_SECONDS: u32 = 120;
 
 /// The timeout for a run. The full catalog takes 15 minutes on a fast machine.
 const RUN_SECONDS_MAX: u64 = 3_000;
 
 /// The tests whose clusters may break the operators as well.
-const EVERYTHING: &str = "gameday";
-const CUT_SHORT: &str = "gameday-cut-short";
+const FULL_CATALOG_TEST: &str = "gameday";
+const ABORT_TEST: &str = "gameday-cut-short";
 
 /// A Healthy cluster that game days may break.
-fn field(test: &str) -> Field {
-    field_with(test, &json!({}))
+fn create_cluster(test: &str) -> ClusterFixture {
+    create_cluster_with_config(test, &json!({}))
 }
 
-fn field_with(test: &str, config: &Value) -> Field {
+fn create_cluster_with_config(test: &str, config: &Value) -> ClusterFixture {
     static INSTALLED: Once = Once::new();
-    let stage = stage();
+    let stage = test_bed();
     INSTALLED.call_once(|| {
-        let may = [EVERYTHING, CUT_SHORT].map(|test| Name::new(&format!("e2e-{test}"), "shop"));
+        let may = [FULL_CATALOG_TEST, ABORT_TEST]
+            .map(|test| MysqlClusterName::new(&format!("e2e-{test}"), "shop"));
         let installed = stage.install_game_days(&may, &mut Terminal::new());
         installed.unwrap();
     });
     let spec = json!({"replicas": 3, "gameDays": {"blastClassMax": 3}, "config": config});
-    let field = Field::with(test, &spec);
-    stage.allow_game_days(&field.name).unwrap();
-    field.is_healthy();
-    field
+    let cluster = ClusterFixture::create(test, &spec);
+    stage.allow_game_days(&cluster.name).unwrap();
+    cluster.wait_until_healthy();
+    cluster
 }
 
 /// Generous limits, so that the result does not depend on machine speed.
-fn patient() -> Value {
+fn lenient_hypothesis() -> Value {
     json!({"writesUnavailableAtMost": "3m", "recoveredWithin": "10m"})
 }
 
 /// A run of one drill.
-fn run_of(name: &str, scenario: &Value) -> Value {
+fn single_drill_spec(name: &str, scenario: &Value) -> Value {
     let mut drill = scenario.clone();
     drill["name"] = json!(name);
-    drill["hypothesis"] = patient();
+    drill["hypothesis"] = lenient_hypothesis();
     json!({"run": {"cluster": "shop", "steadyFor": "10s", "drills": [drill]}})
 }
 
-fn apply(field: &Field, kind: &str, name: &str, spec: &Value) {
+fn apply(cluster: &ClusterFixture, kind: &str, name: &str, spec: &Value) {
     let resource = json!({
         "apiVersion": format!("{}/{}", api::GROUP, api::VERSION), "kind": kind,
-        "metadata": {"name": name, "namespace": field.name.namespace}, "spec": spec,
+        "metadata": {"name": name, "namespace": cluster.name.namespace}, "spec": spec,
     });
-    stage().apply_text(&resource.to_string()).unwrap();
+    test_bed().apply_text(&resource.to_string()).unwrap();
 }
 
-fn runs(field: &Field) -> Vec<GameDayRun> {
-    let runs: Api<GameDayRun> = Api::namespaced(stage().client(), &field.name.namespace);
-    let listed = stage().ask("list the runs", async {
+fn runs(cluster: &ClusterFixture) -> Vec<GameDayRun> {
+    let runs: Api<GameDayRun> = Api::namespaced(test_bed().client(), &cluster.name.namespace);
+    let listed = test_bed().api_request("list the runs", async {
         runs.list(&ListParams::default()).await
     });
     let mut runs = listed.unwrap().items;
@@ -79,100 +80,111 @@ fn runs(field: &Field) -> Vec<GameDayRun> {
     runs
 }
 
-fn status(field: &Field, run: &str) -> GameDayRunStatus {
-    let run = runs(field).into_iter().find(|one| one.name_any() == run);
+fn status(cluster: &ClusterFixture, run: &str) -> GameDayRunStatus {
+    let run = runs(cluster).into_iter().find(|one| one.name_any() == run);
     run.and_then(|run| run.status).unwrap_or_default()
 }
 
 /// Waits for the run to finish, then prints and returns its status.
-fn ends(field: &Field, run: &str) -> GameDayRunStatus {
-    field.until_there_within(RUN_SECONDS_MAX, &format!("{run} to end"), || {
-        status(field, run).phase == Phase::Finished
+fn wait_until_finished(cluster: &ClusterFixture, run: &str) -> GameDayRunStatus {
+    cluster.poll_with_timeout(RUN_SECONDS_MAX, &format!("{run} to end"), || {
+        status(cluster, run).phase == RunPhase::Finished
     });
-    let status = status(field, run);
+    let status = status(cluster, run);
     println!("{}", serde_json::to_string_pretty(&status).unwrap());
     status
 }
 
 /// The example that has the whole catalogue, as a user applies it.
-fn everything(field: &Field) -> Value {
+fn full_catalog_example(cluster: &ClusterFixture) -> Value {
     let file = project_root().join("examples/game-day-everything.yaml");
     let text = std::fs::read_to_string(file).unwrap();
     let mut day: Value = serde_yaml_ng::from_str(&text).unwrap();
-    day["metadata"]["namespace"] = json!(field.name.namespace);
+    day["metadata"]["namespace"] = json!(cluster.name.namespace);
     day["spec"]["schedule"] = json!("* * * * *");
     let run = &mut day["spec"]["run"];
     run["steadyFor"] = json!("15s");
     for drill in run["drills"].as_array_mut().unwrap() {
-        drill["hypothesis"] = patient();
+        drill["hypothesis"] = lenient_hypothesis();
     }
     day
 }
 
 #[test]
-fn a_game_day_breaks_everything_that_it_can_and_passes() {
-    let field = field(EVERYTHING);
-    let mut day = everything(&field);
-    stage().apply_text(&day.to_string()).unwrap();
-    field.until_there("a run by schedule", || !runs(&field).is_empty());
+fn a_full_catalog_run_passes() {
+    let cluster = create_cluster(FULL_CATALOG_TEST);
+    let mut day = full_catalog_example(&cluster);
+    test_bed().apply_text(&day.to_string()).unwrap();
+    cluster.poll_until("a run by schedule", || !runs(&cluster).is_empty());
     day["spec"]["suspend"] = json!(true);
-    stage().apply_text(&day.to_string()).unwrap();
-    let run = runs(&field)[0].name_any();
-    let status = ends(&field, &run);
+    test_bed().apply_text(&day.to_string()).unwrap();
+    let run = runs(&cluster)[0].name_any();
+    let status = wait_until_finished(&cluster, &run);
     assert_eq!(status.verdict, Some(Verdict::Pass), "{:?}", status.why);
     let held = status.invariants.iter().filter(|it| it.holds == Some(true));
     assert_eq!(held.count(), 4, "{:#?}", status.invariants);
     let report = format!("configmap/{run}-report");
-    let page = field.kubectl(&["get", &report, "--output", "jsonpath={.data}"]);
+    let page = cluster.kubectl(&["get", &report, "--output", "jsonpath={.data}"]);
     assert!(page.contains(&format!("# {run}: Pass")), "{page}");
 }
 
 #[test]
 fn a_run_of_one_drill_passes() {
-    let field = field("gameday-one-drill");
+    let cluster = create_cluster("gameday-one-drill");
     let kill = json!({"scenario": "KillMysqld", "target": "Primary"});
-    apply(&field, "GameDayRun", "kill", &run_of("kill", &kill));
-    let status = ends(&field, "kill");
+    apply(
+        &cluster,
+        "GameDayRun",
+        "kill",
+        &single_drill_spec("kill", &kill),
+    );
+    let status = wait_until_finished(&cluster, "kill");
     assert_eq!(status.verdict, Some(Verdict::Pass), "{:?}", status.why);
     let held = status.invariants.iter().filter(|it| it.holds == Some(true));
     assert_eq!(held.count(), 4, "{:#?}", status.invariants);
 }
 
 #[test]
-fn a_fault_that_does_not_bite_shows_nothing() {
-    let field = field("gameday-invalid");
+fn an_ineffective_fault_is_invalid() {
+    let cluster = create_cluster("gameday-invalid");
     // Whoever owns the namespace lets Pods be seen, and not deleted.
-    field.kubectl(&["delete", "rolebinding", "shop-gameday-pods"]);
+    cluster.kubectl(&["delete", "rolebinding", "shop-gameday-pods"]);
     let who = format!("--serviceaccount={OPERATOR_NAMESPACE}:katazuke-gameday");
-    field.kubectl(&["create", "role", "see", "--verb=list", "--resource=pods"]);
-    field.kubectl(&["create", "rolebinding", "see", "--role=see", &who]);
+    cluster.kubectl(&["create", "role", "see", "--verb=list", "--resource=pods"]);
+    cluster.kubectl(&["create", "rolebinding", "see", "--role=see", &who]);
     let deletes = json!({"scenario": "DeletePod", "target": "Replica"});
-    apply(&field, "GameDayRun", "in-vain", &run_of("pod", &deletes));
-    let status = ends(&field, "in-vain");
+    apply(
+        &cluster,
+        "GameDayRun",
+        "in-vain",
+        &single_drill_spec("pod", &deletes),
+    );
+    let status = wait_until_finished(&cluster, "in-vain");
     assert_eq!(status.verdict, Some(Verdict::Invalid), "{:?}", status.why);
 }
 
 /// How a run is aborted.
 #[derive(Debug, Clone, Copy)]
-enum End {
+enum AbortMethod {
     Stopped,
     ControllerKilled,
 }
 
-fn cut_short(field: &Field, run: &str, end: End) {
+fn abort_run(cluster: &ClusterFixture, run: &str, end: AbortMethod) {
     match end {
-        End::Stopped => {
+        AbortMethod::Stopped => {
             let stop = json!({"spec": {"stop": true}}).to_string();
             let run = format!("gamedayrun/{run}");
-            field.kubectl(&["patch", &run, "--type=merge", "--patch", &stop]);
+            cluster.kubectl(&["patch", &run, "--type=merge", "--patch", &stop]);
         }
-        End::ControllerKilled => {
-            let pods: Api<Pod> = Api::namespaced(stage().client(), OPERATOR_NAMESPACE);
+        AbortMethod::ControllerKilled => {
+            let pods: Api<Pod> = Api::namespaced(test_bed().client(), OPERATOR_NAMESPACE);
             let ours = ListParams::default().labels(&format!("{COMPONENT}=gameday"));
-            let controllers = stage().ask("list the controllers", async { pods.list(&ours).await });
+            let controllers =
+                test_bed().api_request("list the controllers", async { pods.list(&ours).await });
             for controller in controllers.unwrap() {
                 let name = controller.name_any();
-                stage().force_delete(OPERATOR_NAMESPACE, &name).unwrap();
+                test_bed().force_delete(OPERATOR_NAMESPACE, &name).unwrap();
             }
         }
     }
@@ -180,8 +192,8 @@ fn cut_short(field: &Field, run: &str, end: End) {
 
 /// Aborting a run must undo its faults before they expire.
 #[test]
-fn no_fault_outlives_a_run_that_is_cut_short() {
-    let field = field(CUT_SHORT);
+fn no_fault_outlives_an_aborted_run() {
+    let cluster = create_cluster(ABORT_TEST);
     for (number, drill) in [
         json!({"scenario": "FreezeMysqld", "target": "Primary"}),
         json!({"scenario": "SlowMysqld", "target": "Replica"}),
@@ -196,18 +208,23 @@ fn no_fault_outlives_a_run_that_is_cut_short() {
     .into_iter()
     .enumerate()
     {
-        for end in [End::Stopped, End::ControllerKilled] {
+        for end in [AbortMethod::Stopped, AbortMethod::ControllerKilled] {
             let run = format!("{end:?}-{number}").to_lowercase();
             let mut drill = drill.clone();
-            drill["lasts"] = json!(format!("{LASTS_SECONDS}s"));
-            apply(&field, "GameDayRun", &run, &run_of("broken", &drill));
-            field.until_there("the faults to be injected", || {
-                let faults = faults(status(&field, &run));
+            drill["lasts"] = json!(format!("{FAULT_SECONDS}s"));
+            apply(
+                &cluster,
+                "GameDayRun",
+                &run,
+                &single_drill_spec("broken", &drill),
+            );
+            cluster.poll_until("the faults to be injected", || {
+                let faults = faults(status(&cluster, &run));
                 !faults.is_empty() && faults.iter().all(|it| it.injected_at.is_some())
             });
             let cut = Instant::now();
-            cut_short(&field, &run, end);
-            let status = ends(&field, &run);
+            abort_run(&cluster, &run, end);
+            let status = wait_until_finished(&cluster, &run);
             assert_eq!(status.verdict, Some(Verdict::Aborted), "{:?}", status.why);
             let broken = faults(status);
             assert!(broken.iter().all(is_undone_early), "{broken:#?}");
@@ -215,7 +232,7 @@ fn no_fault_outlives_a_run_that_is_cut_short() {
                 "{drill} {end:?}: over after {:.0} s",
                 cut.elapsed().as_secs_f64()
             );
-            field.is_healthy();
+            cluster.wait_until_healthy();
         }
     }
 }
@@ -224,7 +241,7 @@ fn no_fault_outlives_a_run_that_is_cut_short() {
 fn is_undone_early(fault: &FaultRecord) -> bool {
     let ended = fault.injected_at.as_ref().zip(fault.undone_at.as_ref());
     ended.is_some_and(|(began, ended)| {
-        ended.0.duration_since(began.0).as_secs() < i64::from(LASTS_SECONDS)
+        ended.0.duration_since(began.0).as_secs() < i64::from(FAULT_SECONDS)
     })
 }
 
@@ -236,10 +253,10 @@ fn faults(of: GameDayRunStatus) -> Vec<FaultRecord> {
 }
 
 /// Source edits that disable the validation rule and the agent's check against replication filters.
-fn filters_allowed() -> [Edit; 2] {
+fn allow_replication_filters() -> [SourceEdit; 2] {
     [
         (
-            "crates/api/src/forced.rs",
+            "crates/api/src/managed_settings.rs",
             "row(\"replicate_*\", SAME_DATA),",
             "",
         ),
@@ -249,42 +266,49 @@ fn filters_allowed() -> [Edit; 2] {
             "drop(filter);",
         ),
     ]
-    .map(|(file, find, put)| Edit {
+    .map(|(file, find, put)| SourceEdit {
         file: file.to_owned(),
         find: find.to_owned(),
         put: put.to_owned(),
     })
 }
 
-fn rules_without_it() -> Value {
-    fn take_out(of: &mut Value) {
+fn crd_without_filter_rule() -> Value {
+    fn remove_filter_rule(of: &mut Value) {
         match of {
             Value::Array(all) => {
                 all.retain(|one| !one["message"].to_string().contains("replicate_*:"));
-                all.iter_mut().for_each(take_out);
+                all.iter_mut().for_each(remove_filter_rule);
             }
-            Value::Object(fields) => fields.values_mut().for_each(take_out),
+            Value::Object(fields) => fields.values_mut().for_each(remove_filter_rule),
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
         }
     }
     let mut crd = json!(api::crd());
-    take_out(&mut crd);
+    remove_filter_rule(&mut crd);
     crd
 }
 
 /// With replication filters allowed, the cluster looks Healthy while replicas miss writes.
 #[test]
 fn a_game_day_finds_a_build_with_a_safety_rule_off() {
-    let stage = stage();
-    load_planted(&stage.cluster, &filters_allowed()).unwrap();
-    stage.apply_text(&rules_without_it().to_string()).unwrap();
+    let stage = test_bed();
+    load_with_injected_bugs(&stage.cluster, &allow_replication_filters()).unwrap();
+    stage
+        .apply_text(&crd_without_filter_rule().to_string())
+        .unwrap();
     stage.restart_operators(&mut Terminal::new()).unwrap();
     let filter = json!({"replicate_wild_ignore_table": "%.katazuke_gameday%"});
-    let field = field_with("gameday-planted", &filter);
+    let cluster = create_cluster_with_config("gameday-planted", &filter);
     let deletes = json!({"scenario": "DeletePod", "target": "Replica"});
-    apply(&field, "GameDayRun", "finds-it", &run_of("pod", &deletes));
-    let status = ends(&field, "finds-it");
-    load_katazuke(&stage.cluster, Build::Debug).unwrap();
+    apply(
+        &cluster,
+        "GameDayRun",
+        "finds-it",
+        &single_drill_spec("pod", &deletes),
+    );
+    let status = wait_until_finished(&cluster, "finds-it");
+    load_katazuke(&stage.cluster, BuildProfile::Debug).unwrap();
     stage.install(&mut Terminal::new()).unwrap();
     stage.restart_operators(&mut Terminal::new()).unwrap();
     assert_eq!(status.verdict, Some(Verdict::Fail), "{:?}", status.why);

@@ -5,18 +5,18 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Instant;
 
-use e2e::{Field, install_release, stage};
+use e2e::{ClusterFixture, install_release, test_bed};
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::{Value, json};
+use testbed::harness::mysqld_processes;
 use testbed::host::sha256;
 use testbed::image::{KATAZUKE, RELEASE};
-use testbed::stage::mysqld_processes;
 use testbed::terminal::Terminal;
-use testbed::workload::{History, Writer};
+use testbed::workload::{WriteHistory, Writer};
 
 /// Acknowledged writes required between two steps.
 const WRITES_PER_STEP: usize = 150;
-const RETAINED_CLAIMS: [&str; 2] = ["pvc/data-shop-0-0", "pvc/data-shop-1-0"];
+const RETAINED_PVCS: [&str; 2] = ["pvc/data-shop-0-0", "pvc/data-shop-1-0"];
 
 #[test]
 fn upgrade_from_the_last_release_restarts_no_database_and_loses_no_data() {
@@ -24,11 +24,11 @@ fn upgrade_from_the_last_release_restarts_no_database_and_loses_no_data() {
     let done = |step: &str| println!("{:4} s  {step}", started.elapsed().as_secs());
 
     install_release();
-    let cluster = Field::with("upgrade", &json!({"replicas": 3}));
+    let cluster = ClusterFixture::create("upgrade", &json!({"replicas": 3}));
     wait_for_leader(&cluster, RELEASE);
     let retained = RetainedVolumes::create();
-    cluster.is_healthy();
-    let mut writer = cluster.writer_that_pauses(1, 50);
+    cluster.wait_until_healthy();
+    let mut writer = cluster.throttled_writer(1, 50);
     wait_for_writes(&cluster, &mut writer);
     done("installed the release and wrote data");
 
@@ -48,34 +48,34 @@ fn upgrade_from_the_last_release_restarts_no_database_and_loses_no_data() {
     done("failed over from an old agent to a new agent");
 
     let history = writer.stop().unwrap();
-    cluster.holds(&history);
-    let count = history.acknowledged().count();
+    cluster.verify_history(&history);
+    let count = history.acknowledged_writes().count();
     done(&format!("found all {count} acknowledged writes"));
 
     retained.adopt();
     done("adopted the retained volumes");
 }
 
-fn upgrade_without_restart(cluster: &Field, writer: &mut Writer) {
-    let epoch = cluster.is_healthy().epoch();
+fn upgrade_without_restart(cluster: &ClusterFixture, writer: &mut Writer) {
+    let epoch = cluster.wait_until_healthy().epoch();
     let before = instances(cluster);
     assert_eq!(before.len(), 3);
 
     // Server-side apply of deploy/, as in docs/guide/upgrade.md.
-    stage().install(&mut Terminal::new()).unwrap();
+    test_bed().install(&mut Terminal::new()).unwrap();
     wait_for_leader(cluster, KATAZUKE);
 
     // The status may still be the old operator's. A spec change that needs no restart
     // proves that the new operator has reconciled the cluster.
-    cluster.set(&json!({"replicas": 3, "primaryService": {"labels": {"upgraded": "true"}}}));
-    cluster.until("the new operator to reconcile the spec", |status| {
-        status.is_settled()
+    cluster.apply_spec(&json!({"replicas": 3, "primaryService": {"labels": {"upgraded": "true"}}}));
+    cluster.wait_until("the new operator to reconcile the spec", |status| {
+        status.is_ready_and_healthy()
             && cluster.field("service/shop-primary", "/metadata/labels/upgraded") == "true"
     });
-    Field::settle(&[cluster]);
+    ClusterFixture::wait_until_idle(&[cluster]);
     wait_for_writes(cluster, writer);
 
-    let epoch_after = cluster.is_healthy().epoch();
+    let epoch_after = cluster.wait_until_healthy().epoch();
     assert_eq!(
         instances(cluster),
         before,
@@ -85,7 +85,7 @@ fn upgrade_without_restart(cluster: &Field, writer: &mut Writer) {
 }
 
 /// Kills mysqld on a primary whose agent image is `from`, while that of the replicas is `to`.
-fn fail_over(cluster: &Field, writer: &mut Writer, from: &str, to: &str) {
+fn fail_over(cluster: &ClusterFixture, writer: &mut Writer, from: &str, to: &str) {
     wait_for_writes(cluster, writer);
     let old_primary = primary(cluster);
     let mut replicas = instances(cluster);
@@ -99,43 +99,49 @@ fn fail_over(cluster: &Field, writer: &mut Writer, from: &str, to: &str) {
         );
     }
 
-    stage()
+    test_bed()
         .kill_mysqld(&cluster.name.namespace, &old_primary)
         .unwrap();
-    cluster.until(
+    cluster.wait_until(
         "a replica to be promoted and the old primary to rejoin",
-        |status| status.is_settled() && status.primary().is_some_and(|name| name != old_primary),
+        |status| {
+            status.is_ready_and_healthy()
+                && status.primary().is_some_and(|name| name != old_primary)
+        },
     );
     wait_for_writes(cluster, writer);
     let new_primary = primary(cluster);
     assert_eq!(instances(cluster)[&new_primary].agent_image, to);
 }
 
-fn switch_over(cluster: &Field, pod: &str) {
+fn switch_over(cluster: &ClusterFixture, pod: &str) {
     let (_, ordinal) = pod.rsplit_once('-').unwrap();
-    stage()
+    test_bed()
         .switch_over(&cluster.name, "upgrade", Some(ordinal))
         .unwrap();
-    cluster.until(&format!("{pod} to be the primary"), |status| {
-        status.is_settled() && status.primary() == Some(pod)
+    cluster.wait_until(&format!("{pod} to be the primary"), |status| {
+        status.is_ready_and_healthy() && status.primary() == Some(pod)
     });
 }
 
 /// Deletes a replica's Pod; the operator recreates it with the new agent.
-fn recreate_pod(cluster: &Field, pod: &str) {
-    let before = cluster.is_healthy();
-    let incarnation = before.acker_life(pod).unwrap();
+fn recreate_pod(cluster: &ClusterFixture, pod: &str) {
+    let before = cluster.wait_until_healthy();
+    let incarnation = before.acker_incarnation(pod).unwrap();
     cluster.kubectl(&["delete", "--wait=false", "pod", pod]);
-    cluster.until(&format!("{pod} to acknowledge writes again"), |status| {
-        status.is_settled() && status.acker_life(pod).is_some_and(|now| now != incarnation)
+    cluster.wait_until(&format!("{pod} to acknowledge writes again"), |status| {
+        status.is_ready_and_healthy()
+            && status
+                .acker_incarnation(pod)
+                .is_some_and(|now| now != incarnation)
     });
 }
 
-fn primary(cluster: &Field) -> String {
-    cluster.is_healthy().primary().unwrap().to_owned()
+fn primary(cluster: &ClusterFixture) -> String {
+    cluster.wait_until_healthy().primary().unwrap().to_owned()
 }
 
-fn replica_with_old_agent(cluster: &Field) -> String {
+fn replica_with_old_agent(cluster: &ClusterFixture) -> String {
     let primary = primary(cluster);
     let found = instances(cluster)
         .into_iter()
@@ -144,20 +150,20 @@ fn replica_with_old_agent(cluster: &Field) -> String {
 }
 
 /// Waits until all operator Pods run `image` and one of them holds the Lease.
-fn wait_for_leader(cluster: &Field, image: &str) {
+fn wait_for_leader(cluster: &ClusterFixture, image: &str) {
     let runs_image =
         |pod: &Pod| pod.spec.as_ref().unwrap().containers[0].image.as_deref() == Some(image);
-    cluster.until_there(&format!("an operator with image {image} to lead"), || {
+    cluster.poll_until(&format!("an operator with image {image} to lead"), || {
         // The Lease does not exist until the first election.
-        stage().leader().is_ok_and(|pod| runs_image(&pod))
-            && stage().operator_pods().unwrap().iter().all(runs_image)
+        test_bed().leader().is_ok_and(|pod| runs_image(&pod))
+            && test_bed().operator_pods().unwrap().iter().all(runs_image)
     });
 }
 
-fn wait_for_writes(cluster: &Field, writer: &mut Writer) {
-    let mut acknowledged = || writer.history().unwrap().acknowledged().count();
+fn wait_for_writes(cluster: &ClusterFixture, writer: &mut Writer) {
+    let mut acknowledged = || writer.history().unwrap().acknowledged_writes().count();
     let target = acknowledged() + WRITES_PER_STEP;
-    cluster.until("writes to be acknowledged", |_| acknowledged() >= target);
+    cluster.wait_until("writes to be acknowledged", |_| acknowledged() >= target);
 }
 
 /// Identifies a running instance. Any restart changes at least one field.
@@ -173,7 +179,7 @@ struct Instance {
 }
 
 /// The instances of a healthy cluster, by Pod name.
-fn instances(cluster: &Field) -> BTreeMap<String, Instance> {
+fn instances(cluster: &ClusterFixture) -> BTreeMap<String, Instance> {
     let processes = mysqld_processes();
     let instance = |pod: Pod| {
         let pod_uid = pod.metadata.uid.unwrap();
@@ -192,35 +198,35 @@ fn instances(cluster: &Field) -> BTreeMap<String, Instance> {
         };
         (pod.metadata.name.unwrap(), instance)
     };
-    let pods = stage().pods(&cluster.name).unwrap();
+    let pods = test_bed().pods(&cluster.name).unwrap();
     pods.into_iter().map(instance).collect()
 }
 
 /// The volumes of a MySQLCluster that was deleted with the policy `Retain`.
 struct RetainedVolumes {
-    cluster: Field,
+    cluster: ClusterFixture,
     cluster_uid: String,
-    claim_uids: [Value; 2],
-    history: History,
+    pvc_uids: [Value; 2],
+    history: WriteHistory,
 }
 
 impl RetainedVolumes {
     fn create() -> Self {
         let spec = json!({"replicas": 2, "deletion": {"policy": "Retain"}});
-        let cluster = Field::with("upgrade-retained", &spec);
-        cluster.is_healthy();
+        let cluster = ClusterFixture::create("upgrade-retained", &spec);
+        cluster.wait_until_healthy();
         let mut writer = cluster.writer(1);
         wait_for_writes(&cluster, &mut writer);
         let history = writer.stop().unwrap();
         let cluster_uid = cluster.uid();
         cluster.delete();
-        cluster.leaves_nothing(&cluster_uid, true);
-        cluster.until_there("the claims to be annotated as retained", || {
+        cluster.assert_no_leftovers(&cluster_uid, true);
+        cluster.poll_until("the claims to be annotated as retained", || {
             let since = "/metadata/annotations/mysql.katazuke.dev~1retained-since";
-            claim_fields(&cluster, since).iter().all(Value::is_string)
+            pvc_fields(&cluster, since).iter().all(Value::is_string)
         });
         Self {
-            claim_uids: claim_fields(&cluster, "/metadata/uid"),
+            pvc_uids: pvc_fields(&cluster, "/metadata/uid"),
             cluster,
             cluster_uid,
             history,
@@ -229,11 +235,11 @@ impl RetainedVolumes {
 
     fn adopt(self) {
         let cluster = &self.cluster;
-        cluster.set(&json!({"replicas": 2, "adopt": {"clusterUid": self.cluster_uid}}));
-        cluster.is_healthy();
-        cluster.holds(&self.history);
-        assert_eq!(claim_fields(cluster, "/metadata/uid"), self.claim_uids);
-        for owner in claim_fields(cluster, "/metadata/labels/mysql.katazuke.dev~1cluster-uid") {
+        cluster.apply_spec(&json!({"replicas": 2, "adopt": {"clusterUid": self.cluster_uid}}));
+        cluster.wait_until_healthy();
+        cluster.verify_history(&self.history);
+        assert_eq!(pvc_fields(cluster, "/metadata/uid"), self.pvc_uids);
+        for owner in pvc_fields(cluster, "/metadata/labels/mysql.katazuke.dev~1cluster-uid") {
             assert_eq!(owner, cluster.uid());
         }
         for (name, instance) in instances(cluster) {
@@ -242,6 +248,6 @@ impl RetainedVolumes {
     }
 }
 
-fn claim_fields(cluster: &Field, pointer: &str) -> [Value; 2] {
-    RETAINED_CLAIMS.map(|claim| cluster.field(claim, pointer))
+fn pvc_fields(cluster: &ClusterFixture, pointer: &str) -> [Value; 2] {
+    RETAINED_PVCS.map(|claim| cluster.field(claim, pointer))
 }

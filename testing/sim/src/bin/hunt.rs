@@ -3,32 +3,32 @@
 
 use std::process::ExitCode;
 
-use katazuke_core::record::Acknowledge;
-use sim::{Budget, Hunt, Quarry, exhaust_small, hunt};
+use katazuke_core::record::DurabilityLevel;
+use sim::{SearchBudget, SearchOptions, SearchResult, check_model, find_violation};
 
 /// Exceeds the state count of any practical mutant budget.
 const STATES_MAX: usize = 3_000_000;
 
 fn main() -> ExitCode {
-    let mut quarry = Quarry::default();
+    let mut quarry = SearchOptions::default();
     let mut threads = 1;
     for word in std::env::args().skip(1) {
         if let Some(budget) = word.strip_prefix("exhaust=") {
-            return small(budget);
+            return run_model_check(budget);
         }
-        if !take(&word, &mut quarry, &mut threads) {
+        if !parse_argument(&word, &mut quarry, &mut threads) {
             eprintln!(
                 "error: `{word}`: expected seeds=, first=, replicas=, acknowledge=, story=, invariants= or threads="
             );
             return ExitCode::FAILURE;
         }
     }
-    say(&hunt(&quarry, threads));
+    print_result(&find_violation(&quarry, threads));
     ExitCode::SUCCESS
 }
 
 /// Applies one `key=value` argument. Returns `false` if it is invalid.
-fn take(word: &str, quarry: &mut Quarry, threads: &mut u64) -> bool {
+fn parse_argument(word: &str, quarry: &mut SearchOptions, threads: &mut u64) -> bool {
     let Some((key, value)) = word.split_once('=') else {
         return false;
     };
@@ -44,8 +44,8 @@ fn take(word: &str, quarry: &mut Quarry, threads: &mut u64) -> bool {
         }
         ("acknowledge", None) => {
             quarry.acknowledge = match value {
-                "Received" => Some(Acknowledge::Received),
-                "Fsynced" => Some(Acknowledge::Fsynced),
+                "Received" => Some(DurabilityLevel::Received),
+                "Fsynced" => Some(DurabilityLevel::Fsynced),
                 _ => return false,
             };
         }
@@ -56,13 +56,13 @@ fn take(word: &str, quarry: &mut Quarry, threads: &mut u64) -> bool {
 
 /// Runs the model checker. The budget is faults, delayed actions, stale observations, writes and
 /// switchover requests.
-fn small(text: &str) -> ExitCode {
+fn run_model_check(text: &str) -> ExitCode {
     let numbers: Vec<u8> = text.split(',').filter_map(|n| n.parse().ok()).collect();
     let [faults, late, stale, writes, requests] = numbers[..] else {
         eprintln!("error: `exhaust={text}`: expected five numbers");
         return ExitCode::FAILURE;
     };
-    let budget = Budget {
+    let budget = SearchBudget {
         faults,
         late,
         stale,
@@ -70,7 +70,7 @@ fn small(text: &str) -> ExitCode {
         requests,
         versions: 12,
     };
-    let found = exhaust_small(budget, STATES_MAX);
+    let found = check_model(budget, STATES_MAX);
     println!("seeds={}", found.states);
     match &found.broken {
         None => println!("missed"),
@@ -86,7 +86,7 @@ fn small(text: &str) -> ExitCode {
     ExitCode::SUCCESS
 }
 
-fn say(hunt: &Hunt) {
+fn print_result(hunt: &SearchResult) {
     println!("seeds={}", hunt.seeds);
     for (seed, broken) in &hunt.others {
         println!("other={broken} (seed {seed})");
@@ -95,7 +95,10 @@ fn say(hunt: &Hunt) {
         println!("missed");
         return;
     };
-    println!("broken={}", shrunk.outcome.end.broken().unwrap_or_default());
+    println!(
+        "broken={}",
+        shrunk.outcome.end.violated_invariant().unwrap_or_default()
+    );
     println!("seed={}", shrunk.outcome.seed);
     println!("faults={}", shrunk.faults);
     println!("events={}", shrunk.outcome.events);

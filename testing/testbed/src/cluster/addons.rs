@@ -11,27 +11,27 @@ use serde::de::DeserializeOwned;
 use super::ClusterError;
 
 const MANIFESTS: &str = include_str!("manifests.yaml");
-const SYSTEM: &str = "kube-system";
+const SYSTEM_NAMESPACE: &str = "kube-system";
 
 /// Creates the objects that do not exist yet.
 pub(super) async fn create(client: &Client) -> Result<(), ClusterError> {
     // `---` between documents is the file's own rule; see its first lines.
     let mut documents = MANIFESTS.split("\n---\n");
-    create_one(Api::<CSIDriver>::all(client.clone()), documents.next()).await?;
-    create_one(Api::<StorageClass>::all(client.clone()), documents.next()).await?;
-    create_one(
-        Api::<Service>::namespaced(client.clone(), SYSTEM),
+    create_if_missing(Api::<CSIDriver>::all(client.clone()), documents.next()).await?;
+    create_if_missing(Api::<StorageClass>::all(client.clone()), documents.next()).await?;
+    create_if_missing(
+        Api::<Service>::namespaced(client.clone(), SYSTEM_NAMESPACE),
         documents.next(),
     )
     .await?;
-    create_one(
-        Api::<EndpointSlice>::namespaced(client.clone(), SYSTEM),
+    create_if_missing(
+        Api::<EndpointSlice>::namespaced(client.clone(), SYSTEM_NAMESPACE),
         documents.next(),
     )
     .await
 }
 
-async fn create_one<K>(api: Api<K>, document: Option<&str>) -> Result<(), ClusterError>
+async fn create_if_missing<K>(api: Api<K>, document: Option<&str>) -> Result<(), ClusterError>
 where
     K: Clone + std::fmt::Debug + Serialize + DeserializeOwned,
 {
@@ -40,7 +40,7 @@ where
         Ok(_) => Ok(()),
         Err(kube::Error::Api(status)) if status.reason == "AlreadyExists" => Ok(()),
         Err(source) => Err(ClusterError::Api {
-            doing: "create the add-on objects",
+            operation: "create the add-on objects",
             source: Box::new(source),
         }),
     }

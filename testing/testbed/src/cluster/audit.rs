@@ -96,14 +96,14 @@ impl AuditEvent {
     }
 
     /// Whether the response status is 2xx.
-    pub fn is_done(&self) -> bool {
+    pub fn is_success(&self) -> bool {
         let code = self.response_status.as_ref().map(|status| status.code);
         code.is_some_and(|code| (200..300).contains(&code))
     }
 }
 
 impl AuditLog {
-    pub(super) fn at(path: PathBuf) -> Self {
+    pub(super) fn new(path: PathBuf) -> Self {
         Self { path }
     }
 
@@ -117,7 +117,7 @@ impl AuditLog {
         let file = std::fs::metadata(&self.path);
         Ok(file
             .map_err(|source| HostError::File {
-                doing: "stat",
+                operation: "stat",
                 path: self.path.clone(),
                 source,
             })?
@@ -125,9 +125,9 @@ impl AuditLog {
     }
 
     /// The events after `position`. Skips an incomplete last line.
-    pub fn since(&self, position: u64) -> Result<Vec<AuditEvent>, ClusterError> {
+    pub fn events_since(&self, position: u64) -> Result<Vec<AuditEvent>, ClusterError> {
         let failed = |source| HostError::File {
-            doing: "read",
+            operation: "read",
             path: self.path.clone(),
             source,
         };
@@ -147,7 +147,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_deletion_says_whose_and_any_other_request_says_nothing() {
+    fn parses_delete_precondition_and_status() {
         let with = |more: &str| {
             let text = format!(
                 "{{\"stage\":\"ResponseComplete\",\"verb\":\"delete\",\"requestURI\":\"/\",\
@@ -161,8 +161,8 @@ mod tests {
         let unnamed = r#","requestObject":{"kind":"DeleteOptions","gracePeriodSeconds":0}"#;
         assert_eq!(uid(with(unnamed)), None);
         assert_eq!(uid(with("")), None);
-        assert!(with(r#","responseStatus":{"code":200}"#).is_done());
-        assert!(!with(r#","responseStatus":{"code":409}"#).is_done());
-        assert!(!with("").is_done());
+        assert!(with(r#","responseStatus":{"code":200}"#).is_success());
+        assert!(!with(r#","responseStatus":{"code":409}"#).is_success());
+        assert!(!with("").is_success());
     }
 }

@@ -18,7 +18,7 @@ use super::layout::{API_ON_HOST, API_SERVICE_ADDRESS, CONTROL_PLANE_ADDRESS, Lay
 pub(super) const CA: &str = "ca";
 pub(super) const API_SERVER: &str = "kube-apiserver";
 pub(super) const ADMIN: &str = "admin";
-pub(super) const CONTROLLERS: &str = "kube-controller-manager";
+pub(super) const CONTROLLER_MANAGER: &str = "kube-controller-manager";
 pub(super) const SCHEDULER: &str = "kube-scheduler";
 pub(super) const PROXY: &str = "kube-proxy";
 pub(super) const PROVISIONER: &str = "volume-provisioner";
@@ -27,9 +27,9 @@ pub(super) const SERVICE_ACCOUNTS: &str = "service-accounts";
 
 /// The superuser group. It includes the controller manager, because per-controller service accounts
 /// would delay the first Pod by several seconds.
-const MASTERS: &str = "system:masters";
+const MASTERS_GROUP: &str = "system:masters";
 
-type Authority = Issuer<'static, KeyPair>;
+type CaIssuer = Issuer<'static, KeyPair>;
 
 /// A certificate subject. Names are unique so that the audit log can distinguish clients.
 struct Subject<'a> {
@@ -41,30 +41,30 @@ struct Subject<'a> {
 }
 
 /// Generates all certificates and kubeconfigs.
-pub(super) fn make(layout: &Layout, nodes: &[NodeNumber]) -> Result<(), ClusterError> {
+pub(super) fn generate(layout: &Layout, nodes: &[NodeNumber]) -> Result<(), ClusterError> {
     create_folder(&layout.certificates())?;
     std::fs::set_permissions(layout.certificates(), Permissions::from_mode(0o700)).map_err(
         |source| HostError::File {
-            doing: "set permissions on",
+            operation: "set permissions on",
             path: layout.certificates(),
             source,
         },
     )?;
-    let authority = authority(layout)?;
+    let authority = create_ca(layout)?;
     service_account_keys(layout)?;
-    api_server(layout, &authority)?;
+    issue_api_server_certificate(layout, &authority)?;
     let (inside, on_host) = (
         format!("https://{CONTROL_PLANE_ADDRESS}:6443"),
         format!("https://{API_ON_HOST}"),
     );
     for user in users() {
-        leaf(layout, &authority, &user)?;
-        kubeconfig(layout, user.file, &inside, &layout.kubeconfig_of(user.file))?;
+        issue_certificate(layout, &authority, &user)?;
+        write_kubeconfig(layout, user.file, &inside, &layout.kubeconfig_of(user.file))?;
     }
-    kubeconfig(layout, ADMIN, &on_host, &layout.kubeconfig())?;
+    write_kubeconfig(layout, ADMIN, &on_host, &layout.kubeconfig())?;
     for node in nodes {
-        kubelet(layout, &authority, *node)?;
-        kubeconfig(
+        issue_kubelet_certificate(layout, &authority, *node)?;
+        write_kubeconfig(
             layout,
             &node.name(),
             &inside,
@@ -83,16 +83,20 @@ fn users() -> [Subject<'static>; 6] {
         names: &[],
     };
     [
-        user(ADMIN, "admin", Some(MASTERS)),
-        user(CONTROLLERS, "kube-controller-manager", Some(MASTERS)),
+        user(ADMIN, "admin", Some(MASTERS_GROUP)),
+        user(
+            CONTROLLER_MANAGER,
+            "kube-controller-manager",
+            Some(MASTERS_GROUP),
+        ),
         user(SCHEDULER, "system:kube-scheduler", None),
         user(PROXY, "system:kube-proxy", None),
-        user(PROVISIONER, "volume-provisioner", Some(MASTERS)),
-        user(DNS, "coredns", Some(MASTERS)),
+        user(PROVISIONER, "volume-provisioner", Some(MASTERS_GROUP)),
+        user(DNS, "coredns", Some(MASTERS_GROUP)),
     ]
 }
 
-fn authority(layout: &Layout) -> Result<Authority, ClusterError> {
+fn create_ca(layout: &Layout) -> Result<CaIssuer, ClusterError> {
     let failed = |source| ClusterError::Certificate {
         subject: CA.to_owned(),
         source,
@@ -111,8 +115,8 @@ fn authority(layout: &Layout) -> Result<Authority, ClusterError> {
     Ok(Issuer::new(params, key))
 }
 
-fn api_server(layout: &Layout, authority: &Authority) -> Result<(), ClusterError> {
-    leaf(
+fn issue_api_server_certificate(layout: &Layout, authority: &CaIssuer) -> Result<(), ClusterError> {
+    issue_certificate(
         layout,
         authority,
         &Subject {
@@ -135,10 +139,14 @@ fn api_server(layout: &Layout, authority: &Authority) -> Result<(), ClusterError
     )
 }
 
-fn kubelet(layout: &Layout, authority: &Authority, node: NodeNumber) -> Result<(), ClusterError> {
+fn issue_kubelet_certificate(
+    layout: &Layout,
+    authority: &CaIssuer,
+    node: NodeNumber,
+) -> Result<(), ClusterError> {
     let (name, user) = (node.name(), format!("system:node:{}", node.name()));
     let group = Some("system:nodes");
-    leaf(
+    issue_certificate(
         layout,
         authority,
         &Subject {
@@ -151,7 +159,11 @@ fn kubelet(layout: &Layout, authority: &Authority, node: NodeNumber) -> Result<(
     )
 }
 
-fn leaf(layout: &Layout, authority: &Authority, subject: &Subject) -> Result<(), ClusterError> {
+fn issue_certificate(
+    layout: &Layout,
+    authority: &CaIssuer,
+    subject: &Subject,
+) -> Result<(), ClusterError> {
     let failed = |source| ClusterError::Certificate {
         subject: subject.name.to_owned(),
         source,
@@ -198,7 +210,12 @@ fn save(layout: &Layout, file: &str, certificate: &str, key: &KeyPair) -> Result
     Ok(write(&layout.key(file), key.serialize_pem())?)
 }
 
-fn kubeconfig(layout: &Layout, user: &str, server: &str, to: &Path) -> Result<(), ClusterError> {
+fn write_kubeconfig(
+    layout: &Layout,
+    user: &str,
+    server: &str,
+    to: &Path,
+) -> Result<(), ClusterError> {
     let config = serde_json::json!({
         "apiVersion": "v1",
         "kind": "Config",

@@ -14,7 +14,7 @@ use super::{ClusterError, cgroup_v2};
 
 /// The v2 hierarchy, or the directory of the v1 hierarchies.
 pub(super) const MOUNT_POINT: &str = "/sys/fs/cgroup";
-const DEATH_SECONDS_MAX: u64 = 30;
+const TIMEOUT_SECONDS: u64 = 30;
 
 /// The cgroup version of this machine. The hybrid layout counts as v1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -62,7 +62,7 @@ fn freezer() -> PathBuf {
 
 fn hierarchies() -> Result<Vec<PathBuf>, ClusterError> {
     match Version::detect() {
-        Version::V1 => mounted("cgroup"),
+        Version::V1 => mount_points("cgroup"),
         Version::V2 => Ok(vec![MOUNT_POINT.into()]),
     }
 }
@@ -79,7 +79,7 @@ pub(super) fn of_process(pid: i32, v1_controller: &str) -> Result<PathBuf, HostE
         .find_map(|line| line.split_once(':')?.1.strip_prefix(&label))
         .map(|group| hierarchy_of(v1_controller).join(group))
         .ok_or_else(|| HostError::File {
-            doing: "find the cgroup in",
+            operation: "find the cgroup in",
             path,
             source: std::io::Error::other(format!("no entry for {v1_controller}")),
         })
@@ -88,13 +88,13 @@ pub(super) fn of_process(pid: i32, v1_controller: &str) -> Result<PathBuf, HostE
 /// Writes an interface file. Unlike [`write`], it does not recreate a removed cgroup.
 pub(super) fn set(file: &Path, value: &str) -> Result<(), HostError> {
     std::fs::write(file, value).map_err(|source| HostError::File {
-        doing: "write",
+        operation: "write",
         path: file.into(),
         source,
     })
 }
 
-fn mounted(kind: &str) -> Result<Vec<PathBuf>, ClusterError> {
+fn mount_points(kind: &str) -> Result<Vec<PathBuf>, ClusterError> {
     let mounts = read(Path::new("/proc/self/mounts"))?;
     let fields = mounts
         .lines()
@@ -106,14 +106,17 @@ fn mounted(kind: &str) -> Result<Vec<PathBuf>, ClusterError> {
 }
 
 /// The cgroup for a node's or host's processes that run outside Pods.
-pub(super) fn own_group(name: &str) -> String {
+pub(super) fn system_group(name: &str) -> String {
     format!("{name}/own")
 }
 
 /// Creates a node's cgroups in every hierarchy, as the kubelet requires. First removes those left
 /// by a crash, on each of which the kubelet would spend seconds.
-pub(super) fn make_for_node(name: &str) -> Result<(), ClusterError> {
-    for group in ours()?.iter().filter(|group| group.ends_with(name)) {
+pub(super) fn create_for_node(name: &str) -> Result<(), ClusterError> {
+    for group in cluster_cgroups()?
+        .iter()
+        .filter(|group| group.ends_with(name))
+    {
         remove(group)?;
     }
     for hierarchy in hierarchies()? {
@@ -130,42 +133,42 @@ pub(super) fn make_for_node(name: &str) -> Result<(), ClusterError> {
             }
             write(&group.join("cgroup.clone_children"), "1")?;
         }
-        create_folder(&hierarchy.join(own_group(name)))?;
+        create_folder(&hierarchy.join(system_group(name)))?;
     }
     Ok(())
 }
 
 /// Creates the cgroup of a host without Pods, in the freezer hierarchy only.
-pub(super) fn make_for_host(name: &str) -> Result<(), ClusterError> {
-    Ok(create_folder(&freezer().join(own_group(name)))?)
+pub(super) fn create_for_host(name: &str) -> Result<(), ClusterError> {
+    Ok(create_folder(&freezer().join(system_group(name)))?)
 }
 
 /// The `cgroup.procs` files that a process writes to join the host's cgroups.
-pub(super) fn joins(name: &str) -> Result<Vec<PathBuf>, ClusterError> {
+pub(super) fn procs_files(name: &str) -> Result<Vec<PathBuf>, ClusterError> {
     let groups = hierarchies()?
         .into_iter()
-        .map(|hierarchy| hierarchy.join(own_group(name)).join("cgroup.procs"));
+        .map(|hierarchy| hierarchy.join(system_group(name)).join("cgroup.procs"));
     Ok(groups.filter(|file| file.exists()).collect())
 }
 
 /// Keeps this process and its children in a cgroup until dropped. If the process is killed,
 /// teardown can find even children that have not set a parent-death signal yet.
 #[derive(Debug)]
-pub(super) struct Membership {
+pub(super) struct MembershipGuard {
     before: PathBuf,
 }
 
-impl Membership {
+impl MembershipGuard {
     /// Joins the group of a host.
     pub(super) fn join(name: &str) -> Result<Self, ClusterError> {
-        make_for_host(name)?;
+        create_for_host(name)?;
         let before = of_process(Pid::this().as_raw(), "freezer")?;
-        enter(&freezer().join(own_group(name)))?;
+        enter(&freezer().join(system_group(name)))?;
         Ok(Self { before })
     }
 }
 
-impl Drop for Membership {
+impl Drop for MembershipGuard {
     fn drop(&mut self) {
         // If this process stayed, the next cleanup would kill it. systemd removes
         // a scope when its last process leaves, so the previous cgroup may be gone.
@@ -183,11 +186,11 @@ fn enter(group: &Path) -> Result<(), ClusterError> {
 /// All processes of a node or host, Pods included.
 pub(super) fn processes(name: &str) -> Vec<Pid> {
     let mut found = Vec::new();
-    collect(&freezer().join(name), &mut found);
+    collect_pids(&freezer().join(name), &mut found);
     found
 }
 
-fn collect(group: &Path, found: &mut Vec<Pid>) {
+fn collect_pids(group: &Path, found: &mut Vec<Pid>) {
     // A group that vanishes meanwhile has no processes.
     let text = std::fs::read_to_string(group.join("cgroup.procs")).unwrap_or_default();
     found.extend(
@@ -196,7 +199,7 @@ fn collect(group: &Path, found: &mut Vec<Pid>) {
             .map(Pid::from_raw),
     );
     for child in children(group) {
-        collect(&child, found);
+        collect_pids(&child, found);
     }
 }
 
@@ -216,10 +219,10 @@ pub(super) fn freeze(name: &str) -> Result<(), ClusterError> {
         Version::V2 => ("cgroup.freeze", "1", "cgroup.events", "frozen 1"),
     };
     set(&group.join(control), value)?;
-    let deadline = Instant::now() + Duration::from_secs(DEATH_SECONDS_MAX);
+    let deadline = Instant::now() + Duration::from_secs(TIMEOUT_SECONDS);
     while !read(&group.join(status))?.contains(frozen) {
         if Instant::now() > deadline {
-            return Err(ClusterError::Stuck {
+            return Err(ClusterError::CleanupFailed {
                 what: format!("the last running process of {name}"),
             });
         }
@@ -249,10 +252,10 @@ pub(super) fn kill_all(name: &str) -> Result<(), ClusterError> {
         let _ = kill(pid, Signal::SIGKILL);
     }
     thaw(name)?;
-    let deadline = Instant::now() + Duration::from_secs(DEATH_SECONDS_MAX);
+    let deadline = Instant::now() + Duration::from_secs(TIMEOUT_SECONDS);
     while is_populated(name)? {
         if Instant::now() > deadline {
-            return Err(ClusterError::Stuck {
+            return Err(ClusterError::CleanupFailed {
                 what: format!("the processes of {name}"),
             });
         }
@@ -271,9 +274,9 @@ fn is_populated(name: &str) -> Result<bool, ClusterError> {
 
 /// The cluster's top-level cgroups, including those that runc creates in the v2 hierarchy of a
 /// hybrid system.
-pub(super) fn ours() -> Result<Vec<PathBuf>, ClusterError> {
-    let mut mounted_all = mounted("cgroup")?;
-    mounted_all.extend(mounted("cgroup2")?);
+pub(super) fn cluster_cgroups() -> Result<Vec<PathBuf>, ClusterError> {
+    let mut mounted_all = mount_points("cgroup")?;
+    mounted_all.extend(mount_points("cgroup2")?);
     let all = mounted_all
         .into_iter()
         .flat_map(|hierarchy| children(&hierarchy));
@@ -291,14 +294,14 @@ pub(super) fn remove(group: &Path) -> Result<(), ClusterError> {
         remove(&child)?;
     }
     // The kernel may need a moment after the last process: then it says EBUSY.
-    let deadline = Instant::now() + Duration::from_secs(DEATH_SECONDS_MAX);
+    let deadline = Instant::now() + Duration::from_secs(TIMEOUT_SECONDS);
     while let Err(source) = std::fs::remove_dir(group) {
         if source.kind() == std::io::ErrorKind::NotFound {
             break;
         }
         if Instant::now() > deadline {
             return Err(HostError::File {
-                doing: "remove",
+                operation: "remove",
                 path: group.into(),
                 source,
             }

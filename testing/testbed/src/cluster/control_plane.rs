@@ -8,14 +8,14 @@ use crate::host::write;
 
 use super::ClusterError;
 use super::certificates::{
-    ADMIN, API_SERVER, CA, CONTROLLERS, DNS, PROVISIONER, SCHEDULER, SERVICE_ACCOUNTS,
+    ADMIN, API_SERVER, CA, CONTROLLER_MANAGER, DNS, PROVISIONER, SCHEDULER, SERVICE_ACCOUNTS,
 };
 use super::layout::{
     API_ON_HOST, CONTROL_PLANE, CONTROL_PLANE_ADDRESS, Layout, POD_RANGE, SERVICE_RANGE,
 };
-use super::process::{self, Lives, Network, Start};
+use super::process::{self, NetworkNamespace, ProcessSpec, RestartPolicy};
 
-const ETCD: &str = "http://127.0.0.1:2379";
+const ETCD_URL: &str = "http://127.0.0.1:2379";
 /// Also the name of the process record, like the two constants below.
 pub(super) const API_SERVER_PROCESS: &str = API_SERVER;
 pub(super) const ETCD_PROCESS: &str = "etcd";
@@ -35,11 +35,11 @@ rules: [{level: Request, verbs: [delete, deletecollection]}, {level: Metadata}]
 ";
 
 /// Starts etcd, the API server and the port forwarder that makes it reachable.
-pub(super) fn start_first(layout: &Layout, localkube: &Path) -> Result<(), ClusterError> {
+pub(super) fn start_api_components(layout: &Layout, localkube: &Path) -> Result<(), ClusterError> {
     write(&layout.config("audit-policy.yaml"), AUDIT_POLICY)?;
     start_etcd(layout, localkube)?;
     start_api_server(layout, localkube)?;
-    let forward = words(&[
+    let forward = os_strings(&[
         "-listen",
         API_ON_HOST,
         "-netns",
@@ -47,20 +47,20 @@ pub(super) fn start_first(layout: &Layout, localkube: &Path) -> Result<(), Clust
         "-to",
         &format!("{CONTROL_PLANE_ADDRESS}:6443"),
     ]);
-    let how = (Network::OfTheMachine, Lives::Once);
-    start_in(layout, localkube, "forward", forward, how)
+    let how = (NetworkNamespace::Machine, RestartPolicy::Never);
+    start_with_options(layout, localkube, "forward", forward, how)
 }
 
 /// Starts the components that exit if the API server is not ready.
-pub(super) fn start_rest(layout: &Layout, localkube: &Path) -> Result<(), ClusterError> {
+pub(super) fn start_api_clients(layout: &Layout, localkube: &Path) -> Result<(), ClusterError> {
     write(&layout.config("Corefile"), corefile(layout))?;
-    let again = (Network::OfItsHost, Lives::Again);
+    let again = (NetworkNamespace::VirtualHost, RestartPolicy::Always);
     for (name, arguments) in [
-        (CONTROLLERS, controller_manager(layout)),
-        ("kube-scheduler", scheduler(layout)),
-        ("volume-provisioner", provisioner(layout)),
+        (CONTROLLER_MANAGER, controller_manager_args(layout)),
+        ("kube-scheduler", scheduler_args(layout)),
+        ("volume-provisioner", provisioner_args(layout)),
     ] {
-        start_in(layout, localkube, name, arguments, again)?;
+        start_with_options(layout, localkube, name, arguments, again)?;
     }
     start_dns(layout, localkube)
 }
@@ -71,11 +71,16 @@ pub(super) fn start_dns(layout: &Layout, localkube: &Path) -> Result<(), Cluster
 }
 
 pub(super) fn start_etcd(layout: &Layout, localkube: &Path) -> Result<(), ClusterError> {
-    start(layout, localkube, ETCD_PROCESS, etcd(layout))
+    start(layout, localkube, ETCD_PROCESS, etcd_args(layout))
 }
 
 pub(super) fn start_api_server(layout: &Layout, localkube: &Path) -> Result<(), ClusterError> {
-    start(layout, localkube, API_SERVER_PROCESS, api_server(layout))
+    start(
+        layout,
+        localkube,
+        API_SERVER_PROCESS,
+        api_server_args(layout),
+    )
 }
 
 fn start(
@@ -84,32 +89,32 @@ fn start(
     name: &str,
     arguments: Vec<OsString>,
 ) -> Result<(), ClusterError> {
-    let how = (Network::OfItsHost, Lives::Once);
-    start_in(layout, localkube, name, arguments, how)
+    let how = (NetworkNamespace::VirtualHost, RestartPolicy::Never);
+    start_with_options(layout, localkube, name, arguments, how)
 }
 
-fn start_in(
+fn start_with_options(
     layout: &Layout,
     localkube: &Path,
     name: &str,
     arguments: Vec<OsString>,
-    (network, lives): (Network, Lives),
+    (network, restart_policy): (NetworkNamespace, RestartPolicy),
 ) -> Result<(), ClusterError> {
     let mut command = vec![localkube.into(), name.into()];
     command.extend(arguments);
     process::start(
         layout,
-        &Start {
+        &ProcessSpec {
             name,
             host: CONTROL_PLANE,
             network,
-            lives,
+            restart_policy,
             command,
         },
     )
 }
 
-fn words(words: &[&str]) -> Vec<OsString> {
+fn os_strings(words: &[&str]) -> Vec<OsString> {
     words.iter().map(OsString::from).collect()
 }
 
@@ -119,11 +124,11 @@ fn flag(name: &str, value: impl AsRef<Path>) -> OsString {
     flag
 }
 
-fn etcd(layout: &Layout) -> Vec<OsString> {
+fn etcd_args(layout: &Layout) -> Vec<OsString> {
     vec![
         flag("data-dir", layout.control_plane().join("etcd")),
-        flag("listen-client-urls", ETCD),
-        flag("advertise-client-urls", ETCD),
+        flag("listen-client-urls", ETCD_URL),
+        flag("advertise-client-urls", ETCD_URL),
         flag("listen-peer-urls", "http://127.0.0.1:2380"),
         flag("log-level", "warn"),
         // The control plane's disk never loses power here.
@@ -131,10 +136,10 @@ fn etcd(layout: &Layout) -> Vec<OsString> {
     ]
 }
 
-fn api_server(layout: &Layout) -> Vec<OsString> {
+fn api_server_args(layout: &Layout) -> Vec<OsString> {
     let toleration = TOLERATION_SECONDS.to_string();
     vec![
-        flag("etcd-servers", ETCD),
+        flag("etcd-servers", ETCD_URL),
         flag("advertise-address", CONTROL_PLANE_ADDRESS.to_string()),
         flag("client-ca-file", layout.certificate(CA)),
         flag("tls-cert-file", layout.certificate(API_SERVER)),
@@ -173,9 +178,9 @@ fn api_server(layout: &Layout) -> Vec<OsString> {
     ]
 }
 
-fn controller_manager(layout: &Layout) -> Vec<OsString> {
+fn controller_manager_args(layout: &Layout) -> Vec<OsString> {
     vec![
-        flag("kubeconfig", layout.kubeconfig_of(CONTROLLERS)),
+        flag("kubeconfig", layout.kubeconfig_of(CONTROLLER_MANAGER)),
         flag(
             "service-account-private-key-file",
             layout.key(SERVICE_ACCOUNTS),
@@ -195,14 +200,14 @@ fn controller_manager(layout: &Layout) -> Vec<OsString> {
     ]
 }
 
-fn scheduler(layout: &Layout) -> Vec<OsString> {
+fn scheduler_args(layout: &Layout) -> Vec<OsString> {
     vec![
         flag("kubeconfig", layout.kubeconfig_of(SCHEDULER)),
         flag("leader-elect", "false"),
     ]
 }
 
-fn provisioner(layout: &Layout) -> Vec<OsString> {
+fn provisioner_args(layout: &Layout) -> Vec<OsString> {
     vec![
         flag("kubeconfig", layout.kubeconfig_of(PROVISIONER)),
         flag("nodes", layout.nodes()),

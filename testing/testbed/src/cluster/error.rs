@@ -62,7 +62,7 @@ pub enum ClusterError {
     #[error(
         "the local cluster of {folder} is running on this machine; take it down there first (cargo xtask cluster down)"
     )]
-    Other {
+    OwnedByOtherCheckout {
         /// The state folder of the other one.
         folder: PathBuf,
     },
@@ -86,17 +86,17 @@ pub enum ClusterError {
     },
     /// The host port of the API server is in use.
     #[error("{address} is in use by another program")]
-    PortTaken {
+    PortInUse {
         /// The loopback address.
         address: &'static str,
     },
     /// Outside of what the addresses allow.
-    #[error("a local cluster has 1 to {most} nodes, not {wanted}")]
+    #[error("a local cluster has 1 to {max} nodes, not {requested}")]
     NodeCount {
         /// What was asked for.
-        wanted: u8,
+        requested: u8,
         /// How many there can be.
-        most: u8,
+        max: u8,
     },
     /// No node has this name.
     #[error("node {name} does not exist; available nodes: {names}")]
@@ -136,10 +136,10 @@ pub enum ClusterError {
     #[error("a built-in manifest is invalid")]
     Manifest(#[from] serde_yaml_ng::Error),
     /// The API server could not be reached or refused.
-    #[error("API request failed: {doing}")]
+    #[error("API request failed: {operation}")]
     Api {
         /// The operation that failed.
-        doing: &'static str,
+        operation: &'static str,
         /// The underlying error.
         #[source]
         source: Box<kube::Error>,
@@ -167,7 +167,7 @@ pub enum ClusterError {
     Audit(#[from] serde_json::Error),
     /// Something survived its removal.
     #[error("failed to remove {what}")]
-    Stuck {
+    CleanupFailed {
         /// What.
         what: String,
     },

@@ -8,20 +8,20 @@ use std::process::Command;
 use crate::host::run;
 
 use super::layout::{CLIENT_NAMESPACE, CONTROL_PLANE, NodeNumber, SWITCH};
-use super::network::{Change, change_set};
+use super::network::{SetOperation, update_nft_set};
 use super::{Cluster, ClusterError};
 use super::{cgroup, latency, node, process, ready};
 
 /// One direction of a broken link, between Pods or hosts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Cut {
+pub struct LinkCut {
     /// Packets from here ...
     pub from: Ipv4Addr,
     /// ... to here are dropped.
     pub to: Ipv4Addr,
 }
 
-impl Cut {
+impl LinkCut {
     /// The cuts for both directions between two addresses.
     pub fn between(one: Ipv4Addr, other: Ipv4Addr) -> [Self; 2] {
         [(one, other), (other, one)].map(|(from, to)| Self { from, to })
@@ -60,12 +60,12 @@ impl Node {
 
     /// Whether the node is up. A frozen node counts as running.
     pub fn is_running(&self) -> bool {
-        process::init_of(&self.name()).is_some()
+        process::init_pid(&self.name()).is_some()
     }
 
     /// A command prefix that runs a program in the node's namespaces.
-    pub fn enter(&self) -> Result<Command, ClusterError> {
-        let init = process::init_of(&self.name())
+    pub fn nsenter_command(&self) -> Result<Command, ClusterError> {
+        let init = process::init_pid(&self.name())
             .ok_or_else(|| ClusterError::NodeDown { node: self.name() })?;
         let mut command = Command::new("nsenter");
         // The PID namespace too: the node's /proc knows no process of ours.
@@ -77,14 +77,14 @@ impl Node {
 
     /// Kills all processes on the node without closing their connections. Volume data is kept.
     pub fn crash(&self) -> Result<(), ClusterError> {
-        self.unplug()?;
+        self.set_link_down()?;
         cgroup::kill_all(&self.name())
     }
 
     /// Crashes the node and discards volume writes that were not synced.
     pub fn power_loss(&self) -> Result<(), ClusterError> {
         let volumes = self.volumes()?;
-        self.unplug()?;
+        self.set_link_down()?;
         // Frozen, no process can see its disk fail before it dies.
         cgroup::freeze(&self.name())?;
         // Not even the file system's own log is written out.
@@ -92,7 +92,7 @@ impl Node {
             .iter()
             .try_for_each(|volume| -> Result<(), ClusterError> {
                 run(self
-                    .enter()?
+                    .nsenter_command()?
                     .args(["xfs_io", "-x", "-c", "shutdown", volume]))?;
                 Ok(())
             });
@@ -105,7 +105,7 @@ impl Node {
         if self.is_running() {
             return Err(ClusterError::NodeRunning { node: self.name() });
         }
-        self.plug_in()?;
+        self.set_link_up()?;
         node::boot(&self.cluster.layout, self.number, &self.cluster.localkube)
     }
 
@@ -121,12 +121,12 @@ impl Node {
 
     /// Drops all traffic to and from the node.
     pub fn partition(&self) -> Result<(), ClusterError> {
-        change_set(SWITCH, Change::Add, "isolated", &self.name())
+        update_nft_set(SWITCH, SetOperation::Add, "isolated", &self.name())
     }
 
     /// Ends a partition.
     pub fn heal(&self) -> Result<(), ClusterError> {
-        change_set(SWITCH, Change::Remove, "isolated", &self.name())
+        update_nft_set(SWITCH, SetOperation::Remove, "isolated", &self.name())
     }
 
     /// Delays incoming traffic to the node's Pods by 100 ms.
@@ -144,26 +144,26 @@ impl Node {
 
     /// Waits until the node's Ready condition is True.
     pub fn wait_ready(&self) -> Result<(), ClusterError> {
-        self.wait_for("True")
+        self.wait_for_ready_status("True")
     }
 
     /// Waits until the node's Ready condition is Unknown.
-    pub fn wait_lost(&self) -> Result<(), ClusterError> {
-        self.wait_for("Unknown")
+    pub fn wait_unreachable(&self) -> Result<(), ClusterError> {
+        self.wait_for_ready_status("Unknown")
     }
 
-    fn wait_for(&self, status: &str) -> Result<(), ClusterError> {
+    fn wait_for_ready_status(&self, status: &str) -> Result<(), ClusterError> {
         let layout = &self.cluster.layout;
         ready::block_on(async {
             let client = ready::client(layout).await?;
-            ready::node_is(layout, &client, &self.name(), status).await
+            ready::wait_for_node_status(layout, &client, &self.name(), status).await
         })
     }
 
     /// The global mount path of each mounted volume, without its bind mounts.
     fn volumes(&self) -> Result<Vec<String>, ClusterError> {
         let mounts = run(self
-            .enter()?
+            .nsenter_command()?
             .args(["findmnt", "-nro", "TARGET", "-t", "xfs"]))?;
         Ok(mounts
             .lines()
@@ -173,15 +173,15 @@ impl Node {
     }
 
     /// Disconnects the node, so that killing its processes sends no RST.
-    fn unplug(&self) -> Result<(), ClusterError> {
-        self.cable("down")
+    fn set_link_down(&self) -> Result<(), ClusterError> {
+        self.set_link_state("down")
     }
 
-    fn plug_in(&self) -> Result<(), ClusterError> {
-        self.cable("up")
+    fn set_link_up(&self) -> Result<(), ClusterError> {
+        self.set_link_state("up")
     }
 
-    fn cable(&self, state: &str) -> Result<(), ClusterError> {
+    fn set_link_state(&self, state: &str) -> Result<(), ClusterError> {
         run(Command::new("ip").args(["-n", SWITCH, "link", "set", &self.name(), state]))?;
         Ok(())
     }
@@ -189,21 +189,21 @@ impl Node {
 
 impl Cluster {
     /// Drops packets in one direction until `restore_link` is called.
-    pub fn cut(&self, cut: Cut) -> Result<(), ClusterError> {
-        self.change_cut(Change::Add, cut)
+    pub fn cut_link(&self, cut: LinkCut) -> Result<(), ClusterError> {
+        self.update_link_cut(SetOperation::Add, cut)
     }
 
     /// Reverts `cut_link`. Idempotent.
-    pub fn mend(&self, cut: Cut) -> Result<(), ClusterError> {
-        self.change_cut(Change::Remove, cut)
+    pub fn restore_link(&self, cut: LinkCut) -> Result<(), ClusterError> {
+        self.update_link_cut(SetOperation::Remove, cut)
     }
 
-    fn change_cut(&self, change: Change, cut: Cut) -> Result<(), ClusterError> {
+    fn update_link_cut(&self, change: SetOperation, cut: LinkCut) -> Result<(), ClusterError> {
         let element = format!("{} . {}", cut.from, cut.to);
         let nodes = self.numbers.iter().map(|number| number.name());
         let hosts = nodes.chain([CONTROL_PLANE.to_owned(), CLIENT_NAMESPACE.to_owned()]);
         hosts
             .into_iter()
-            .try_for_each(|host| change_set(&host, change, "cut", &element))
+            .try_for_each(|host| update_nft_set(&host, change, "cut", &element))
     }
 }

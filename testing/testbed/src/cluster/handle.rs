@@ -7,12 +7,12 @@ use std::process::Command;
 
 use nix::sys::signal::Signal;
 
-use crate::host::{feed, run};
+use crate::host::{run, run_with_stdin};
 
-use super::certificates::{API_SERVER, CA, CONTROLLERS};
+use super::certificates::{API_SERVER, CA, CONTROLLER_MANAGER};
 use super::layout::{
-    API_ON_HOST, API_PORT, API_STAND_IN_PORT, CLIENT_NAMESPACE, CONTROL_PLANE,
-    CONTROL_PLANE_ADDRESS, Layout, NodeNumber,
+    API_ON_HOST, API_PORT, API_PROXY_PORT, CLIENT_NAMESPACE, CONTROL_PLANE, CONTROL_PLANE_ADDRESS,
+    Layout, NodeNumber,
 };
 use super::{AuditLog, ClusterError, Node};
 use super::{control_plane, process, ready, up};
@@ -28,7 +28,7 @@ pub struct Cluster {
 /// Settings for a proxy in front of the API server. It uses the API server's certificate, so
 /// clients already trust it.
 #[derive(Debug, Clone)]
-pub struct StandIn {
+pub struct ApiProxyConfig {
     /// The network namespace, which every node and Pod reaches.
     pub namespace: PathBuf,
     /// Where it listens.
@@ -47,7 +47,7 @@ impl Cluster {
     /// The cluster of this checkout, if it is up.
     pub fn attach() -> Result<Self, ClusterError> {
         let layout = Layout::of_this_checkout();
-        let up::Settings { nodes, localkube } = up::settings(&layout)?;
+        let up::Settings { nodes, localkube } = up::read_settings(&layout)?;
         Ok(Self {
             numbers: NodeNumber::first(nodes)?,
             layout,
@@ -90,7 +90,9 @@ impl Cluster {
     /// Name and status of the Ready condition ("True", "False", "Unknown") of
     /// every node, as the API server has them.
     pub fn node_statuses(&self) -> Result<Vec<(String, String)>, ClusterError> {
-        ready::block_on(async { ready::list(&ready::client(&self.layout).await?).await })
+        ready::block_on(async {
+            ready::list_node_statuses(&ready::client(&self.layout).await?).await
+        })
     }
 
     /// A kubectl command for this cluster.
@@ -109,24 +111,27 @@ impl Cluster {
     }
 
     /// Runs kubectl with `text` on standard input.
-    pub fn kubectl_fed<S: AsRef<OsStr>>(
+    pub fn kubectl_with_stdin<S: AsRef<OsStr>>(
         &self,
         arguments: impl IntoIterator<Item = S>,
         text: &str,
     ) -> Result<String, ClusterError> {
-        Ok(feed(self.kubectl_command().args(arguments), text)?)
+        Ok(run_with_stdin(
+            self.kubectl_command().args(arguments),
+            text,
+        )?)
     }
 
     /// `kubectl apply` of a manifest.
     pub fn apply(&self, manifest: &str) -> Result<String, ClusterError> {
-        self.kubectl_fed(["apply", "-f", "-"], manifest)
+        self.kubectl_with_stdin(["apply", "-f", "-"], manifest)
     }
 
     /// Evaluates an object with kstatus, the readiness library of Helm and GitOps tools. Returns
     /// JSON.
     pub fn kstatus(&self, object: &str) -> Result<String, ClusterError> {
         let mut command = Command::new(&self.localkube);
-        Ok(feed(command.arg("kstatus"), object)?)
+        Ok(run_with_stdin(command.arg("kstatus"), object)?)
     }
 
     /// A command prefix that runs a local program on the client host, where it can reach Services
@@ -144,7 +149,7 @@ impl Cluster {
 
     /// The API server's audit log.
     pub fn audit_log(&self) -> AuditLog {
-        AuditLog::at(self.layout.audit_log())
+        AuditLog::new(self.layout.audit_log())
     }
 
     /// The cluster's own logs; Pod logs are below `Node::pod_logs`.
@@ -153,10 +158,10 @@ impl Cluster {
     }
 
     /// The settings for a proxy in the control plane's network namespace.
-    pub fn stand_in(&self) -> StandIn {
-        StandIn {
+    pub fn api_proxy_config(&self) -> ApiProxyConfig {
+        ApiProxyConfig {
             namespace: Path::new("/run/netns").join(CONTROL_PLANE),
-            listen: SocketAddr::new(CONTROL_PLANE_ADDRESS.into(), API_STAND_IN_PORT),
+            listen: SocketAddr::new(CONTROL_PLANE_ADDRESS.into(), API_PROXY_PORT),
             api_server: format!("https://{CONTROL_PLANE_ADDRESS}:{API_PORT}"),
             certificate: self.layout.certificate(API_SERVER),
             key: self.layout.key(API_SERVER),
@@ -193,18 +198,18 @@ impl Cluster {
     fn wait_for_api_server(&self) -> Result<(), ClusterError> {
         ready::block_on(async {
             let client = ready::client(&self.layout).await?;
-            ready::api_server(&self.layout, &client).await
+            ready::wait_for_api_server(&self.layout, &client).await
         })
     }
 
     /// Suspends kube-controller-manager, including the EndpointSlice controller.
     pub fn controllers_freeze(&self) -> Result<(), ClusterError> {
-        process::signal_recorded(&self.layout, CONTROLLERS, Signal::SIGSTOP)
+        process::signal_recorded(&self.layout, CONTROLLER_MANAGER, Signal::SIGSTOP)
     }
 
     /// Resumes kube-controller-manager.
     pub fn controllers_thaw(&self) -> Result<(), ClusterError> {
-        process::signal_recorded(&self.layout, CONTROLLERS, Signal::SIGCONT)
+        process::signal_recorded(&self.layout, CONTROLLER_MANAGER, Signal::SIGCONT)
     }
 
     /// Kills CoreDNS; undone by `dns_start`.
@@ -240,12 +245,12 @@ impl Cluster {
     }
 
     fn ctr_images(&self, words: &[&OsStr]) -> Result<(), ClusterError> {
-        up::at_once(&self.numbers, |number| {
+        up::for_each_node_in_parallel(&self.numbers, |number| {
             let node = Node::new(self, number);
             if !node.is_running() {
                 return Ok(());
             }
-            let mut ctr = node.enter()?;
+            let mut ctr = node.nsenter_command()?;
             ctr.args([
                 "ctr",
                 "--address",

@@ -36,7 +36,7 @@ pub(super) const MOUNT_POINTS: [&str; 6] = [
 
 /// The host state before the cluster started.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Before {
+pub(super) struct SavedHostState {
     kernel_settings: BTreeMap<String, String>,
     missing_folders: Vec<PathBuf>,
     netns_was_a_mount: bool,
@@ -45,12 +45,12 @@ pub(super) struct Before {
 }
 
 /// Reads the current host state.
-pub(super) fn look() -> Result<Before, ClusterError> {
+pub(super) fn capture() -> Result<SavedHostState, ClusterError> {
     let settings = KERNEL_SETTINGS
         .iter()
-        .filter_map(|name| Some(((*name).to_owned(), setting(name)?)));
+        .filter_map(|name| Some(((*name).to_owned(), read_sysctl(name)?)));
     let folders = MOUNT_POINTS.iter().map(PathBuf::from);
-    Ok(Before {
+    Ok(SavedHostState {
         kernel_settings: settings.collect(),
         missing_folders: folders.filter(|path| !path.exists()).collect(),
         netns_was_a_mount: is_mount(Path::new(NETNS))?,
@@ -59,7 +59,7 @@ pub(super) fn look() -> Result<Before, ClusterError> {
 }
 
 /// Creates missing mount points.
-pub(super) fn make_mount_points() -> Result<(), ClusterError> {
+pub(super) fn create_mount_points() -> Result<(), ClusterError> {
     for folder in MOUNT_POINTS {
         create_folder(Path::new(folder))?;
     }
@@ -67,8 +67,8 @@ pub(super) fn make_mount_points() -> Result<(), ClusterError> {
 }
 
 /// Restores the saved host state.
-pub(super) fn restore(before: Before) -> Result<(), ClusterError> {
-    let Before {
+pub(super) fn restore(before: SavedHostState) -> Result<(), ClusterError> {
+    let SavedHostState {
         kernel_settings,
         missing_folders,
         netns_was_a_mount,
@@ -76,7 +76,7 @@ pub(super) fn restore(before: Before) -> Result<(), ClusterError> {
     } = before;
     cgroup_v2::disable_controllers(Path::new(cgroup::MOUNT_POINT), &disabled_controllers);
     for (name, value) in kernel_settings {
-        if setting(&name).as_ref() != Some(&value) {
+        if read_sysctl(&name).as_ref() != Some(&value) {
             write(&Path::new("/proc/sys").join(&name), &value)?;
         }
     }
@@ -93,7 +93,7 @@ pub(super) fn restore(before: Before) -> Result<(), ClusterError> {
     Ok(())
 }
 
-fn setting(name: &str) -> Option<String> {
+fn read_sysctl(name: &str) -> Option<String> {
     std::fs::read_to_string(Path::new("/proc/sys").join(name))
         .ok()
         .map(|value| value.trim().to_owned())

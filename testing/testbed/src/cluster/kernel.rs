@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::host::{HostError, read, run, succeed};
+use crate::host::{HostError, read, run, succeeds};
 
 use super::{ClusterError, cgroup};
 
@@ -38,6 +38,6 @@ pub fn prepare_kernel() -> Result<(), ClusterError> {
     }
     // Not required, but kube-proxy loads it to look for old IPVS rules. Loading it
     // here keeps the set of sysctls the same before and after a cluster runs.
-    succeed(Command::new("modprobe").arg("ip_vs"));
+    succeeds(Command::new("modprobe").arg("ip_vs"));
     Ok(())
 }

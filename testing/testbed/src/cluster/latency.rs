@@ -9,13 +9,13 @@ use std::time::{Duration, Instant};
 
 use nfq::{Message, Queue, Verdict};
 
-use crate::host::{run, succeed};
-use crate::workload::program;
+use crate::host::{run, succeeds};
+use crate::workload::xtask_binary;
 
 use super::ClusterError;
 use super::layout::{Layout, NodeNumber};
 use super::network::in_namespace;
-use super::process::{self, Lives, Network, Start};
+use super::process::{self, NetworkNamespace, ProcessSpec, RestartPolicy};
 
 /// Typical of an intercontinental link.
 const LATENCY: Duration = Duration::from_millis(100);
@@ -23,7 +23,7 @@ const QUEUE: u16 = 7;
 /// The queue length; more than a node receives during one delay.
 const PACKETS_MAX: u32 = 65_536;
 /// Determines the accuracy of the delay.
-const LOOK_EVERY: Duration = Duration::from_millis(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// Uses iptables, because the kernel may lack the nftables queue expression.
 const RULE: [&str; 9] = [
     "FORWARD",
@@ -42,30 +42,30 @@ const RULE: [&str; 9] = [
 pub(super) fn add(layout: &Layout, node: NodeNumber) -> Result<(), ClusterError> {
     remove(layout, node)?;
     let host = node.name();
-    let command: [OsString; 2] = [program()?.into(), "latency".into()];
-    let start = Start {
-        name: &record(node),
+    let command: [OsString; 2] = [xtask_binary()?.into(), "latency".into()];
+    let start = ProcessSpec {
+        name: &process_name(node),
         host: &host,
-        network: Network::OfItsHost,
-        lives: Lives::Once,
+        network: NetworkNamespace::VirtualHost,
+        restart_policy: RestartPolicy::Never,
         command: command.into(),
     };
     process::start(layout, &start)?;
-    run(&mut rule(&host, "--append"))?;
+    run(&mut iptables_command(&host, "--append"))?;
     Ok(())
 }
 
 /// Removes the delay. Idempotent.
 pub(super) fn remove(layout: &Layout, node: NodeNumber) -> Result<(), ClusterError> {
-    while succeed(&mut rule(&node.name(), "--delete")) {}
-    process::kill_recorded(layout, &record(node))
+    while succeeds(&mut iptables_command(&node.name(), "--delete")) {}
+    process::kill_recorded(layout, &process_name(node))
 }
 
-fn record(node: NodeNumber) -> String {
+fn process_name(node: NodeNumber) -> String {
     format!("latency-{}", node.name())
 }
 
-fn rule(host: &str, verb: &str) -> Command {
+fn iptables_command(host: &str, verb: &str) -> Command {
     let mut command = in_namespace(host);
     command.args(["iptables", "--table", "mangle", verb]);
     command.args(RULE);
@@ -73,7 +73,7 @@ fn rule(host: &str, verb: &str) -> Command {
 }
 
 /// Delays the queued packets of this network namespace. Runs until killed.
-pub fn hold_back() -> io::Result<()> {
+pub fn delay_packets() -> io::Result<()> {
     let mut queue = Queue::open()?;
     queue.bind(QUEUE)?;
     // What is in a packet is nobody's business here.
@@ -85,7 +85,9 @@ pub fn hold_back() -> io::Result<()> {
     loop {
         match queue.recv() {
             Ok(packet) => waiting.push_back((Instant::now() + LATENCY, packet)),
-            Err(error) if error.kind() == ErrorKind::WouldBlock => std::thread::sleep(LOOK_EVERY),
+            Err(error) if error.kind() == ErrorKind::WouldBlock => {
+                std::thread::sleep(POLL_INTERVAL);
+            }
             Err(error) => return Err(error),
         }
         while waiting.front().is_some_and(|(at, _)| *at <= Instant::now()) {

@@ -20,7 +20,7 @@ pub(super) const PREFIX: &str = "kz-";
 pub(super) const SWITCH: &str = "kz-sw";
 pub(super) const CONTROL_PLANE: &str = "kz-cp";
 /// The cgroup of a running `cluster up` command.
-pub(super) const BRINGING_UP: &str = "kz-up";
+pub(super) const STARTUP_CGROUP: &str = "kz-up";
 pub(super) const CLIENT_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 10, 0, 9);
 pub(super) const CONTROL_PLANE_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 10, 0, 10);
 pub(super) const POD_RANGE: &str = "10.244.0.0/16";
@@ -32,9 +32,9 @@ pub(super) const API_ON_HOST: &str = "127.0.0.1:26443";
 /// The API server inside the cluster's network.
 pub(super) const API_PORT: u16 = 6443;
 /// The port of the stale API proxy.
-pub(super) const API_STAND_IN_PORT: u16 = 6444;
+pub(super) const API_PROXY_PORT: u16 = 6444;
 /// Records which checkout owns the cluster. Like the cluster, it does not survive a reboot.
-pub(super) const CLAIM: &str = "/run/katazuke-local-cluster";
+pub(super) const OWNER_FILE: &str = "/run/katazuke-local-cluster";
 
 /// One node's number, from which its names and addresses follow.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,8 +46,8 @@ impl NodeNumber {
             Ok((1..=count).map(Self).collect())
         } else {
             Err(ClusterError::NodeCount {
-                wanted: count,
-                most: NODES_MAX,
+                requested: count,
+                max: NODES_MAX,
             })
         }
     }

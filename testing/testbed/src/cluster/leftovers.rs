@@ -6,7 +6,7 @@ use std::process::Command;
 
 use crate::host::{read, run};
 
-use super::layout::{API_ON_HOST, CLAIM, Layout};
+use super::layout::{API_ON_HOST, Layout, OWNER_FILE};
 use super::{ClusterError, cgroup, cgroup_v2, host_changes, process};
 
 /// Sysctls that change independently of the cluster, such as counters.
@@ -28,7 +28,7 @@ const VOLATILE_SETTINGS: [&str; 12] = [
 
 /// The host's resources, one line each.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Snapshot {
+pub struct HostSnapshot {
     lines: BTreeSet<String>,
 }
 
@@ -43,13 +43,13 @@ pub fn leftovers() -> Result<Leftovers, ClusterError> {
     add(
         &mut lines,
         "cgroup",
-        cgroup::ours()?.iter().map(|path| path.display()),
+        cgroup::cluster_cgroups()?.iter().map(|path| path.display()),
     );
     add(&mut lines, "process", processes(&layout));
     add(
         &mut lines,
         "owner file",
-        Path::new(CLAIM).exists().then_some(CLAIM),
+        Path::new(OWNER_FILE).exists().then_some(OWNER_FILE),
     );
     add(
         &mut lines,
@@ -70,14 +70,18 @@ pub fn leftovers() -> Result<Leftovers, ClusterError> {
     Ok(lines.into_iter().collect())
 }
 
-impl Snapshot {
+impl HostSnapshot {
     /// Captures the host state, excluding unrelated processes.
     pub fn take() -> Result<Self, ClusterError> {
         let mut lines: BTreeSet<String> = leftovers()?.into_iter().collect();
         add(&mut lines, "mount", mounts()?);
         add(&mut lines, "loop device", loop_devices()?);
-        add(&mut lines, "network namespace", directory("/run/netns"));
-        add(&mut lines, "link", directory("/sys/class/net"));
+        add(
+            &mut lines,
+            "network namespace",
+            list_directory("/run/netns"),
+        );
+        add(&mut lines, "link", list_directory("/sys/class/net"));
         add(&mut lines, "routes", [read(Path::new("/proc/net/route"))?]);
         let tables = run(Command::new("nft").args(["list", "tables"]))?;
         add(&mut lines, "nft", tables.lines());
@@ -135,7 +139,7 @@ fn processes(layout: &Layout) -> Vec<String> {
         let is_ours = command.contains(&state) || groups.contains(":/kz-");
         is_ours.then(|| format!("{pid} {command}"))
     });
-    let in_namespaces = process::in_our_namespaces()
+    let in_namespaces = process::list_in_cluster_namespaces()
         .into_iter()
         .map(|process| format!("{process:?}"));
     in_groups.chain(in_namespaces).collect()
@@ -160,7 +164,7 @@ fn loop_devices() -> Result<Vec<String>, ClusterError> {
     Ok(list.lines().map(str::to_owned).collect())
 }
 
-fn directory(path: &str) -> Vec<String> {
+fn list_directory(path: &str) -> Vec<String> {
     let entries = std::fs::read_dir(path).into_iter().flatten().flatten();
     entries
         .map(|entry| entry.file_name().to_string_lossy().into_owned())

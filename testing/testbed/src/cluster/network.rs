@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::net::Ipv4Addr;
 use std::process::Command;
 
-use crate::host::{bound, feed, run};
+use crate::host::{command_killed_with_parent, run, run_with_stdin};
 
 use super::ClusterError;
 use super::layout::{
@@ -47,7 +47,7 @@ const HOST_RULES: &str = "table inet faults {
 ";
 
 /// Creates the bridge and the hosts' network namespaces.
-pub(super) fn make(nodes: &[NodeNumber]) -> Result<(), ClusterError> {
+pub(super) fn create(nodes: &[NodeNumber]) -> Result<(), ClusterError> {
     let mut hosts = vec![
         (CONTROL_PLANE.to_owned(), CONTROL_PLANE_ADDRESS),
         (CLIENT_NAMESPACE.to_owned(), CLIENT_ADDRESS),
@@ -58,24 +58,27 @@ pub(super) fn make(nodes: &[NodeNumber]) -> Result<(), ClusterError> {
     let added = names
         .iter()
         .fold(String::new(), |all, name| all + "netns add " + name + "\n");
-    feed(bound("ip").args(["-batch", "-"]), &added)?;
-    feed(
-        bound("ip").args(["-n", SWITCH, "-batch", "-"]),
-        &switch(&hosts),
+    run_with_stdin(
+        command_killed_with_parent("ip").args(["-batch", "-"]),
+        &added,
     )?;
-    inside(SWITCH, "nft", SWITCH_RULES)?;
+    run_with_stdin(
+        command_killed_with_parent("ip").args(["-n", SWITCH, "-batch", "-"]),
+        &switch_commands(&hosts),
+    )?;
+    apply_in_namespace(SWITCH, "nft", SWITCH_RULES)?;
     for (name, address) in &hosts {
-        feed(
-            bound("ip").args(["-n", name, "-batch", "-"]),
-            &host(*address, nodes),
+        run_with_stdin(
+            command_killed_with_parent("ip").args(["-n", name, "-batch", "-"]),
+            &host_commands(*address, nodes),
         )?;
-        inside(name, "nft", HOST_RULES)?;
-        inside(name, "sysctl", "net.ipv4.ip_forward = 1\n")?;
+        apply_in_namespace(name, "nft", HOST_RULES)?;
+        apply_in_namespace(name, "sysctl", "net.ipv4.ip_forward = 1\n")?;
     }
     Ok(())
 }
 
-fn switch(hosts: &[(String, Ipv4Addr)]) -> String {
+fn switch_commands(hosts: &[(String, Ipv4Addr)]) -> String {
     let mut commands =
         format!("link set lo up\nlink add {BRIDGE} type bridge\nlink set {BRIDGE} up\n");
     for (name, _) in hosts {
@@ -91,7 +94,7 @@ fn switch(hosts: &[(String, Ipv4Addr)]) -> String {
     commands
 }
 
-fn host(address: Ipv4Addr, nodes: &[NodeNumber]) -> String {
+fn host_commands(address: Ipv4Addr, nodes: &[NodeNumber]) -> String {
     let mut commands =
         format!("link set lo up\naddr add {address}/24 dev eth0\nlink set eth0 up\n");
     // Services exist only as rules that rewrite the address, but the kernel
@@ -108,28 +111,28 @@ fn host(address: Ipv4Addr, nodes: &[NodeNumber]) -> String {
     commands
 }
 
-fn inside(namespace: &str, program: &str, input: &str) -> Result<(), ClusterError> {
+fn apply_in_namespace(namespace: &str, program: &str, input: &str) -> Result<(), ClusterError> {
     let arguments: &[&str] = if program == "nft" {
         &["-f", "-"]
     } else {
         &["-q", "-w", "-p", "-"]
     };
-    feed(in_namespace(namespace).arg(program).args(arguments), input)?;
+    run_with_stdin(in_namespace(namespace).arg(program).args(arguments), input)?;
     Ok(())
 }
 
 /// A command prefix that enters a network namespace. `ip netns exec` would remount /sys and hide
 /// the cgroups.
 pub(super) fn in_namespace(namespace: &str) -> Command {
-    let mut command = bound("nsenter");
+    let mut command = command_killed_with_parent("nsenter");
     command.arg(format!("--net=/run/netns/{namespace}"));
     command
 }
 
 /// Adds or removes an element of one of the fault sets.
-pub(super) fn change_set(
+pub(super) fn update_nft_set(
     namespace: &str,
-    change: Change,
+    change: SetOperation,
     set: &str,
     element: &str,
 ) -> Result<(), ClusterError> {
@@ -147,19 +150,19 @@ pub(super) fn change_set(
     match run(&mut nft) {
         Ok(_) => Ok(()),
         // Healing what is whole is no failure: an undo may be repeated.
-        Err(_) if change == Change::Remove => Ok(()),
+        Err(_) if change == SetOperation::Remove => Ok(()),
         Err(error) => Err(error.into()),
     }
 }
 
 /// An operation on an nftables set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Change {
+pub(super) enum SetOperation {
     Add,
     Remove,
 }
 
-impl Change {
+impl SetOperation {
     fn verb(self) -> &'static str {
         match self {
             Self::Add => "add",

@@ -11,10 +11,10 @@ use super::ClusterError;
 use super::certificates::{CA, PROXY};
 use super::cgroup;
 use super::layout::{DNS_SERVICE_ADDRESS, Layout, NodeNumber, POD_RANGE};
-use super::process::{self, Lives, Network, Start};
+use super::process::{self, NetworkNamespace, ProcessSpec, RestartPolicy};
 use super::up::Artifacts;
 
-const INIT: &str = include_str!("node-init.sh");
+const INIT_SCRIPT: &str = include_str!("node-init.sh");
 const CONTAINERD_ROOT: &str = "containerd-root";
 
 /// Writes a new node's configuration and installs its images.
@@ -27,13 +27,16 @@ pub(super) fn prepare(
     // The provisioner takes this folder for "the node exists".
     create_folder(&folder.join("volumes"))?;
     (artifacts.install_images)(&folder.join(CONTAINERD_ROOT))?;
-    write(&folder.join("init.sh"), INIT)?;
-    write(&folder.join("network/10-local.conflist"), network(node))?;
-    write(&folder.join("containerd.toml"), containerd(&folder))?;
-    write(&folder.join("kubelet.yaml"), kubelet(layout, node, &folder))?;
+    write(&folder.join("init.sh"), INIT_SCRIPT)?;
+    write(&folder.join("network/10-local.conflist"), cni_config(node))?;
+    write(&folder.join("containerd.toml"), containerd_config(&folder))?;
+    write(
+        &folder.join("kubelet.yaml"),
+        kubelet_config(layout, node, &folder),
+    )?;
     write(
         &folder.join("kube-proxy.yaml"),
-        kube_proxy(layout, &node.name(), "0.0.0.0"),
+        kube_proxy_config(layout, &node.name(), "0.0.0.0"),
     )
     .map_err(ClusterError::from)
 }
@@ -45,7 +48,7 @@ pub(super) fn boot(
     localkube: &Path,
 ) -> Result<(), ClusterError> {
     let (name, folder) = (node.name(), layout.node(node));
-    cgroup::make_for_node(&name)?;
+    cgroup::create_for_node(&name)?;
     let variable = |name: &str, value: &Path| {
         let mut word = OsString::from(format!("{name}="));
         word.push(value);
@@ -74,11 +77,11 @@ pub(super) fn boot(
     command.push(folder.join("init.sh").into());
     process::start(
         layout,
-        &Start {
+        &ProcessSpec {
             name: &name,
             host: &name,
-            network: Network::OfItsHost,
-            lives: Lives::Once,
+            network: NetworkNamespace::VirtualHost,
+            restart_policy: RestartPolicy::Never,
             command,
         },
     )
@@ -86,7 +89,7 @@ pub(super) fn boot(
 
 /// `ptp` and not a bridge: then every packet between Pods is routed, so that
 /// Services work within a node and faults can cut two Pods of one node.
-fn network(node: NodeNumber) -> String {
+fn cni_config(node: NodeNumber) -> String {
     serde_json::json!({
         "cniVersion": "1.0.0",
         "name": "local",
@@ -103,7 +106,7 @@ fn network(node: NodeNumber) -> String {
     .to_string()
 }
 
-fn containerd(folder: &Path) -> String {
+fn containerd_config(folder: &Path) -> String {
     let folder = folder.display();
     format!(
         "version = 2
@@ -130,7 +133,7 @@ state = '{folder}/containerd-state'
 
 /// The kubelet configuration. Heartbeats every 5 s suit the 20 s grace period, and a 5 s Pod sync
 /// speeds up volume expansion. Image GC is off because images cannot be pulled again.
-fn kubelet(layout: &Layout, node: NodeNumber, folder: &Path) -> String {
+fn kubelet_config(layout: &Layout, node: NodeNumber, folder: &Path) -> String {
     let (name, folder) = (node.name(), folder.display());
     let certificate = |path: std::path::PathBuf| path.display().to_string();
     format!(
@@ -162,7 +165,7 @@ maxPods: 250
 }
 
 /// kube-proxy's configuration, for nodes and for the client host.
-pub(super) fn kube_proxy(layout: &Layout, as_node: &str, bind_address: &str) -> String {
+pub(super) fn kube_proxy_config(layout: &Layout, as_node: &str, bind_address: &str) -> String {
     format!(
         "apiVersion: kubeproxy.config.k8s.io/v1alpha1
 kind: KubeProxyConfiguration

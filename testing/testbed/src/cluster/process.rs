@@ -20,65 +20,65 @@ const NAMESPACES: &str = "/run/netns";
 
 /// Joins the cgroups listed before `--`, then execs the remaining arguments. Teardown can thus find
 /// the process even if its parent is killed immediately.
-const JOIN_AND_BECOME: &str =
+const JOIN_CGROUPS_SCRIPT: &str =
     r#"while [ "$1" != -- ]; do echo $$ > "$1" || exit 1; shift; done; shift; exec "$@""#;
 
 /// Starts a background process and prints its PID. It is reparented to init, which reaps it.
-const IN_BACKGROUND: &str =
+const DAEMONIZE_SCRIPT: &str =
     r#"log=$1; shift; setsid sh -c "$@" >> "$log" 2>&1 < /dev/null & echo $!"#;
 
 /// A process to start.
-pub(super) struct Start<'a> {
+pub(super) struct ProcessSpec<'a> {
     /// Also the name of its record and log.
     pub(super) name: &'a str,
     /// The virtual host, which names the cgroup and the network namespace.
     pub(super) host: &'a str,
     /// Whether it stays in the machine's own network namespace.
-    pub(super) network: Network,
-    pub(super) lives: Lives,
+    pub(super) network: NetworkNamespace,
+    pub(super) restart_policy: RestartPolicy,
     pub(super) command: Vec<OsString>,
 }
 
 /// Whether to restart a process when it exits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Lives {
+pub(super) enum RestartPolicy {
     /// Tests kill and restart it explicitly.
-    Once,
+    Never,
     /// Like a static Pod. The scheduler exits on a cache mismatch if a Pod was recreated during an
     /// API server outage.
-    Again,
+    Always,
 }
 
 /// Runs its arguments in an endless loop.
-const AGAIN: &str = r#"while :; do "$@"; sleep 0.5; done"#;
+const RESTART_SCRIPT: &str = r#"while :; do "$@"; sleep 0.5; done"#;
 
 /// The network namespace that a process runs in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Network {
-    OfItsHost,
-    OfTheMachine,
+pub(super) enum NetworkNamespace {
+    VirtualHost,
+    Machine,
 }
 
 /// A PID with its start time, which detects PID reuse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Identity {
+pub(super) struct ProcessIdentity {
     pid: i32,
     started: u64,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-struct Record {
+struct ProcessRecord {
     command: String,
     /// Absent while it is being started.
-    process: Option<Identity>,
+    process: Option<ProcessIdentity>,
 }
 
-fn record_of(layout: &Layout, name: &str) -> PathBuf {
+fn record_path(layout: &Layout, name: &str) -> PathBuf {
     layout.processes().join(format!("{name}.json"))
 }
 
 /// Starts a process. Writes its record first and adds the PID afterwards.
-pub(super) fn start(layout: &Layout, what: &Start) -> Result<(), ClusterError> {
+pub(super) fn start(layout: &Layout, what: &ProcessSpec) -> Result<(), ClusterError> {
     create_folder(&layout.logs())?;
     let shown = what
         .command
@@ -86,23 +86,23 @@ pub(super) fn start(layout: &Layout, what: &Start) -> Result<(), ClusterError> {
         .map(|word| word.to_string_lossy())
         .collect::<Vec<_>>()
         .join(" ");
-    let mut record = Record {
+    let mut record = ProcessRecord {
         command: shown,
         process: None,
     };
     save(layout, what.name, &record)?;
     let mut shell = Command::new("sh");
     shell
-        .args(["-c", IN_BACKGROUND, "sh"])
+        .args(["-c", DAEMONIZE_SCRIPT, "sh"])
         .arg(layout.log(what.name));
     shell
-        .args([JOIN_AND_BECOME, "sh"])
-        .args(cgroup::joins(what.host)?)
+        .args([JOIN_CGROUPS_SCRIPT, "sh"])
+        .args(cgroup::procs_files(what.host)?)
         .arg("--");
-    if what.lives == Lives::Again {
-        shell.args(["sh", "-c", AGAIN, "sh"]);
+    if what.restart_policy == RestartPolicy::Always {
+        shell.args(["sh", "-c", RESTART_SCRIPT, "sh"]);
     }
-    if what.network == Network::OfItsHost {
+    if what.network == NetworkNamespace::VirtualHost {
         shell
             .arg("nsenter")
             .arg(format!("--net={NAMESPACES}/{}", what.host));
@@ -115,24 +115,25 @@ pub(super) fn start(layout: &Layout, what: &Start) -> Result<(), ClusterError> {
     save(layout, what.name, &record)
 }
 
-fn save(layout: &Layout, name: &str, record: &Record) -> Result<(), ClusterError> {
+fn save(layout: &Layout, name: &str, record: &ProcessRecord) -> Result<(), ClusterError> {
     Ok(write(
-        &record_of(layout, name),
+        &record_path(layout, name),
         serde_json::to_string_pretty(record)?,
     )?)
 }
 
 /// Whether the recorded process still runs.
 pub(super) fn is_running(layout: &Layout, name: &str) -> bool {
-    recorded(layout, name).is_some_and(|recorded| identity_of(recorded.pid) == Some(recorded))
+    recorded_identity(layout, name)
+        .is_some_and(|recorded| identity_of(recorded.pid) == Some(recorded))
 }
 
-fn recorded(layout: &Layout, name: &str) -> Option<Identity> {
-    let text = std::fs::read_to_string(record_of(layout, name)).ok()?;
-    serde_json::from_str::<Record>(&text).ok()?.process
+fn recorded_identity(layout: &Layout, name: &str) -> Option<ProcessIdentity> {
+    let text = std::fs::read_to_string(record_path(layout, name)).ok()?;
+    serde_json::from_str::<ProcessRecord>(&text).ok()?.process
 }
 
-fn identity_of(pid: i32) -> Option<Identity> {
+fn identity_of(pid: i32) -> Option<ProcessIdentity> {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     // The second field is the program's name and may hold anything; the state
     // is the first after it, the start time the twentieth.
@@ -140,15 +141,15 @@ fn identity_of(pid: i32) -> Option<Identity> {
     let fields: Vec<&str> = after_name.split_whitespace().collect();
     let dead = matches!(fields.first(), Some(&"Z" | &"X"));
     let started = fields.get(19)?.parse().ok()?;
-    (!dead).then_some(Identity { pid, started })
+    (!dead).then_some(ProcessIdentity { pid, started })
 }
 
 /// Kills the recorded process and waits until it is gone.
 pub(super) fn kill_recorded(layout: &Layout, name: &str) -> Result<(), ClusterError> {
-    if let Some(recorded) = recorded(layout, name) {
-        kill_one(recorded)?;
+    if let Some(recorded) = recorded_identity(layout, name) {
+        kill_and_wait(recorded)?;
     }
-    Ok(remove_file(&record_of(layout, name))?)
+    Ok(remove_file(&record_path(layout, name))?)
 }
 
 /// Signals the process group of the recorded process.
@@ -157,7 +158,7 @@ pub(super) fn signal_recorded(
     name: &str,
     signal: Signal,
 ) -> Result<(), ClusterError> {
-    let found = recorded(layout, name).filter(|one| identity_of(one.pid) == Some(*one));
+    let found = recorded_identity(layout, name).filter(|one| identity_of(one.pid) == Some(*one));
     let sent = found.map(|one| killpg(Pid::from_raw(one.pid), signal));
     match sent {
         Some(Ok(())) => Ok(()),
@@ -167,7 +168,7 @@ pub(super) fn signal_recorded(
     }
 }
 
-fn kill_one(process: Identity) -> Result<(), ClusterError> {
+fn kill_and_wait(process: ProcessIdentity) -> Result<(), ClusterError> {
     for _ in 0..3000 {
         if identity_of(process.pid) != Some(process) {
             return Ok(());
@@ -175,13 +176,13 @@ fn kill_one(process: Identity) -> Result<(), ClusterError> {
         let _ = kill(Pid::from_raw(process.pid), Signal::SIGKILL);
         std::thread::sleep(std::time::Duration::from_millis(5));
     }
-    Err(ClusterError::Stuck {
+    Err(ClusterError::CleanupFailed {
         what: format!("process {}", process.pid),
     })
 }
 
 /// Names of all records.
-pub(super) fn records(layout: &Layout) -> Vec<String> {
+pub(super) fn recorded_names(layout: &Layout) -> Vec<String> {
     let entries = std::fs::read_dir(layout.processes())
         .into_iter()
         .flatten()
@@ -192,15 +193,15 @@ pub(super) fn records(layout: &Layout) -> Vec<String> {
 }
 
 /// Kills every process in the cluster's network namespaces, recorded or not.
-pub(super) fn kill_in_our_namespaces() -> Result<(), ClusterError> {
-    for process in in_our_namespaces() {
-        kill_one(process)?;
+pub(super) fn kill_in_cluster_namespaces() -> Result<(), ClusterError> {
+    for process in list_in_cluster_namespaces() {
+        kill_and_wait(process)?;
     }
     Ok(())
 }
 
 /// Processes in the cluster's network namespaces, including those started by tests.
-pub(super) fn in_our_namespaces() -> Vec<Identity> {
+pub(super) fn list_in_cluster_namespaces() -> Vec<ProcessIdentity> {
     let ours: Vec<u64> = namespaces()
         .iter()
         .filter_map(|name| inode(&Path::new(NAMESPACES).join(name)))
@@ -239,8 +240,8 @@ pub(super) fn all_pids() -> Vec<i32> {
 }
 
 /// The host PID of a node's init process.
-pub(super) fn init_of(node: &str) -> Option<Pid> {
-    cgroup::processes(&cgroup::own_group(node))
+pub(super) fn init_pid(node: &str) -> Option<Pid> {
+    cgroup::processes(&cgroup::system_group(node))
         .into_iter()
         .find(|pid| {
             let status = read(Path::new(&format!("/proc/{pid}/status"))).unwrap_or_default();

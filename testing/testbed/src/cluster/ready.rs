@@ -10,8 +10,8 @@ use kube::{Api, Client, Config};
 use super::ClusterError;
 use super::layout::{Layout, NodeNumber};
 
-const SECONDS_MAX: u64 = 120;
-const PAUSE: Duration = Duration::from_millis(100);
+const TIMEOUT_SECONDS: u64 = 120;
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs a future to completion from synchronous code.
 pub(super) fn block_on<T>(
@@ -28,7 +28,7 @@ where
                 .build();
             match runtime {
                 Ok(runtime) => runtime.block_on(work),
-                Err(error) => Err(ClusterError::Stuck {
+                Err(error) => Err(ClusterError::CleanupFailed {
                     what: format!("the asynchronous runtime ({error})"),
                 }),
             }
@@ -52,14 +52,17 @@ pub(super) async fn client(layout: &Layout) -> Result<Client, ClusterError> {
         .map_err(unusable)?;
     config.read_timeout = Some(Duration::from_secs(10));
     Client::try_from(config).map_err(|source| ClusterError::Api {
-        doing: "connect",
+        operation: "connect",
         source: Box::new(source),
     })
 }
 
 /// Waits until `/readyz` succeeds.
-pub(super) async fn api_server(layout: &Layout, client: &Client) -> Result<(), ClusterError> {
-    until(layout, "the API server to be ready", || async {
+pub(super) async fn wait_for_api_server(
+    layout: &Layout,
+    client: &Client,
+) -> Result<(), ClusterError> {
+    poll_until(layout, "the API server to be ready", || async {
         let Ok(request) = http::Request::get("/readyz").body(Vec::new()) else {
             return false;
         };
@@ -72,30 +75,30 @@ pub(super) async fn api_server(layout: &Layout, client: &Client) -> Result<(), C
 }
 
 /// Waits until all nodes are Ready and the default ServiceAccount exists.
-pub(super) async fn nodes(
+pub(super) async fn wait_for_nodes(
     layout: &Layout,
     client: &Client,
     nodes: &[NodeNumber],
 ) -> Result<(), ClusterError> {
     for node in nodes {
-        node_is(layout, client, &node.name(), "True").await?;
+        wait_for_node_status(layout, client, &node.name(), "True").await?;
     }
     let accounts: Api<ServiceAccount> = Api::default_namespaced(client.clone());
-    until(layout, "the default ServiceAccount", || async {
+    poll_until(layout, "the default ServiceAccount", || async {
         accounts.get("default").await.is_ok()
     })
     .await
 }
 
 /// Waits until the Ready condition of a node has this status.
-pub(super) async fn node_is(
+pub(super) async fn wait_for_node_status(
     layout: &Layout,
     client: &Client,
     name: &str,
     wanted: &str,
 ) -> Result<(), ClusterError> {
     let nodes: Api<Node> = Api::all(client.clone());
-    until(
+    poll_until(
         layout,
         &format!("node {name} to have Ready={wanted}"),
         || async {
@@ -109,11 +112,13 @@ pub(super) async fn node_is(
 }
 
 /// Name and Ready status of all nodes.
-pub(super) async fn list(client: &Client) -> Result<Vec<(String, String)>, ClusterError> {
+pub(super) async fn list_node_statuses(
+    client: &Client,
+) -> Result<Vec<(String, String)>, ClusterError> {
     let nodes: Api<Node> = Api::all(client.clone());
     let list = nodes.list(&ListParams::default()).await;
     let list = list.map_err(|source| ClusterError::Api {
-        doing: "list nodes",
+        operation: "list nodes",
         source: Box::new(source),
     })?;
     Ok(list
@@ -139,21 +144,21 @@ fn ready_status(node: &Node) -> String {
         .unwrap_or_default()
 }
 
-async fn until<F, R>(layout: &Layout, what: &str, mut is_so: F) -> Result<(), ClusterError>
+async fn poll_until<F, R>(layout: &Layout, what: &str, mut is_so: F) -> Result<(), ClusterError>
 where
     F: FnMut() -> R,
     R: Future<Output = bool>,
 {
-    let deadline = Instant::now() + Duration::from_secs(SECONDS_MAX);
+    let deadline = Instant::now() + Duration::from_secs(TIMEOUT_SECONDS);
     while !is_so().await {
         if Instant::now() > deadline {
             return Err(ClusterError::Timeout {
                 what: what.to_owned(),
-                seconds: SECONDS_MAX,
+                seconds: TIMEOUT_SECONDS,
                 logs: layout.logs(),
             });
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     Ok(())
 }

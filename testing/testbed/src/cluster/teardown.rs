@@ -7,29 +7,29 @@ use std::time::{Duration, Instant};
 
 use crate::host::{remove_file, remove_folder, run};
 
-use super::claim::{self, Exclusive};
-use super::layout::{BRINGING_UP, Layout};
+use super::layout::{Layout, STARTUP_CGROUP};
+use super::ownership::{self, StateLock};
 use super::{ClusterError, cgroup, host_changes, network, process};
 
-const LOOP_SECONDS_MAX: u64 = 20;
+const LOOP_DEVICE_TIMEOUT_SECONDS: u64 = 20;
 
 /// Removes this checkout's cluster. Succeeds if none is running.
 pub fn down() -> Result<(), ClusterError> {
     let layout = Layout::of_this_checkout();
-    claim::refuse_other(&layout)?;
-    let _exclusive = Exclusive::take(&layout)?;
+    ownership::check_no_other_owner(&layout)?;
+    let _exclusive = StateLock::acquire(&layout)?;
     remove_all(&layout)
 }
 
 /// Removes the cluster's processes, cgroups, network and files.
 pub(super) fn remove_all(layout: &Layout) -> Result<(), ClusterError> {
-    kill_everything(layout)?;
+    kill_all_processes(layout)?;
     release_loop_devices(layout)?;
-    for group in cgroup::ours()? {
+    for group in cgroup::cluster_cgroups()? {
         cgroup::remove(&group)?;
     }
     network::remove()?;
-    if let Some(before) = claim::before() {
+    if let Some(before) = ownership::saved_host_state() {
         host_changes::restore(before)?;
     }
     remove_file(&layout.settings())?;
@@ -44,14 +44,14 @@ pub(super) fn remove_all(layout: &Layout) -> Result<(), ClusterError> {
     for folder in folders.iter().chain([&layout.state.join("config")]) {
         remove_folder(folder)?;
     }
-    claim::release()
+    ownership::release()
 }
 
 /// Kills by cgroup first, which includes Pods and unrecorded processes.
-fn kill_everything(layout: &Layout) -> Result<(), ClusterError> {
+fn kill_all_processes(layout: &Layout) -> Result<(), ClusterError> {
     // Before the others, into which what it holds would move.
-    cgroup::kill_all(BRINGING_UP)?;
-    let groups = cgroup::ours()?;
+    cgroup::kill_all(STARTUP_CGROUP)?;
+    let groups = cgroup::cluster_cgroups()?;
     let mut hosts: Vec<String> = groups
         .iter()
         .filter_map(|group| Some(group.file_name()?.to_string_lossy().into_owned()))
@@ -69,18 +69,18 @@ fn kill_everything(layout: &Layout) -> Result<(), ClusterError> {
                 .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
         })
     })?;
-    for name in process::records(layout) {
+    for name in process::recorded_names(layout) {
         process::kill_recorded(layout, &name)?;
     }
-    process::kill_in_our_namespaces()
+    process::kill_in_cluster_namespaces()
 }
 
 /// Waits for the kernel to free the loop devices, shortly after a node's last process exits.
 fn release_loop_devices(layout: &Layout) -> Result<(), ClusterError> {
-    let deadline = Instant::now() + Duration::from_secs(LOOP_SECONDS_MAX);
+    let deadline = Instant::now() + Duration::from_secs(LOOP_DEVICE_TIMEOUT_SECONDS);
     while let Some(device) = loop_devices(&layout.nodes())?.first() {
         if Instant::now() > deadline {
-            return Err(ClusterError::Stuck {
+            return Err(ClusterError::CleanupFailed {
                 what: format!("loop device {device}"),
             });
         }

@@ -7,32 +7,32 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::host::{Progress, ensure_packages, local_kube, read, remove_folder, write};
-use crate::image::golden;
+use crate::image::unpack_images;
 
-use super::claim::{self, Exclusive, Owner};
 use super::layout::{
-    API_ON_HOST, BRINGING_UP, CLIENT_NAMESPACE, CONTROL_PLANE, Layout, NodeNumber,
+    API_ON_HOST, CLIENT_NAMESPACE, CONTROL_PLANE, Layout, NodeNumber, STARTUP_CGROUP,
 };
+use super::ownership::{self, Owner, StateLock};
 use super::{Cluster, ClusterError};
 use super::{
-    addons, certificates, cgroup, client, control_plane, host_changes, kernel, network, node,
+    addons, certificates, cgroup, client_host, control_plane, host_changes, kernel, network, node,
     process, ready, teardown,
 };
 
 /// Options for [`up`].
 #[derive(Debug, Clone)]
-pub struct Options {
+pub struct UpOptions {
     /// How many nodes.
     pub nodes: u8,
     /// What to do with a cluster that runs already.
-    pub existing: Existing,
+    pub existing: ExistingClusterPolicy,
     /// Where to say what is being done.
     pub progress: Progress,
 }
 
 /// How to handle a cluster that is already running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Existing {
+pub enum ExistingClusterPolicy {
     /// Use it as it is.
     Keep,
     /// Take it down first.
@@ -47,7 +47,7 @@ pub(super) struct Settings {
 }
 
 /// Processes that must be running for a cluster to be reused.
-const VITAL: [&str; 2] = [control_plane::ETCD_PROCESS, "forward"];
+const REQUIRED_PROCESSES: [&str; 2] = [control_plane::ETCD_PROCESS, "forward"];
 
 /// The programs and images that a cluster is started from.
 pub(super) struct Artifacts {
@@ -59,38 +59,38 @@ pub(super) struct Artifacts {
 type InstallImages = dyn Fn(&Path) -> Result<(), ClusterError> + Sync;
 
 /// Starts a cluster or attaches to the running one.
-pub fn up(options: &Options) -> Result<Cluster, ClusterError> {
+pub fn up(options: &UpOptions) -> Result<Cluster, ClusterError> {
     up_with(options, || {
         ensure_packages(&options.progress)?;
         let programs = local_kube(&options.progress)?;
-        let images = golden(&programs, &options.progress)?;
+        let images = unpack_images(&programs, &options.progress)?;
         Ok(Artifacts {
             localkube: programs.localkube,
-            install_images: Box::new(move |root| Ok(images.seed(root)?)),
+            install_images: Box::new(move |root| Ok(images.copy_to(root)?)),
         })
     })
 }
 
 /// Like [`up`]. Calls `build` only if a new cluster is needed.
 pub(super) fn up_with(
-    options: &Options,
+    options: &UpOptions,
     build: impl FnOnce() -> Result<Artifacts, ClusterError>,
 ) -> Result<Cluster, ClusterError> {
     kernel::prepare_kernel()?;
     let layout = Layout::of_this_checkout();
     let nodes = NodeNumber::first(options.nodes)?;
     let progress = options.progress;
-    claim::refuse_other(&layout)?;
-    let _exclusive = Exclusive::take(&layout)?;
-    if options.existing == Existing::Keep
-        && let Some(cluster) = running(&layout)?
+    ownership::check_no_other_owner(&layout)?;
+    let _exclusive = StateLock::acquire(&layout)?;
+    if options.existing == ExistingClusterPolicy::Keep
+        && let Some(cluster) = find_running(&layout)?
     {
         progress.step("the cluster is already running");
         return Ok(cluster);
     }
     teardown::remove_all(&layout)?;
     let artifacts = build()?;
-    make(&layout, &nodes, &artifacts, progress)?;
+    create_cluster(&layout, &nodes, &artifacts, progress)?;
     let settings = Settings {
         nodes: options.nodes,
         localkube: artifacts.localkube,
@@ -100,11 +100,14 @@ pub(super) fn up_with(
 }
 
 /// Returns the running cluster, if any. Fails if a required process has exited.
-fn running(layout: &Layout) -> Result<Option<Cluster>, ClusterError> {
-    if claim::owner(layout) != Owner::Ours || !layout.settings().exists() {
+fn find_running(layout: &Layout) -> Result<Option<Cluster>, ClusterError> {
+    if ownership::owner(layout) != Owner::ThisCheckout || !layout.settings().exists() {
         return Ok(None);
     }
-    match VITAL.iter().find(|name| !process::is_running(layout, name)) {
+    match REQUIRED_PROCESSES
+        .iter()
+        .find(|name| !process::is_running(layout, name))
+    {
         Some(dead) => Err(ClusterError::Damaged {
             what: format!("{dead} is not running"),
         }),
@@ -112,29 +115,29 @@ fn running(layout: &Layout) -> Result<Option<Cluster>, ClusterError> {
     }
 }
 
-fn make(
+fn create_cluster(
     layout: &Layout,
     nodes: &[NodeNumber],
     artifacts: &Artifacts,
     progress: Progress,
 ) -> Result<(), ClusterError> {
-    TcpListener::bind(API_ON_HOST).map_err(|_| ClusterError::PortTaken {
+    TcpListener::bind(API_ON_HOST).map_err(|_| ClusterError::PortInUse {
         address: API_ON_HOST,
     })?;
     remove_folder(&layout.logs())?;
-    claim::claim(layout, host_changes::look()?)?;
-    let _membership = cgroup::Membership::join(BRINGING_UP)?;
-    host_changes::make_mount_points()?;
+    ownership::record_owner(layout, host_changes::capture()?)?;
+    let _membership = cgroup::MembershipGuard::join(STARTUP_CGROUP)?;
+    host_changes::create_mount_points()?;
     for host in [CONTROL_PLANE, CLIENT_NAMESPACE] {
-        cgroup::make_for_host(host)?;
+        cgroup::create_for_host(host)?;
     }
-    network::make(nodes)?;
-    certificates::make(layout, nodes)?;
+    network::create(nodes)?;
+    certificates::generate(layout, nodes)?;
     progress.step("network and certificates created");
-    control_plane::start_first(layout, &artifacts.localkube)?;
+    control_plane::start_api_components(layout, &artifacts.localkube)?;
     boot_all(layout, nodes, artifacts)?;
     progress.step("API server and nodes started");
-    wait(layout, nodes, &artifacts.localkube, progress)
+    finish_startup(layout, nodes, &artifacts.localkube, progress)
 }
 
 fn boot_all(
@@ -142,14 +145,17 @@ fn boot_all(
     nodes: &[NodeNumber],
     artifacts: &Artifacts,
 ) -> Result<(), ClusterError> {
-    at_once(nodes, |number| {
+    for_each_node_in_parallel(nodes, |number| {
         node::prepare(layout, number, artifacts)?;
         node::boot(layout, number, &artifacts.localkube)
     })
 }
 
 /// Runs `work` for all nodes in parallel and returns the first error.
-pub(super) fn at_once<F>(nodes: &[NodeNumber], work: F) -> Result<(), ClusterError>
+pub(super) fn for_each_node_in_parallel<F>(
+    nodes: &[NodeNumber],
+    work: F,
+) -> Result<(), ClusterError>
 where
     F: Fn(NodeNumber) -> Result<(), ClusterError> + Sync,
 {
@@ -167,7 +173,7 @@ where
     })
 }
 
-fn wait(
+fn finish_startup(
     layout: &Layout,
     nodes: &[NodeNumber],
     localkube: &Path,
@@ -175,22 +181,22 @@ fn wait(
 ) -> Result<(), ClusterError> {
     ready::block_on(async {
         let api = ready::client(layout).await?;
-        ready::api_server(layout, &api).await?;
+        ready::wait_for_api_server(layout, &api).await?;
         progress.step("API server ready");
-        control_plane::start_rest(layout, localkube)?;
+        control_plane::start_api_clients(layout, localkube)?;
         if let Some(first) = nodes.first() {
-            client::start(layout, localkube, *first)?;
+            client_host::start(layout, localkube, *first)?;
         }
         addons::create(&api).await?;
-        ready::nodes(layout, &api, nodes).await?;
+        ready::wait_for_nodes(layout, &api, nodes).await?;
         progress.step(&format!("{} nodes ready", nodes.len()));
         Ok(())
     })
 }
 
-pub(super) fn settings(layout: &Layout) -> Result<Settings, ClusterError> {
-    if claim::owner(layout) != Owner::Ours || !layout.settings().exists() {
-        claim::refuse_other(layout)?;
+pub(super) fn read_settings(layout: &Layout) -> Result<Settings, ClusterError> {
+    if ownership::owner(layout) != Owner::ThisCheckout || !layout.settings().exists() {
+        ownership::check_no_other_owner(layout)?;
         return Err(ClusterError::NotUp);
     }
     Ok(serde_json::from_str(&read(&layout.settings())?)?)

@@ -3,9 +3,11 @@
 use std::path::PathBuf;
 use std::process::Command;
 
-use super::folders::lock;
+use super::paths::lock;
 use super::run::is_installed;
-use super::{HostError, Progress, cache_folder, key_of, made_once, remove_folder, run, write};
+use super::{
+    HostError, Progress, build_if_missing, cache_folder, hash_inputs, remove_folder, run, write,
+};
 
 /// Whether [`conda_environment`] can be used on this machine.
 pub fn has_micromamba() -> bool {
@@ -19,10 +21,10 @@ pub fn conda_environment(
     progress: &Progress,
 ) -> Result<PathBuf, HostError> {
     let root = cache_folder().join("conda");
-    let prefix = root.join(format!("{name}-{}", key_of(packages)));
+    let prefix = root.join(format!("{name}-{}", hash_inputs(packages)));
     // An environment contains its own path, so it cannot be renamed into place.
     let marker = prefix.with_extension("complete");
-    made_once(&marker, || {
+    build_if_missing(&marker, || {
         // All environments share one package cache.
         let _lock = lock(&root.with_extension("lock"))?;
         progress.step(&format!(

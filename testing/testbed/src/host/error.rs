@@ -24,10 +24,10 @@ pub enum HostError {
         output: String,
     },
     /// A file operation failed.
-    #[error("failed to {doing} {path}")]
+    #[error("failed to {operation} {path}")]
     File {
         /// A verb: "read", "write", ...
-        doing: &'static str,
+        operation: &'static str,
         /// The file.
         path: PathBuf,
         /// The underlying error.
@@ -65,11 +65,11 @@ pub enum HostError {
     },
     /// Go is missing or too old.
     #[error(
-        "Go {wanted} or newer is needed to build the local Kubernetes (found: {found}); see https://go.dev/doc/install"
+        "Go {required} or newer is needed to build the local Kubernetes (found: {found}); see https://go.dev/doc/install"
     )]
     Go {
         /// From go.mod.
-        wanted: String,
+        required: String,
         /// `go version`, or why there is none.
         found: String,
     },

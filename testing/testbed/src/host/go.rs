@@ -8,8 +8,8 @@ use std::process::Command;
 use super::kubernetes::{KubernetesSource, PREBUILT_PACKAGES};
 use super::run::symlink;
 use super::{
-    HostError, Progress, cache_folder, conda_environment, key_of, made_once, project_root, read,
-    rename, run,
+    HostError, Progress, build_if_missing, cache_folder, conda_environment, hash_inputs,
+    project_root, read, rename, run,
 };
 
 /// The project's own programs are mostly idle, and compile faster unoptimized.
@@ -35,8 +35,8 @@ pub fn local_kube(progress: &Progress) -> Result<LocalKube, HostError> {
         }
         KubernetesSource::Compiled => None,
     };
-    let key = key_of(&[
-        &hash_of(&module())?,
+    let key = hash_inputs(&[
+        &hash_sources(&module_dir())?,
         build_flag(source),
         &PREBUILT_PACKAGES.join(" "),
     ]);
@@ -45,11 +45,11 @@ pub fn local_kube(progress: &Progress) -> Result<LocalKube, HostError> {
         localkube: folder.join("localkube"),
         pause: folder.join("pause"),
     };
-    made_once(&built.localkube, || {
+    build_if_missing(&built.localkube, || {
         if let Some(prebuilt) = &prebuilt {
             symlink(prebuilt, &folder.join("prebuilt"))?;
         }
-        build_both(source, &built, progress)
+        build_binaries(source, &built, progress)
     })?;
     Ok(built)
 }
@@ -67,7 +67,7 @@ pub fn go_command(subcommand: &str) -> Command {
 
 fn go_command_for(source: KubernetesSource, subcommand: &str) -> Command {
     let mut go = Command::new("go");
-    go.current_dir(module())
+    go.current_dir(module_dir())
         .env("CGO_ENABLED", "0")
         .env("GOWORK", "off")
         .args([
@@ -86,11 +86,11 @@ fn build_flag(source: KubernetesSource) -> &'static str {
     }
 }
 
-fn module() -> PathBuf {
+fn module_dir() -> PathBuf {
     project_root().join("hack/local-cluster")
 }
 
-fn build_both(
+fn build_binaries(
     source: KubernetesSource,
     built: &LocalKube,
     progress: &Progress,
@@ -156,7 +156,7 @@ fn version_flags(version: &str) -> String {
 }
 
 fn required_version(name: &str) -> Result<String, HostError> {
-    let text = read(&module().join("go.mod"))?;
+    let text = read(&module_dir().join("go.mod"))?;
     let line = text
         .lines()
         .map(str::trim)
@@ -174,18 +174,18 @@ pub(super) fn check_go() -> Result<(), HostError> {
     match run(go_command("list").arg("-m")) {
         Ok(_) => Ok(()),
         Err(error) => {
-            let wanted = required_version("go")?;
+            let required = required_version("go")?;
             Err(HostError::Go {
-                wanted,
+                required,
                 found: error.to_string(),
             })
         }
     }
 }
 
-fn hash_of(module: &Path) -> Result<String, HostError> {
+fn hash_sources(module: &Path) -> Result<String, HostError> {
     let mut files = Vec::new();
-    sources(module, &mut files)?;
+    collect_sources(module, &mut files)?;
     files.sort();
     let mut inputs = Vec::new();
     for file in files {
@@ -193,19 +193,19 @@ fn hash_of(module: &Path) -> Result<String, HostError> {
         inputs.extend([name.display().to_string(), read(&file)?]);
     }
     let inputs: Vec<&str> = inputs.iter().map(String::as_str).collect();
-    Ok(key_of(&inputs))
+    Ok(hash_inputs(&inputs))
 }
 
-fn sources(folder: &Path, files: &mut Vec<PathBuf>) -> Result<(), HostError> {
+fn collect_sources(folder: &Path, files: &mut Vec<PathBuf>) -> Result<(), HostError> {
     let failed = |source| HostError::File {
-        doing: "list",
+        operation: "list",
         path: folder.to_path_buf(),
         source,
     };
     for entry in std::fs::read_dir(folder).map_err(failed)? {
         let path = entry.map_err(failed)?.path();
         if path.is_dir() {
-            sources(&path, files)?;
+            collect_sources(&path, files)?;
         } else if is_source(&path) {
             files.push(path);
         }

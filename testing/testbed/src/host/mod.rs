@@ -3,10 +3,10 @@
 mod cargo;
 mod conda;
 mod error;
-mod folders;
 mod go;
 mod kubernetes;
 mod packages;
+mod paths;
 mod prerequisites;
 mod progress;
 mod run;
@@ -14,12 +14,12 @@ mod run;
 pub use cargo::cargo_command;
 pub use conda::{conda_environment, has_micromamba};
 pub use error::HostError;
-pub use folders::{cache_folder, made_once, project_root, this_program};
 pub use go::{LocalKube, go_command, local_kube};
 pub use packages::{download_package, ensure_packages, ensure_programs};
+pub use paths::{build_if_missing, cache_folder, current_executable, project_root};
 pub use prerequisites::check_prerequisites;
 pub use progress::Progress;
 pub use run::{
-    bound, create_folder, feed, key_of, line_of, read, remove_file, remove_folder, rename, run,
-    sha256, start, succeed, write,
+    command_killed_with_parent, create_folder, format_command, hash_inputs, read, remove_file,
+    remove_folder, rename, run, run_with_stdin, sha256, start, succeeds, write,
 };

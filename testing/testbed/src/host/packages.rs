@@ -4,7 +4,7 @@ use std::fs::File;
 use std::path::Path;
 use std::process::Command;
 
-use super::folders::lock;
+use super::paths::lock;
 use super::run::is_installed;
 use super::{HostError, Progress, cache_folder, run};
 

@@ -11,7 +11,7 @@ pub struct Progress {
 
 impl Progress {
     /// Prints to standard error.
-    pub fn shown() -> Self {
+    pub fn stderr() -> Self {
         Self {
             started: Instant::now(),
             shown: true,

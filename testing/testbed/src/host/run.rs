@@ -9,17 +9,17 @@ use sha2::{Digest, Sha256};
 use super::HostError;
 
 /// Errors keep the end of a command's output, which usually has the cause.
-const OUTPUT_SHOWN_BYTES: usize = 2000;
+const MAX_ERROR_OUTPUT_BYTES: usize = 2000;
 
 /// A command that is killed when its parent exits, so that it cannot outlive the cleanup.
-pub fn bound(program: &str) -> Command {
+pub fn command_killed_with_parent(program: &str) -> Command {
     let mut command = Command::new("setpriv");
     command.args(["--pdeathsig", "KILL", program]);
     command
 }
 
 /// Formats the program and its arguments.
-pub fn line_of(command: &Command) -> String {
+pub fn format_command(command: &Command) -> String {
     let words = std::iter::once(command.get_program()).chain(command.get_args());
     words
         .map(|word| word.to_string_lossy())
@@ -31,23 +31,23 @@ pub fn line_of(command: &Command) -> String {
 pub fn run(command: &mut Command) -> Result<String, HostError> {
     command.stdin(Stdio::null());
     let output = command.output().map_err(|source| HostError::Start {
-        command: line_of(command),
+        command: format_command(command),
         source,
     })?;
-    judge(command, &output)
+    check_output(command, &output)
 }
 
 /// Spawns a command.
 pub fn start(command: &mut Command) -> Result<Child, HostError> {
     command.spawn().map_err(|source| HostError::Start {
-        command: line_of(command),
+        command: format_command(command),
         source,
     })
 }
 
 /// Like `run`, with `input` on standard input.
-pub fn feed(command: &mut Command, input: &str) -> Result<String, HostError> {
-    let line = line_of(command);
+pub fn run_with_stdin(command: &mut Command, input: &str) -> Result<String, HostError> {
+    let line = format_command(command);
     let failed = |source| HostError::Start {
         command: line.clone(),
         source,
@@ -63,24 +63,24 @@ pub fn feed(command: &mut Command, input: &str) -> Result<String, HostError> {
         let _ = stdin.write_all(input.as_bytes());
     }
     let output = child.wait_with_output().map_err(failed)?;
-    judge(command, &output)
+    check_output(command, &output)
 }
 
-fn judge(command: &Command, output: &Output) -> Result<String, HostError> {
+fn check_output(command: &Command, output: &Output) -> Result<String, HostError> {
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     if output.status.success() {
         return Ok(text);
     }
     let said = format!("{text}{}", String::from_utf8_lossy(&output.stderr));
     Err(HostError::Failed {
-        command: line_of(command),
+        command: format_command(command),
         status: output.status,
-        output: end_of(said.trim()),
+        output: output_suffix(said.trim()),
     })
 }
 
 /// Whether the program ran and reported success; its output is dropped.
-pub fn succeed(command: &mut Command) -> bool {
+pub fn succeeds(command: &mut Command) -> bool {
     let status = command
         .stdin(Stdio::null())
         .stdout(Stdio::null())
@@ -94,11 +94,11 @@ pub(super) fn is_installed(program: &str) -> bool {
     if program.starts_with('/') {
         return Path::new(program).exists();
     }
-    succeed(Command::new("sh").args(["-c", "command -v \"$1\"", "sh", program]))
+    succeeds(Command::new("sh").args(["-c", "command -v \"$1\"", "sh", program]))
 }
 
-fn end_of(text: &str) -> String {
-    let mut start = text.len().saturating_sub(OUTPUT_SHOWN_BYTES);
+fn output_suffix(text: &str) -> String {
+    let mut start = text.len().saturating_sub(MAX_ERROR_OUTPUT_BYTES);
     while !text.is_char_boundary(start) {
         start += 1;
     }
@@ -117,7 +117,7 @@ pub fn sha256(path: &Path) -> Result<String, HostError> {
 }
 
 /// Hashes build inputs into a cache key.
-pub fn key_of(inputs: &[&str]) -> String {
+pub fn hash_inputs(inputs: &[&str]) -> String {
     let mut hash = Sha256::new();
     for input in inputs {
         hash.update(input.len().to_le_bytes());
@@ -131,7 +131,7 @@ pub fn key_of(inputs: &[&str]) -> String {
 /// Reads a text file.
 pub fn read(path: &Path) -> Result<String, HostError> {
     std::fs::read_to_string(path).map_err(|source| HostError::File {
-        doing: "read",
+        operation: "read",
         path: path.into(),
         source,
     })
@@ -143,7 +143,7 @@ pub fn write(path: &Path, text: impl AsRef<[u8]>) -> Result<(), HostError> {
         create_folder(folder)?;
     }
     std::fs::write(path, text).map_err(|source| HostError::File {
-        doing: "write",
+        operation: "write",
         path: path.into(),
         source,
     })
@@ -152,7 +152,7 @@ pub fn write(path: &Path, text: impl AsRef<[u8]>) -> Result<(), HostError> {
 /// Creates a directory and its parents if they are missing.
 pub fn create_folder(path: &Path) -> Result<(), HostError> {
     std::fs::create_dir_all(path).map_err(|source| HostError::File {
-        doing: "create",
+        operation: "create",
         path: path.into(),
         source,
     })
@@ -161,7 +161,7 @@ pub fn create_folder(path: &Path) -> Result<(), HostError> {
 /// Renames a file or directory.
 pub fn rename(from: &Path, to: &Path) -> Result<(), HostError> {
     std::fs::rename(from, to).map_err(|source| HostError::File {
-        doing: "rename",
+        operation: "rename",
         path: from.into(),
         source,
     })
@@ -171,7 +171,7 @@ pub fn rename(from: &Path, to: &Path) -> Result<(), HostError> {
 pub(super) fn symlink(target: &Path, link: &Path) -> Result<(), HostError> {
     remove_file(link)?;
     std::os::unix::fs::symlink(target, link).map_err(|source| HostError::File {
-        doing: "create",
+        operation: "create",
         path: link.into(),
         source,
     })
@@ -179,8 +179,8 @@ pub(super) fn symlink(target: &Path, link: &Path) -> Result<(), HostError> {
 
 /// Removes a directory recursively if it exists.
 pub fn remove_folder(path: &Path) -> Result<(), HostError> {
-    absent_is_fine(std::fs::remove_dir_all(path)).map_err(|source| HostError::File {
-        doing: "remove",
+    ignore_not_found(std::fs::remove_dir_all(path)).map_err(|source| HostError::File {
+        operation: "remove",
         path: path.into(),
         source,
     })
@@ -188,14 +188,14 @@ pub fn remove_folder(path: &Path) -> Result<(), HostError> {
 
 /// Removes a file if it exists.
 pub fn remove_file(path: &Path) -> Result<(), HostError> {
-    absent_is_fine(std::fs::remove_file(path)).map_err(|source| HostError::File {
-        doing: "remove",
+    ignore_not_found(std::fs::remove_file(path)).map_err(|source| HostError::File {
+        operation: "remove",
         path: path.into(),
         source,
     })
 }
 
-fn absent_is_fine(result: std::io::Result<()>) -> std::io::Result<()> {
+fn ignore_not_found(result: std::io::Result<()>) -> std::io::Result<()> {
     match result {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(()),
         other => other,

@@ -12,13 +12,17 @@ use super::ImageError;
 use crate::host::{run, sha256};
 
 /// The name and entrypoint of an image.
-pub(super) struct Recipe<'a> {
+pub(super) struct ImageConfig<'a> {
     pub(super) name: &'a str,
     pub(super) entrypoint: &'a [&'a str],
 }
 
 /// Atomically writes an image archive with `layer`, a tar of the root file system.
-pub(super) fn write_archive(recipe: &Recipe, layer: &Path, to: &Path) -> Result<(), ImageError> {
+pub(super) fn write_archive(
+    recipe: &ImageConfig,
+    layer: &Path,
+    to: &Path,
+) -> Result<(), ImageError> {
     let digest = sha256(layer)?;
     let unfinished = to.with_extension("unfinished");
     pack(recipe, layer, &digest, &unfinished)
@@ -29,7 +33,7 @@ pub(super) fn write_archive(recipe: &Recipe, layer: &Path, to: &Path) -> Result<
         })
 }
 
-fn pack(recipe: &Recipe, layer: &Path, digest: &str, to: &Path) -> std::io::Result<()> {
+fn pack(recipe: &ImageConfig, layer: &Path, digest: &str, to: &Path) -> std::io::Result<()> {
     let config = json!({
         "architecture": "amd64",
         "os": "linux",

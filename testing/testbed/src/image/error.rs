@@ -48,7 +48,7 @@ pub enum ImageError {
     },
     /// What is to be changed for a test stands nowhere, or in several places.
     #[error("`{text}` must occur exactly once in {file}")]
-    NotOnce {
+    PatternNotUnique {
         /// What.
         text: String,
         /// Where.

@@ -6,23 +6,23 @@ use std::sync::LazyLock;
 
 use cargo_metadata::MetadataCommand;
 
-use super::archive::{Recipe, write_archive, write_program_layer};
+use super::archive::{ImageConfig, write_archive, write_program_layer};
 use super::{ImageError, KATAZUKE};
 use crate::cluster::Cluster;
-use crate::host::{HostError, create_folder, line_of, project_root, remove_file, run};
+use crate::host::{HostError, create_folder, format_command, project_root, remove_file, run};
 
-const AT: &str = "/usr/bin/katazuke";
+const BINARY_PATH: &str = "/usr/bin/katazuke";
 
 /// The Cargo profile.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Build {
+pub enum BuildProfile {
     /// Compiled in a minute: for tests and the demo.
     Debug,
     /// For benchmarks.
     Release,
 }
 
-impl Build {
+impl BuildProfile {
     /// Where Cargo puts the binaries of this profile within a target directory.
     pub(super) fn output_folder(self, target: &Path) -> PathBuf {
         let profile = match self {
@@ -35,7 +35,7 @@ impl Build {
 
 /// The folder with this checkout's binaries: in the target directory that Cargo is
 /// configured to use, or in the default one if Cargo cannot be run.
-pub fn programs(build: Build) -> PathBuf {
+pub fn binary_dir(build: BuildProfile) -> PathBuf {
     static TARGET: LazyLock<PathBuf> = LazyLock::new(|| {
         let root = project_root();
         match MetadataCommand::new().current_dir(&root).no_deps().exec() {
@@ -46,21 +46,21 @@ pub fn programs(build: Build) -> PathBuf {
     build.output_folder(&TARGET)
 }
 
-fn binary(build: Build) -> PathBuf {
-    programs(build).join("katazuke")
+fn binary_path(build: BuildProfile) -> PathBuf {
+    binary_dir(build).join("katazuke")
 }
 
 /// Compiles the binary; cargo shows its own progress.
-pub fn build_katazuke(build: Build) -> Result<(), ImageError> {
+pub fn build_katazuke(build: BuildProfile) -> Result<(), ImageError> {
     run_build(&mut build_command(&project_root(), build))
 }
 
-pub(super) fn build_command(source: &Path, build: Build) -> Command {
+pub(super) fn build_command(source: &Path, build: BuildProfile) -> Command {
     let mut cargo = crate::host::cargo_command();
     cargo
         .current_dir(source)
         .args(["build", "--workspace", "--bin", "katazuke"]);
-    if build == Build::Release {
+    if build == BuildProfile::Release {
         cargo.arg("--release");
     }
     cargo
@@ -68,7 +68,7 @@ pub(super) fn build_command(source: &Path, build: Build) -> Command {
 
 /// Runs Cargo without capturing its output.
 pub(super) fn run_build(cargo: &mut Command) -> Result<(), ImageError> {
-    let command = line_of(cargo);
+    let command = format_command(cargo);
     let status = cargo.status().map_err(|source| HostError::Start {
         command: command.clone(),
         source,
@@ -85,8 +85,8 @@ pub(super) fn run_build(cargo: &mut Command) -> Result<(), ImageError> {
 }
 
 /// Loads the most recently built binary into every running node as an image.
-pub fn load_katazuke(cluster: &Cluster, build: Build) -> Result<(), ImageError> {
-    load_program(cluster, &binary(build))
+pub fn load_katazuke(cluster: &Cluster, build: BuildProfile) -> Result<(), ImageError> {
+    load_program(cluster, &binary_path(build))
 }
 
 pub(super) fn load_program(cluster: &Cluster, binary: &Path) -> Result<(), ImageError> {
@@ -107,11 +107,11 @@ pub(super) fn load_program_as(
     let stripped = folder.join("katazuke");
     strip(binary, &stripped)?;
     let (layer, archive) = (folder.join("katazuke.layer"), folder.join("katazuke.tar"));
-    write_program_layer(&stripped, AT, &layer)?;
+    write_program_layer(&stripped, BINARY_PATH, &layer)?;
     write_archive(
-        &Recipe {
+        &ImageConfig {
             name: image,
-            entrypoint: &[AT],
+            entrypoint: &[BINARY_PATH],
         },
         &layer,
         &archive,

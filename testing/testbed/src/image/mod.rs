@@ -2,18 +2,18 @@
 
 mod archive;
 mod error;
-mod golden;
+mod injected_bugs;
 mod katazuke;
 mod mysql;
-mod planted;
 mod release;
+mod unpacked;
 
 pub use error::ImageError;
-pub use golden::{Golden, golden};
-pub use katazuke::{Build, build_katazuke, load_katazuke, programs};
+pub use injected_bugs::load_with_injected_bugs;
+pub use katazuke::{BuildProfile, binary_dir, build_katazuke, load_katazuke};
 pub use mysql::{MysqlImage, mysql_root};
-pub use planted::load_planted;
 pub use release::{RELEASE, load_release, release_manifests};
+pub use unpacked::{UnpackedImages, unpack_images};
 
 /// mysqld and its client.
 pub const MYSQL: &str = "localhost/katazuke/mysql:9.7";

@@ -5,10 +5,10 @@ use std::path::Path;
 use std::process::Command;
 
 use super::ImageError;
-use super::katazuke::{Build, build_command, load_program_as, run_build, strip};
+use super::katazuke::{BuildProfile, build_command, load_program_as, run_build, strip};
 use crate::cluster::Cluster;
 use crate::host::{
-    HostError, cache_folder, create_folder, made_once, project_root, remove_folder, run,
+    HostError, build_if_missing, cache_folder, create_folder, project_root, remove_folder, run,
 };
 
 const COMMIT: &str = "791a27bf1beea584dac284592f2b08c346f903a6";
@@ -33,7 +33,7 @@ pub fn release_manifests() -> Result<String, ImageError> {
 /// Loads the image [`RELEASE`] into every running node. Builds the binary unless it is cached.
 pub fn load_release(cluster: &Cluster) -> Result<(), ImageError> {
     let binary = cache_folder().join(format!("release-{COMMIT}/katazuke"));
-    made_once(&binary, || build(&binary))?;
+    build_if_missing(&binary, || build(&binary))?;
     load_program_as(cluster, &binary, RELEASE)
 }
 
@@ -54,7 +54,7 @@ fn build(binary: &Path) -> Result<(), ImageError> {
     // artifacts of both trees. These values override the environment and Cargo's configuration.
     let target = source.join("target");
     run_build(
-        build_command(&source, Build::Debug)
+        build_command(&source, BuildProfile::Debug)
             .arg("--locked")
             .env("CARGO_TARGET_DIR", &target)
             .env("CARGO_BUILD_BUILD_DIR", &target)
@@ -63,11 +63,11 @@ fn build(binary: &Path) -> Result<(), ImageError> {
 
     let stripped = target.join("katazuke");
     strip(
-        &Build::Debug.output_folder(&target).join("katazuke"),
+        &BuildProfile::Debug.output_folder(&target).join("katazuke"),
         &stripped,
     )?;
     std::fs::rename(&stripped, binary).map_err(|source| HostError::File {
-        doing: "create",
+        operation: "create",
         path: binary.into(),
         source,
     })?;

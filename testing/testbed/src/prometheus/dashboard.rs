@@ -6,15 +6,15 @@ use super::PrometheusError;
 
 /// A PromQL query of the dashboard.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Query {
+pub struct DashboardQuery {
     /// The title of its panel, or the name of its variable.
-    pub of: String,
+    pub title: String,
     /// As Prometheus gets it.
     pub expr: String,
 }
 
 /// Values for Grafana's built-in variables.
-const BUILT_IN: [(&str, &str); 3] = [
+const BUILT_IN_VARIABLES: [(&str, &str); 3] = [
     ("$__rate_interval", "20s"),
     ("$__interval", "10s"),
     ("$__range", "60s"),
@@ -25,25 +25,25 @@ pub fn queries(
     dashboard: &str,
     namespace: &str,
     cluster: &str,
-) -> Result<Vec<Query>, PrometheusError> {
+) -> Result<Vec<DashboardQuery>, PrometheusError> {
     let dashboard: Value = serde_json::from_str(dashboard)?;
     let mut found = Vec::new();
-    for variable in each(&dashboard["templating"]["list"]) {
+    for variable in array_items(&dashboard["templating"]["list"]) {
         let query = variable["query"]["query"].as_str();
         let series = query.and_then(|query| query.strip_prefix("label_values("));
         // `label_values(series, label)`
         let series = series.and_then(|rest| rest.rsplit_once(','));
         if let Some((series, _)) = series {
-            found.push(Query {
-                of: text(&variable["name"]),
+            found.push(DashboardQuery {
+                title: string_value(&variable["name"]),
                 expr: series.to_owned(),
             });
         }
     }
-    of_panels(&dashboard["panels"], &mut found);
+    collect_panel_queries(&dashboard["panels"], &mut found);
     for query in &mut found {
         let chosen = [("$namespace", namespace), ("$cluster", cluster)];
-        for (variable, value) in BUILT_IN.into_iter().chain(chosen) {
+        for (variable, value) in BUILT_IN_VARIABLES.into_iter().chain(chosen) {
             query.expr = query.expr.replace(variable, value);
         }
     }
@@ -51,22 +51,22 @@ pub fn queries(
 }
 
 /// Recurses into collapsed rows, which contain their panels.
-fn of_panels(panels: &Value, found: &mut Vec<Query>) {
-    for panel in each(panels) {
-        for target in each(&panel["targets"]) {
-            found.push(Query {
-                of: text(&panel["title"]),
-                expr: text(&target["expr"]),
+fn collect_panel_queries(panels: &Value, found: &mut Vec<DashboardQuery>) {
+    for panel in array_items(panels) {
+        for target in array_items(&panel["targets"]) {
+            found.push(DashboardQuery {
+                title: string_value(&panel["title"]),
+                expr: string_value(&target["expr"]),
             });
         }
-        of_panels(&panel["panels"], found);
+        collect_panel_queries(&panel["panels"], found);
     }
 }
 
-fn each(list: &Value) -> impl Iterator<Item = &Value> {
+fn array_items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
-fn text(value: &Value) -> String {
+fn string_value(value: &Value) -> String {
     value.as_str().unwrap_or_default().to_owned()
 }

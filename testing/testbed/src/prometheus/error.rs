@@ -17,10 +17,10 @@ pub enum PrometheusError {
     #[error("failed to read JSON")]
     Json(#[from] serde_json::Error),
     /// A file or a socket of this machine.
-    #[error("failed to {doing}")]
+    #[error("failed to {operation}")]
     Io {
         /// The operation that failed.
-        doing: &'static str,
+        operation: &'static str,
         /// The underlying error.
         source: std::io::Error,
     },
@@ -31,16 +31,16 @@ pub enum PrometheusError {
         text: String,
     },
     /// It ended, or never answered.
-    #[error("Prometheus was not ready within {seconds} s; log:\n{said}")]
-    Silent {
+    #[error("Prometheus was not ready within {seconds} s; log:\n{output}")]
+    NotReady {
         /// The timeout.
         seconds: u64,
         /// Its log.
-        said: String,
+        output: String,
     },
     /// A wait timed out.
     #[error("timed out after {seconds} s waiting for {what}; firing alerts: {firing:?}")]
-    InVain {
+    Timeout {
         /// What was waited for.
         what: String,
         /// The timeout.

@@ -1,21 +1,21 @@
 //! Runs Prometheus with the shipped rules and scrape configuration to test `monitoring/`. The
 //! caller supplies the scrape targets.
 
+mod binaries;
 mod dashboard;
 mod error;
-mod exposition;
-mod program;
-mod quick;
+mod fake_exporter;
 mod server;
+mod time_scale;
 
 use std::collections::BTreeSet;
 
-pub use dashboard::{Query, queries};
+pub use binaries::{PrometheusBinaries, ensure_binaries};
+pub use dashboard::{DashboardQuery, queries};
 pub use error::PrometheusError;
-pub use exposition::Exposition;
-pub use program::{Programs, programs};
-pub use quick::quick;
-pub use server::{Port, Prometheus, Sample};
+pub use fake_exporter::FakeExporter;
+pub use server::{Prometheus, Sample, ScrapeTarget};
+pub use time_scale::accelerate_rules;
 
 /// The shipped alerting rules.
 pub const RULES: &str = include_str!("../../../../monitoring/rules.yaml");

@@ -13,16 +13,16 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::{Programs, PrometheusError, programs};
+use super::{PrometheusBinaries, PrometheusError, ensure_binaries};
 use crate::host::{HostError, Progress, read, run, start, write};
 
-const READY_SECONDS_MAX: u64 = 60;
-const LOOK_EVERY: Duration = Duration::from_millis(100);
-const PORTS: &str = "ports.json";
+const READY_TIMEOUT_SECONDS: u64 = 60;
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const TARGETS_FILE: &str = "ports.json";
 
 /// A Pod port with its Kubernetes service discovery labels.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Port {
+pub struct ScrapeTarget {
     /// Address and number.
     pub address: String,
     /// `__meta_kubernetes_…`
@@ -57,7 +57,7 @@ impl Sample {
 pub struct Prometheus {
     child: Child,
     folder: TempDir,
-    programs: Programs,
+    programs: PrometheusBinaries,
     network: Option<PathBuf>,
     url: String,
 }
@@ -65,18 +65,18 @@ pub struct Prometheus {
 impl Prometheus {
     /// Starts a server with `rules`, optionally in another network namespace.
     pub fn start(rules: &str, network: Option<PathBuf>) -> Result<Self, PrometheusError> {
-        let programs = programs(&Progress::shown())?;
-        let io = |doing| move |source| PrometheusError::Io { doing, source };
+        let programs = ensure_binaries(&Progress::stderr())?;
+        let io = |operation| move |source| PrometheusError::Io { operation, source };
         let folder = tempfile::tempdir().map_err(io("create the Prometheus directory"))?;
         let within = |name: &str| folder.path().join(name);
         write(&within("rules.yaml"), rules)?;
-        write(&within(PORTS), "[]")?;
+        write(&within(TARGETS_FILE), "[]")?;
         write(&within("prometheus.yaml"), configuration(folder.path())?)?;
         // Free here; nobody else listens in the namespace of the clients.
         let free = TcpListener::bind(("127.0.0.1", 0)).and_then(|free| free.local_addr());
         let address = free.map_err(io("find a free port"))?.to_string();
         let log = File::create(within("log")).map_err(io("create the Prometheus log file"))?;
-        let mut command = inside(network.as_deref(), "setpriv");
+        let mut command = command_in_namespace(network.as_deref(), "setpriv");
         command
             .args(["--pdeathsig", "KILL"])
             .arg(&programs.prometheus)
@@ -98,27 +98,27 @@ impl Prometheus {
             network,
             url: format!("http://{address}"),
         };
-        prometheus.ready()?;
+        prometheus.wait_ready()?;
         Ok(prometheus)
     }
 
-    fn ready(&self) -> Result<(), PrometheusError> {
-        let deadline = Instant::now() + Duration::from_secs(READY_SECONDS_MAX);
-        while self.answer("vector(1)").is_err() {
+    fn wait_ready(&self) -> Result<(), PrometheusError> {
+        let deadline = Instant::now() + Duration::from_secs(READY_TIMEOUT_SECONDS);
+        while self.query_raw("vector(1)").is_err() {
             if Instant::now() > deadline {
                 let log = self.folder.path().join("log");
-                return Err(PrometheusError::Silent {
-                    seconds: READY_SECONDS_MAX,
-                    said: read(&log)?,
+                return Err(PrometheusError::NotReady {
+                    seconds: READY_TIMEOUT_SECONDS,
+                    output: read(&log)?,
                 });
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
         Ok(())
     }
 
     /// Polls until the condition holds or the timeout expires.
-    pub fn until(
+    pub fn wait_until(
         &self,
         what: &str,
         seconds_max: u64,
@@ -127,24 +127,24 @@ impl Prometheus {
         let deadline = Instant::now() + Duration::from_secs(seconds_max);
         while !is_so(self)? {
             if Instant::now() > deadline {
-                return Err(PrometheusError::InVain {
+                return Err(PrometheusError::Timeout {
                     what: what.to_owned(),
                     seconds: seconds_max,
-                    firing: self.firing()?,
+                    firing: self.firing_alerts()?,
                 });
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
         Ok(())
     }
 
     /// Replaces the discovered targets. The shipped scrape configuration filters and relabels them.
-    pub fn ports(&self, ports: &[Port]) -> Result<(), PrometheusError> {
+    pub fn set_targets(&self, ports: &[ScrapeTarget]) -> Result<(), PrometheusError> {
         let groups = ports
             .iter()
             .map(|port| json!({"targets": [port.address], "labels": port.labels}));
         let text = Value::Array(groups.collect()).to_string();
-        let path = self.folder.path().join(PORTS);
+        let path = self.folder.path().join(TARGETS_FILE);
         if read(&path)? == text {
             return Ok(());
         }
@@ -152,18 +152,18 @@ impl Prometheus {
         let whole = path.with_extension("whole");
         write(&whole, text)?;
         std::fs::rename(&whole, &path).map_err(|source| PrometheusError::Io {
-            doing: "update the Prometheus targets",
+            operation: "update the Prometheus targets",
             source,
         })
     }
 
     /// Runs an instant query. Fails if it is invalid; an empty result is not an error.
     pub fn query(&self, expr: &str) -> Result<Vec<Sample>, PrometheusError> {
-        Ok(serde_json::from_str(&self.answer(expr)?)?)
+        Ok(serde_json::from_str(&self.query_raw(expr)?)?)
     }
 
     /// The names of the firing alerts, each followed by its cluster if it has one.
-    pub fn firing(&self) -> Result<BTreeSet<String>, PrometheusError> {
+    pub fn firing_alerts(&self) -> Result<BTreeSet<String>, PrometheusError> {
         let alerts = self.query("ALERTS{alertstate=\"firing\"}")?;
         let names = alerts.iter().map(|alert| {
             let (name, namespace) = (alert.label("alertname"), alert.label("namespace"));
@@ -175,8 +175,8 @@ impl Prometheus {
         Ok(names.collect())
     }
 
-    fn answer(&self, expr: &str) -> Result<String, HostError> {
-        let mut command = inside(self.network.as_deref(), &self.programs.promtool);
+    fn query_raw(&self, expr: &str) -> Result<String, HostError> {
+        let mut command = command_in_namespace(self.network.as_deref(), &self.programs.promtool);
         command.args(["query", "instant", "--format=json", &self.url, expr]);
         run(&mut command)
     }
@@ -190,7 +190,7 @@ impl Drop for Prometheus {
     }
 }
 
-fn inside(network: Option<&Path>, program: impl AsRef<std::ffi::OsStr>) -> Command {
+fn command_in_namespace(network: Option<&Path>, program: impl AsRef<std::ffi::OsStr>) -> Command {
     let Some(network) = network else {
         return Command::new(program);
     };
@@ -208,7 +208,7 @@ fn configuration(folder: &Path) -> Result<String, PrometheusError> {
     for job in &mut scraped {
         if let Some(job) = job.as_object_mut() {
             job.remove("kubernetes_sd_configs");
-            let files = json!([{"files": [folder.join(PORTS)]}]);
+            let files = json!([{"files": [folder.join(TARGETS_FILE)]}]);
             job.insert("file_sd_configs".to_owned(), files);
         }
     }

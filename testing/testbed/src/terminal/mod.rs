@@ -10,13 +10,13 @@ pub use table::Table;
 use crate::host::Progress;
 
 /// The minimum interval between waiting messages when standard error is not a terminal.
-const PLAIN_EVERY: Duration = Duration::from_secs(15);
+const NON_TTY_REPORT_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Prints timestamped steps and a status line that updates in place.
 #[derive(Debug)]
 pub struct Terminal {
     progress: Progress,
-    rewrites: bool,
+    is_tty: bool,
     waiting: Option<Instant>,
 }
 
@@ -24,8 +24,8 @@ impl Terminal {
     /// Writes to standard error.
     pub fn new() -> Self {
         Self {
-            progress: Progress::shown(),
-            rewrites: std::io::stderr().is_terminal(),
+            progress: Progress::stderr(),
+            is_tty: std::io::stderr().is_terminal(),
             waiting: None,
         }
     }
@@ -41,20 +41,23 @@ impl Terminal {
     }
 
     /// Prints a step.
-    pub fn say(&mut self, what: &str) {
+    pub fn log(&mut self, what: &str) {
         self.clear();
         self.progress.step(what);
     }
 
     /// Updates the status line. May be called on every poll.
-    pub fn waiting(&mut self, what: &str) {
+    pub fn show_waiting(&mut self, what: &str) {
         let seconds = self.seconds();
-        if self.rewrites {
+        if self.is_tty {
             let line: String = what.chars().take(100).collect();
             eprint!("\r\x1b[K{seconds:7.1} s  … {line}");
             let _ = std::io::stderr().flush();
             self.waiting = Some(Instant::now());
-        } else if self.waiting.is_none_or(|last| last.elapsed() > PLAIN_EVERY) {
+        } else if self
+            .waiting
+            .is_none_or(|last| last.elapsed() > NON_TTY_REPORT_INTERVAL)
+        {
             if self.waiting.is_some() {
                 eprintln!("{seconds:7.1} s  … {what}");
             }
@@ -63,7 +66,7 @@ impl Terminal {
     }
 
     fn clear(&mut self) {
-        if self.waiting.take().is_some() && self.rewrites {
+        if self.waiting.take().is_some() && self.is_tty {
             eprint!("\r\x1b[K");
         }
     }

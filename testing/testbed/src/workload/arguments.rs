@@ -3,14 +3,14 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use verify::{Account, Address, Endpoint, Tables, Tls};
+use verify::{MysqlCredentials, MysqlEndpoint, ServerAddress, TlsMode, WorkloadTables};
 
 /// The variable through which the password reaches the process.
 pub const PASSWORD_VARIABLE: &str = "KATAZUKE_WORKLOAD_PASSWORD";
 
 /// The MySQL account and database of the workload.
 #[derive(Debug, Clone, PartialEq, Eq, clap::Args)]
-pub struct Login {
+pub struct AppCredentials {
     /// The account.
     #[arg(long)]
     pub user: String,
@@ -24,15 +24,15 @@ pub struct Login {
 
 /// The server and table to use.
 #[derive(Debug, Clone, PartialEq, Eq, clap::Args)]
-pub struct Target {
+pub struct WorkloadTarget {
     /// The address and port of a Service or instance.
     #[arg(long)]
     pub address: SocketAddr,
     /// The account.
     #[command(flatten)]
-    pub login: Login,
+    pub login: AppCredentials,
     /// The table; letters, digits and underscores.
-    #[arg(long, default_value = "katazuke_writes", value_parser = table_name)]
+    #[arg(long, default_value = "katazuke_writes", value_parser = parse_table_name)]
     pub table: String,
 }
 
@@ -41,7 +41,7 @@ pub struct Target {
 pub struct RunArguments {
     /// Where.
     #[command(flatten)]
-    pub target: Target,
+    pub target: WorkloadTarget,
     /// The history file.
     #[arg(long)]
     pub record: PathBuf,
@@ -61,10 +61,10 @@ pub struct RunArguments {
 pub struct ReadArguments {
     /// Where.
     #[command(flatten)]
-    pub target: Target,
+    pub target: WorkloadTarget,
 }
 
-fn table_name(text: &str) -> Result<String, String> {
+fn parse_table_name(text: &str) -> Result<String, String> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '_';
     if !text.is_empty() && text.chars().all(is_plain) {
         Ok(text.to_owned())
@@ -73,28 +73,28 @@ fn table_name(text: &str) -> Result<String, String> {
     }
 }
 
-impl Target {
+impl WorkloadTarget {
     /// The connection settings. Uses TLS without verifying the server certificate.
-    pub(super) fn endpoint(&self) -> Endpoint {
-        let Login {
+    pub(super) fn endpoint(&self) -> MysqlEndpoint {
+        let AppCredentials {
             user,
             password,
             database,
         } = &self.login;
-        let address = Address {
+        let address = ServerAddress {
             host: self.address.ip().to_string(),
             port: self.address.port(),
         };
-        let account = Account {
+        let account = MysqlCredentials {
             user: user.clone(),
             password: password.clone(),
         };
-        Endpoint::new(address, &account, &Tls::Encrypted, Some(database))
+        MysqlEndpoint::new(address, &account, &TlsMode::Encrypted, Some(database))
     }
 
     /// One table in an existing database, without append logs.
-    pub(super) fn tables(&self) -> Tables {
-        Tables {
+    pub(super) fn tables(&self) -> WorkloadTables {
+        WorkloadTables {
             set: format!("`{}`", self.table),
             logs: None,
         }
@@ -106,10 +106,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_table_name_is_never_more_than_a_name() {
-        assert!(table_name("katazuke_writes").is_ok());
+    fn rejects_unsafe_table_names() {
+        assert!(parse_table_name("katazuke_writes").is_ok());
         for bad in ["", "a b", "a`", "a;b", "a.b"] {
-            assert!(table_name(bad).is_err(), "{bad:?}");
+            assert!(parse_table_name(bad).is_err(), "{bad:?}");
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use verify::{AskError, KeepError, RecordError};
+use verify::{HistoryFileError, InvalidHistoryError, MysqlRequestError};
 
 use crate::host::HostError;
 
@@ -25,13 +25,13 @@ pub enum WorkloadError {
     },
     /// The record does not parse.
     #[error("invalid write history")]
-    Record(#[from] RecordError),
+    ParseHistory(#[from] InvalidHistoryError),
     /// The record could not be kept.
     #[error(transparent)]
-    Keep(#[from] KeepError),
+    WriteHistory(#[from] HistoryFileError),
     /// The server refused, or did not answer.
     #[error(transparent)]
-    Ask(#[from] AskError),
+    Query(#[from] MysqlRequestError),
     /// A host operation failed.
     #[error(transparent)]
     Host(#[from] HostError),
@@ -43,7 +43,7 @@ pub enum WorkloadError {
     },
     /// The writing process ended before it was told to.
     #[error("the writer exited early ({status}); see {log}")]
-    EndedEarly {
+    ExitedEarly {
         /// How.
         status: std::process::ExitStatus,
         /// Its standard error.
@@ -51,7 +51,7 @@ pub enum WorkloadError {
     },
     /// It did not stop when told to.
     #[error("the writer did not stop within {seconds} s and was killed; see {log}")]
-    DidNotStop {
+    StopTimeout {
         /// The timeout.
         seconds: u64,
         /// Its standard error.

@@ -6,12 +6,15 @@ mod error;
 mod process;
 mod writer;
 
-pub use arguments::{Login, PASSWORD_VARIABLE, ReadArguments, RunArguments, Target};
+pub use arguments::{
+    AppCredentials, PASSWORD_VARIABLE, ReadArguments, RunArguments, WorkloadTarget,
+};
 pub use error::WorkloadError;
-pub use process::{Writer, program, read_through};
+pub use process::{Writer, read_from_namespace, xtask_binary};
 pub use verify::{
-    Answer, Attempt, Gap, History, Line, PROBE, Reading, RecordError, Term, Verdict, good_probes,
-    terms, wall_micros, write_gap,
+    DowntimeInterval, DurabilityCheck, HistoryLine, InvalidHistoryError, PROBE_CLIENT, PrimaryTerm,
+    TableSnapshot, WriteAttempt, WriteHistory, WriteOutcome, primary_terms, successful_probe_times,
+    wall_micros, write_gap,
 };
 pub use writer::{read, run};
 
@@ -35,7 +38,7 @@ pub fn execute(command: Command) -> Result<(), WorkloadError> {
         Command::Run(arguments) => runtime.block_on(run(&arguments)),
         Command::Read(arguments) => runtime.block_on(async {
             let reading = read(&arguments).await?;
-            let text = serde_json::to_string(&reading).map_err(RecordError::from)?;
+            let text = serde_json::to_string(&reading).map_err(InvalidHistoryError::from)?;
             println!("{text}");
             Ok(())
         }),

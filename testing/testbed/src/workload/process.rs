@@ -8,22 +8,22 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use verify::{History, Reading, RecordError};
+use verify::{InvalidHistoryError, TableSnapshot, WriteHistory};
 
 use super::WorkloadError;
-use super::arguments::{PASSWORD_VARIABLE, RunArguments, Target};
-use crate::host::{create_folder, remove_file, run, start, this_program};
-use crate::image::{Build, programs};
+use super::arguments::{PASSWORD_VARIABLE, RunArguments, WorkloadTarget};
+use crate::host::{create_folder, current_executable, remove_file, run, start};
+use crate::image::{BuildProfile, binary_dir};
 
-const STOP_SECONDS_MAX: u64 = 20;
+const STOP_TIMEOUT_SECONDS: u64 = 20;
 
 /// The xtask binary: the current executable, or the debug build when called from a test.
-pub fn program() -> Result<PathBuf, WorkloadError> {
-    let this = this_program().unwrap_or_default();
+pub fn xtask_binary() -> Result<PathBuf, WorkloadError> {
+    let this = current_executable().unwrap_or_default();
     if this.file_stem().is_some_and(|name| name == "xtask") {
         return Ok(this);
     }
-    let path = programs(Build::Debug).join("xtask");
+    let path = binary_dir(BuildProfile::Debug).join("xtask");
     if path.exists() {
         Ok(path)
     } else {
@@ -31,8 +31,12 @@ pub fn program() -> Result<PathBuf, WorkloadError> {
     }
 }
 
-fn in_namespace(namespace: &str, verb: &str, target: &Target) -> Result<Command, WorkloadError> {
-    let Target {
+fn workload_command(
+    namespace: &str,
+    verb: &str,
+    target: &WorkloadTarget,
+) -> Result<Command, WorkloadError> {
+    let WorkloadTarget {
         address,
         login,
         table,
@@ -43,7 +47,7 @@ fn in_namespace(namespace: &str, verb: &str, target: &Target) -> Result<Command,
     command
         .arg(net)
         .arg("--")
-        .arg(program()?)
+        .arg(xtask_binary()?)
         .args(["workload", verb]);
     command.args(["--address", &address.to_string(), "--user", &login.user]);
     command.args(["--database", &login.database, "--table", table]);
@@ -52,9 +56,12 @@ fn in_namespace(namespace: &str, verb: &str, target: &Target) -> Result<Command,
 }
 
 /// Reads the table back from one server, in the client namespace.
-pub fn read_through(namespace: &str, target: &Target) -> Result<Reading, WorkloadError> {
-    let text = run(&mut in_namespace(namespace, "read", target)?)?;
-    Ok(serde_json::from_str(&text).map_err(RecordError::from)?)
+pub fn read_from_namespace(
+    namespace: &str,
+    target: &WorkloadTarget,
+) -> Result<TableSnapshot, WorkloadError> {
+    let text = run(&mut workload_command(namespace, "read", target)?)?;
+    Ok(serde_json::from_str(&text).map_err(InvalidHistoryError::from)?)
 }
 
 /// A running writer process.
@@ -63,7 +70,7 @@ pub struct Writer {
     child: Child,
     record: PathBuf,
     log: PathBuf,
-    history: History,
+    history: WriteHistory,
 }
 
 impl Writer {
@@ -85,7 +92,7 @@ impl Writer {
             path: log.clone(),
             source,
         })?;
-        let mut command = in_namespace(namespace, "run", target)?;
+        let mut command = workload_command(namespace, "run", target)?;
         command
             .arg("--record")
             .arg(record)
@@ -101,46 +108,46 @@ impl Writer {
             child,
             record: record.clone(),
             log,
-            history: History::default(),
+            history: WriteHistory::default(),
         })
     }
 
     /// The history recorded so far.
-    pub fn history(&mut self) -> Result<&History, WorkloadError> {
-        if let Some(status) = self.ended()? {
-            return Err(WorkloadError::EndedEarly {
+    pub fn history(&mut self) -> Result<&WriteHistory, WorkloadError> {
+        if let Some(status) = self.exit_status()? {
+            return Err(WorkloadError::ExitedEarly {
                 status,
                 log: self.log.clone(),
             });
         }
-        self.take_in()?;
+        self.read_new_history()?;
         Ok(&self.history)
     }
 
     /// Stops the writer and returns its history. Fails if the history is incomplete.
-    pub fn stop(mut self) -> Result<History, WorkloadError> {
+    pub fn stop(mut self) -> Result<WriteHistory, WorkloadError> {
         drop(self.child.stdin.take());
-        let deadline = Instant::now() + Duration::from_secs(STOP_SECONDS_MAX);
-        while self.ended()?.is_none() {
+        let deadline = Instant::now() + Duration::from_secs(STOP_TIMEOUT_SECONDS);
+        while self.exit_status()?.is_none() {
             if Instant::now() > deadline {
                 let log = self.log.clone();
-                return Err(WorkloadError::DidNotStop {
-                    seconds: STOP_SECONDS_MAX,
+                return Err(WorkloadError::StopTimeout {
+                    seconds: STOP_TIMEOUT_SECONDS,
                     log,
                 });
             }
             std::thread::sleep(Duration::from_millis(20));
         }
-        self.take_in()?;
-        Ok(std::mem::take(&mut self.history).complete()?)
+        self.read_new_history()?;
+        Ok(std::mem::take(&mut self.history).require_complete()?)
     }
 
     /// The path of the history file.
-    pub fn record(&self) -> &Path {
+    pub fn history_path(&self) -> &Path {
         &self.record
     }
 
-    fn take_in(&mut self) -> Result<(), WorkloadError> {
+    fn read_new_history(&mut self) -> Result<(), WorkloadError> {
         if !self.record.exists() {
             return Ok(());
         }
@@ -149,14 +156,14 @@ impl Writer {
             source,
         };
         let mut file = File::open(&self.record).map_err(failed)?;
-        file.seek(SeekFrom::Start(self.history.bytes()))
+        file.seek(SeekFrom::Start(self.history.bytes_consumed()))
             .map_err(failed)?;
         let mut fresh = String::new();
         file.read_to_string(&mut fresh).map_err(failed)?;
-        Ok(self.history.extend(&fresh)?)
+        Ok(self.history.parse_chunk(&fresh)?)
     }
 
-    fn ended(&mut self) -> Result<Option<std::process::ExitStatus>, WorkloadError> {
+    fn exit_status(&mut self) -> Result<Option<std::process::ExitStatus>, WorkloadError> {
         let failed = |source| WorkloadError::File {
             path: self.log.clone(),
             source,

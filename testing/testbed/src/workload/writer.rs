@@ -3,18 +3,21 @@
 use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
-use verify::{Reading, Work, keep_record, make_set, read_back, write};
+use verify::{
+    TableSnapshot, WorkloadConfig, connect_and_read_tables, create_set_table, record_history,
+    run_write_workload,
+};
 
 use super::WorkloadError;
 use super::arguments::{ReadArguments, RunArguments};
 
 /// The resolution of write downtime measurements.
-const PROBE_EVERY: Duration = Duration::from_millis(20);
+const PROBE_INTERVAL: Duration = Duration::from_millis(20);
 /// Limits pending probes while the server is unresponsive.
-const PROBES_AT_ONCE: usize = 80;
+const MAX_CONCURRENT_PROBES: usize = 80;
 /// Allows a new Service endpoint to become reachable.
-const REACHED_SECONDS_MAX: u64 = 30;
-const CONNECT_SECONDS_MAX: u64 = 10;
+const SERVICE_TIMEOUT_SECONDS: u64 = 30;
+const CONNECT_TIMEOUT_SECONDS: u64 = 10;
 
 /// Writes until standard input closes or the time limit expires.
 pub async fn run(arguments: &RunArguments) -> Result<(), WorkloadError> {
@@ -26,27 +29,27 @@ pub async fn run(arguments: &RunArguments) -> Result<(), WorkloadError> {
         seconds_max,
     } = arguments;
     let (endpoint, tables) = (target.endpoint(), target.tables());
-    let within = Duration::from_secs(REACHED_SECONDS_MAX);
-    make_set(&endpoint, &tables.set, within).await?;
+    let within = Duration::from_secs(SERVICE_TIMEOUT_SECONDS);
+    create_set_table(&endpoint, &tables.set, within).await?;
     let (sender, attempts) = mpsc::unbounded_channel();
     let path = record.clone();
-    let keeping = tokio::task::spawn_blocking(move || keep_record(Some(&path), None, attempts));
-    let work = Work {
+    let keeping = tokio::task::spawn_blocking(move || record_history(Some(&path), None, attempts));
+    let work = WorkloadConfig {
         endpoint,
         tables,
         clients: *clients,
         pause: Duration::from_millis(*pause_milliseconds),
-        probe_every: PROBE_EVERY,
-        probes_at_once: PROBES_AT_ONCE,
+        probe_interval: PROBE_INTERVAL,
+        max_concurrent_probes: MAX_CONCURRENT_PROBES,
         first_id: 1,
-        gtids: false,
+        track_gtids: false,
     };
     let (stop, stopped) = watch::channel(false);
     let ending = async {
-        wait_for_the_end(Duration::from_secs(*seconds_max)).await;
+        wait_for_stdin_eof(Duration::from_secs(*seconds_max)).await;
         let _ = stop.send(true);
     };
-    tokio::join!(write(work, sender, stopped), ending);
+    tokio::join!(run_write_workload(work, sender, stopped), ending);
     match keeping.await {
         Ok(kept) => {
             kept?;
@@ -60,13 +63,13 @@ pub async fn run(arguments: &RunArguments) -> Result<(), WorkloadError> {
 }
 
 /// Reads the whole table.
-pub async fn read(arguments: &ReadArguments) -> Result<Reading, WorkloadError> {
+pub async fn read(arguments: &ReadArguments) -> Result<TableSnapshot, WorkloadError> {
     let ReadArguments { target } = arguments;
-    let within = Duration::from_secs(CONNECT_SECONDS_MAX);
-    Ok(read_back(&target.endpoint(), &target.tables(), within).await?)
+    let within = Duration::from_secs(CONNECT_TIMEOUT_SECONDS);
+    Ok(connect_and_read_tables(&target.endpoint(), &target.tables(), within).await?)
 }
 
-async fn wait_for_the_end(longest: Duration) {
+async fn wait_for_stdin_eof(longest: Duration) {
     let (ended, end) = tokio::sync::oneshot::channel();
     // A thread, as reading standard input cannot be cancelled.
     std::thread::spawn(move || {

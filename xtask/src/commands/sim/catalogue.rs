@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-use sim::{ELSEWHERE, Played, Scenario, scenarios};
+use sim::{Scenario, ScenarioReport, UNMODELED_FAULTS, scenarios};
 use testbed::terminal::Table;
 
 /// Seeds per scenario. They vary timing, latency and clients.
@@ -24,21 +24,21 @@ pub(super) fn run(numbers: &[u16], seed: Option<u64>) -> ExitCode {
         return ExitCode::FAILURE;
     }
     match (seed, chosen.as_slice()) {
-        (Some(seed), [scenario]) => trace(scenario, seed),
+        (Some(seed), [scenario]) => run_with_trace(scenario, seed),
         (Some(_), _) => {
             println!("--seed needs one --scenario");
             ExitCode::FAILURE
         }
-        (None, all) => table(all, numbers.is_empty()),
+        (None, all) => run_and_print_table(all, numbers.is_empty()),
     }
 }
 
-fn trace(scenario: &'static Scenario, seed: u64) -> ExitCode {
+fn run_with_trace(scenario: &'static Scenario, seed: u64) -> ExitCode {
     let outcome = scenario.run(seed, true);
     for line in &outcome.trace {
         println!("{line}");
     }
-    match scenario.wrong(&outcome) {
+    match scenario.check_outcome(&outcome) {
         None => {
             println!("{} {}, seed {seed}: passed", scenario.number, scenario.name);
             ExitCode::SUCCESS
@@ -50,21 +50,21 @@ fn trace(scenario: &'static Scenario, seed: u64) -> ExitCode {
     }
 }
 
-fn table(chosen: &[&'static Scenario], all: bool) -> ExitCode {
+fn run_and_print_table(chosen: &[&'static Scenario], all: bool) -> ExitCode {
     let mut table = Table::new(&["no.", "fault", "seeds", "result"]);
     let mut good = true;
-    for (scenario, played) in played(chosen) {
-        good &= played.wrong.is_empty();
+    for (scenario, played) in run_in_parallel(chosen) {
+        good &= played.failures.is_empty();
         table.row([
             scenario.number.to_string(),
             scenario.name.to_owned(),
             played.seeds.to_string(),
-            result(&played),
+            format_result(&played),
         ]);
     }
     println!("{table}");
     if all {
-        for one in ELSEWHERE {
+        for one in UNMODELED_FAULTS {
             println!(
                 "{} {} is not simulated; covered by {} in {}",
                 one.number, one.name, one.text, one.file
@@ -78,7 +78,7 @@ fn table(chosen: &[&'static Scenario], all: bool) -> ExitCode {
 }
 
 /// Runs the scenarios on all cores and returns the results in catalogue order.
-fn played(chosen: &[&'static Scenario]) -> Vec<(&'static Scenario, Played)> {
+fn run_in_parallel(chosen: &[&'static Scenario]) -> Vec<(&'static Scenario, ScenarioReport)> {
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let next = AtomicUsize::new(0);
     let done = Mutex::new(Vec::new());
@@ -86,7 +86,7 @@ fn played(chosen: &[&'static Scenario]) -> Vec<(&'static Scenario, Played)> {
         for _ in 0..threads {
             scope.spawn(|| {
                 while let Some(scenario) = chosen.get(next.fetch_add(1, Ordering::Relaxed)) {
-                    let played = scenario.play(SEEDS);
+                    let played = scenario.run_seeds(SEEDS);
                     let mut done = done.lock().unwrap_or_else(PoisonError::into_inner);
                     done.push((*scenario, played));
                 }
@@ -98,12 +98,12 @@ fn played(chosen: &[&'static Scenario]) -> Vec<(&'static Scenario, Played)> {
     done
 }
 
-fn result(played: &Played) -> String {
-    match played.wrong.first() {
+fn format_result(played: &ScenarioReport) -> String {
+    match played.failures.first() {
         None => "passed".to_owned(),
         Some((seed, why)) => format!(
             "FAILED for {} seeds: --seed {seed}: {why}",
-            played.wrong.len()
+            played.failures.len()
         ),
     }
 }

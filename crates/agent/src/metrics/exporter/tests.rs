@@ -2,41 +2,41 @@
 
 use super::*;
 
-fn pairs(all: &[(&str, &str)]) -> Pairs {
+fn pairs(all: &[(&str, &str)]) -> NameValuePairs {
     let owned = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
     all.iter().map(owned).collect()
 }
 
 /// Renders the types and samples whose names have the given prefix.
-fn told(answers: Option<&Answers>, begin: &str) -> String {
-    let mut text = Text::default();
-    add(&mut text, answers);
+fn render_with_prefix(stats: Option<&MysqlStats>, prefix: &str) -> String {
+    let mut text = MetricsEncoder::default();
+    add_mysql_metrics(&mut text, stats);
     let text = text.to_string();
     let is_wanted = |line: &&str| {
         let name = line.strip_prefix("# TYPE ").unwrap_or(line);
-        name.starts_with(begin)
+        name.starts_with(prefix)
     };
     text.split_inclusive('\n').filter(is_wanted).collect()
 }
 
-fn answers() -> Answers {
-    Answers {
-        status: Pairs::new(),
-        variables: Pairs::new(),
+fn empty_stats() -> MysqlStats {
+    MysqlStats {
+        status: NameValuePairs::new(),
+        variables: NameValuePairs::new(),
         replica: None,
     }
 }
 
 #[test]
-fn a_server_that_does_not_answer_is_not_up_and_that_is_all() {
-    let text = told(None, "mysql");
+fn unresponsive_server_exports_only_mysql_up() {
+    let text = render_with_prefix(None, "mysql");
     assert_eq!(text, "# TYPE mysql_up gauge\nmysql_up 0\n");
-    let text = told(Some(&answers()), "mysql_up");
+    let text = render_with_prefix(Some(&empty_stats()), "mysql_up");
     assert_eq!(text, "# TYPE mysql_up gauge\nmysql_up 1\n");
 }
 
 #[test]
-fn the_status_has_its_own_names_but_for_the_groups() {
+fn exports_and_groups_status_variables() {
     let status = pairs(&[
         ("Com_select", "3"),
         ("Com_alter_db", "1"),
@@ -52,11 +52,11 @@ fn the_status_has_its_own_names_but_for_the_groups() {
         ("Uptime", "12"),
         ("validate_password.dictionary_file_words_count", "13"),
     ]);
-    let answers = Answers {
+    let stats = MysqlStats {
         status,
-        ..answers()
+        ..empty_stats()
     };
-    let wanted = r#"# TYPE mysql_global_status_buffer_pool_dirty_pages gauge
+    let expected = r#"# TYPE mysql_global_status_buffer_pool_dirty_pages gauge
 mysql_global_status_buffer_pool_dirty_pages 7
 # TYPE mysql_global_status_buffer_pool_page_changes counter
 mysql_global_status_buffer_pool_page_changes_total{operation="flushed"} 8
@@ -78,11 +78,14 @@ mysql_global_status_uptime 12
 # TYPE mysql_global_status_validate_password_dictionary_file_words_count unknown
 mysql_global_status_validate_password_dictionary_file_words_count 13
 "#;
-    assert_eq!(told(Some(&answers), "mysql_global_status"), wanted);
+    assert_eq!(
+        render_with_prefix(Some(&stats), "mysql_global_status"),
+        expected
+    );
 }
 
 #[test]
-fn variables_with_a_number_are_told_and_secrets_never() {
+fn exports_numeric_variables_except_secrets() {
     let variables = pairs(&[
         ("innodb_version", "9.7.4"),
         ("max_connections", "151"),
@@ -93,11 +96,11 @@ fn variables_with_a_number_are_told_and_secrets_never() {
         ("version", "9.7.4"),
         ("version_comment", "MySQL Community Server - GPL"),
     ]);
-    let answers = Answers {
+    let stats = MysqlStats {
         variables,
-        ..answers()
+        ..empty_stats()
     };
-    let wanted = r#"# TYPE mysql_global_variables_max_connections gauge
+    let expected = r#"# TYPE mysql_global_variables_max_connections gauge
 mysql_global_variables_max_connections 151
 # TYPE mysql_global_variables_read_only gauge
 mysql_global_variables_read_only 1
@@ -108,11 +111,11 @@ mysql_up 1
 # TYPE mysql_version_info gauge
 mysql_version_info{innodb_version="9.7.4",version="9.7.4",version_comment="MySQL Community Server - GPL"} 1
 "#;
-    assert_eq!(told(Some(&answers), "mysql"), wanted);
+    assert_eq!(render_with_prefix(Some(&stats), "mysql"), expected);
 }
 
 #[test]
-fn a_replica_is_told_under_the_new_names_and_the_former_ones() {
+fn exports_replica_status_with_legacy_names() {
     let replica = pairs(&[
         ("Replica_IO_State", "Waiting for source to send event"),
         ("Source_Host", "shop-0.shop.db.svc"),
@@ -121,12 +124,12 @@ fn a_replica_is_told_under_the_new_names_and_the_former_ones() {
         ("Replicate_Ignore_Server_Ids", "7"),
         ("Seconds_Behind_Source", "2"),
     ]);
-    let answers = Answers {
+    let stats = MysqlStats {
         replica: Some(replica),
-        ..answers()
+        ..empty_stats()
     };
     let labels = r#"{master_host="shop-0.shop.db.svc",master_uuid="3e11fa47-71ca-11e1-9e33-c80aa9429562",channel_name="",connection_name=""}"#;
-    let wanted = [
+    let expected = [
         ("replica_io_running", 0),
         ("replicate_ignore_server_ids", 7),
         ("seconds_behind_master", 2),
@@ -137,8 +140,8 @@ fn a_replica_is_told_under_the_new_names_and_the_former_ones() {
         let name = format!("mysql_slave_status_{name}");
         format!("# TYPE {name} unknown\n{name}{labels} {value}\n")
     });
-    let told = told(Some(&answers), "mysql_slave_status");
-    assert_eq!(told, wanted.concat());
+    let rendered = render_with_prefix(Some(&stats), "mysql_slave_status");
+    assert_eq!(rendered, expected.concat());
 }
 
 #[test]
@@ -154,7 +157,7 @@ fn metrics_match_baseline() {
         "Performance_schema_users_lost",
         "Uptime",
     ];
-    let answers = Answers {
+    let stats = MysqlStats {
         status: pairs(&status.map(|name| (name, "1"))),
         variables: pairs(&[
             ("innodb_version", "9.7.4"),
@@ -165,6 +168,6 @@ fn metrics_match_baseline() {
         ]),
         replica: Some(pairs(&[("Seconds_Behind_Source", "2")])),
     };
-    let page = told(Some(&answers), "mysql");
+    let page = render_with_prefix(Some(&stats), "mysql");
     compat::assert_lines("metrics/mysql.txt", compat::describe::metrics(&page));
 }

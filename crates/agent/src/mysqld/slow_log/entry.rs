@@ -9,14 +9,14 @@ pub(super) const STATEMENT_BYTES_MAX: usize = 4096;
 /// Statement text, possibly truncated.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Statement {
-    kept: Vec<u8>,
+    buffer: Vec<u8>,
     text: String,
-    cut: bool,
+    truncated: bool,
 }
 
 /// One slow log entry.
 #[derive(Debug, Default, PartialEq)]
-pub(super) struct Entry {
+pub(super) struct SlowLogEntry {
     pub(super) mysqld_time: String,
     pub(super) user: String,
     pub(super) host: String,
@@ -35,36 +35,36 @@ pub(super) struct Entry {
 
 /// Incrementally parses bytes into entries.
 #[derive(Debug, Default)]
-pub(super) struct Parser {
-    line: Line,
-    entry: Option<Entry>,
-    part: Part,
+pub(super) struct SlowLogParser {
+    line: LineBuffer,
+    entry: Option<SlowLogEntry>,
+    state: ParserState,
     schema: Option<String>,
-    strange: u64,
+    unparsed_lines: u64,
 }
 
 /// The parser's position within an entry.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
-enum Part {
+enum ParserState {
     #[default]
-    Head,
+    Header,
     /// After `SET timestamp=…;`.
     Statement,
     /// After a statement line that ends with a semicolon.
-    Whole,
+    Complete,
 }
 
 /// A line, possibly truncated. Header lines reach about 600 bytes with `log_slow_extra`.
 #[derive(Debug, Default)]
-struct Line {
-    kept: Vec<u8>,
+struct LineBuffer {
+    buffer: Vec<u8>,
     bytes: u64,
     last: u8,
 }
 
-impl Parser {
+impl SlowLogParser {
     /// The entries that these bytes complete.
-    pub(super) fn take(&mut self, bytes: &[u8]) -> Vec<Entry> {
+    pub(super) fn feed(&mut self, bytes: &[u8]) -> Vec<SlowLogEntry> {
         let mut entries = Vec::new();
         for piece in bytes.split_inclusive(|byte| *byte == b'\n') {
             match piece.strip_suffix(b"\n") {
@@ -72,7 +72,7 @@ impl Parser {
                 Some(end) => {
                     self.line.extend(end);
                     let line = std::mem::take(&mut self.line);
-                    entries.extend(self.end_of(&line));
+                    entries.extend(self.parse_line(&line));
                 }
             }
         }
@@ -80,74 +80,74 @@ impl Parser {
     }
 
     /// Takes the pending entry if it appears complete.
-    pub(super) fn whole(&mut self) -> Option<Entry> {
-        match self.part {
-            Part::Whole if self.line.bytes == 0 => self.rest(),
-            Part::Whole | Part::Head | Part::Statement => None,
+    pub(super) fn take_complete_entry(&mut self) -> Option<SlowLogEntry> {
+        match self.state {
+            ParserState::Complete if self.line.bytes == 0 => self.flush(),
+            ParserState::Complete | ParserState::Header | ParserState::Statement => None,
         }
     }
 
     /// Takes the pending entry, even if incomplete.
-    pub(super) fn rest(&mut self) -> Option<Entry> {
+    pub(super) fn flush(&mut self) -> Option<SlowLogEntry> {
         if self.line.bytes > 0 {
             let line = std::mem::take(&mut self.line);
-            let unexpected = self.end_of(&line);
+            let unexpected = self.parse_line(&line);
             if unexpected.is_some() {
                 return unexpected;
             }
         }
-        let part = std::mem::take(&mut self.part);
-        self.entry.take().map(|entry| entry.ended_at(part))
+        let state = std::mem::take(&mut self.state);
+        self.entry.take().map(|entry| entry.finalize(state))
     }
 
     /// Returns the number of unparsable lines since the last call.
-    pub(super) fn take_strange(&mut self) -> u64 {
-        std::mem::take(&mut self.strange)
+    pub(super) fn take_unparsed_count(&mut self) -> u64 {
+        std::mem::take(&mut self.unparsed_lines)
     }
 
     /// Parses a line. Returns the previous entry if this line ends it.
-    fn end_of(&mut self, line: &Line) -> Option<Entry> {
-        let text = String::from_utf8_lossy(&line.kept);
-        let is_between = self.entry.is_none() || self.part == Part::Whole;
+    fn parse_line(&mut self, line: &LineBuffer) -> Option<SlowLogEntry> {
+        let text = String::from_utf8_lossy(&line.buffer);
+        let is_between = self.entry.is_none() || self.state == ParserState::Complete;
         if is_between {
             if let Some(time) = text.strip_prefix("# Time: ") {
-                let former = self.rest();
-                self.entry = Some(Entry {
+                let previous = self.flush();
+                self.entry = Some(SlowLogEntry {
                     mysqld_time: time.trim().to_owned(),
                     schema: self.schema.clone(),
-                    ..Entry::default()
+                    ..SlowLogEntry::default()
                 });
-                return former;
+                return previous;
             }
             // Whenever it opens the file, mysqld writes three lines.
             if text.ends_with("started with:") {
                 self.schema = None;
-                return self.rest();
+                return self.flush();
             }
         }
         let Some(entry) = &mut self.entry else {
-            let is_of_the_head = text.is_empty()
+            let is_file_header = text.is_empty()
                 || text.starts_with("Tcp port: ")
                 || text.starts_with("Time                 Id Command");
-            self.strange += u64::from(!is_of_the_head);
+            self.unparsed_lines += u64::from(!is_file_header);
             return None;
         };
-        match self.part {
-            Part::Statement | Part::Whole => {
-                entry.statement_line(line);
-                self.part = match line.last {
-                    b';' => Part::Whole,
-                    _ => Part::Statement,
+        match self.state {
+            ParserState::Statement | ParserState::Complete => {
+                entry.append_statement_line(line);
+                self.state = match line.last {
+                    b';' => ParserState::Complete,
+                    _ => ParserState::Statement,
                 };
             }
-            Part::Head => {
+            ParserState::Header => {
                 if text.starts_with("SET ") && text.contains("timestamp=") {
-                    self.part = Part::Statement;
+                    self.state = ParserState::Statement;
                 } else if let Some(schema) = text.strip_prefix("use ") {
                     self.schema = Some(schema.trim_end_matches(';').to_owned());
                     entry.schema = self.schema.clone();
-                } else if !entry.head(&text) {
-                    self.strange += 1;
+                } else if !entry.parse_header(&text) {
+                    self.unparsed_lines += 1;
                 }
             }
         }
@@ -155,10 +155,10 @@ impl Parser {
     }
 }
 
-impl Line {
+impl LineBuffer {
     fn extend(&mut self, piece: &[u8]) {
-        let room = STATEMENT_BYTES_MAX - self.kept.len();
-        self.kept.extend(&piece[..piece.len().min(room)]);
+        let capacity = STATEMENT_BYTES_MAX - self.buffer.len();
+        self.buffer.extend(&piece[..piece.len().min(capacity)]);
         self.bytes += u64::try_from(piece.len()).unwrap_or_default();
         if let Some(last) = piece.last() {
             self.last = *last;
@@ -166,11 +166,11 @@ impl Line {
     }
 }
 
-impl Entry {
+impl SlowLogEntry {
     /// Returns whether the line is a known header.
-    fn head(&mut self, text: &str) -> bool {
-        if let Some(who) = text.strip_prefix("# User@Host: ") {
-            self.who(who);
+    fn parse_header(&mut self, text: &str) -> bool {
+        if let Some(user_host) = text.strip_prefix("# User@Host: ") {
+            self.parse_user_host(user_host);
             return true;
         }
         let Some(numbers) = text.strip_prefix("# Query_time: ") else {
@@ -194,10 +194,10 @@ impl Entry {
     }
 
     /// `privileges-of[user] @ host [address]  Id:     8`
-    fn who(&mut self, who: &str) {
-        let (who, thread) = who.rsplit_once("  Id:").unwrap_or((who, ""));
+    fn parse_user_host(&mut self, user_host: &str) {
+        let (user_host, thread) = user_host.rsplit_once("  Id:").unwrap_or((user_host, ""));
         self.mysqld_thread = thread.trim().parse().ok();
-        let (user, host) = who.rsplit_once(" @ ").unwrap_or((who, ""));
+        let (user, host) = user_host.rsplit_once(" @ ").unwrap_or((user_host, ""));
         let inner = user.split_once('[').map_or(user, |(_, inner)| inner);
         self.user = inner.strip_suffix(']').unwrap_or(inner).to_owned();
         let (name, address) = host.split_once('[').unwrap_or((host, ""));
@@ -208,27 +208,31 @@ impl Entry {
         };
     }
 
-    fn statement_line(&mut self, line: &Line) {
-        let Statement { kept, .. } = &mut self.statement;
+    fn append_statement_line(&mut self, line: &LineBuffer) {
+        let Statement { buffer, .. } = &mut self.statement;
         if self.statement_bytes > 0 {
             self.statement_bytes += 1;
-            kept.push(b'\n');
+            buffer.push(b'\n');
         }
         self.statement_bytes += line.bytes;
-        kept.extend(&line.kept);
-        kept.truncate(STATEMENT_BYTES_MAX);
+        buffer.extend(&line.buffer);
+        buffer.truncate(STATEMENT_BYTES_MAX);
     }
 
     /// Finalizes the entry, removing the semicolon that mysqld appends.
-    fn ended_at(mut self, part: Part) -> Self {
-        if part == Part::Whole {
+    fn finalize(mut self, state: ParserState) -> Self {
+        if state == ParserState::Complete {
             self.statement_bytes -= 1;
         }
         let bytes = usize::try_from(self.statement_bytes).unwrap_or(usize::MAX);
-        let Statement { kept, text, cut } = &mut self.statement;
-        kept.truncate(bytes);
-        *cut = bytes > kept.len();
-        *text = String::from_utf8_lossy(&std::mem::take(kept)).into_owned();
+        let Statement {
+            buffer,
+            text,
+            truncated,
+        } = &mut self.statement;
+        buffer.truncate(bytes);
+        *truncated = bytes > buffer.len();
+        *text = String::from_utf8_lossy(&std::mem::take(buffer)).into_owned();
         self
     }
 }
@@ -238,8 +242,8 @@ impl Statement {
         &self.text
     }
 
-    pub(super) fn is_cut(&self) -> bool {
-        self.cut
+    pub(super) fn is_truncated(&self) -> bool {
+        self.truncated
     }
 }
 

@@ -14,21 +14,21 @@ use nix::{
     unistd::{Whence, lseek},
 };
 
-const BYTES: usize = 64 * 1024;
+const CHUNK_BYTES: usize = 64 * 1024;
 /// Without hole punching, the file is truncated once it has this size and is fully read.
-const CUT_AT_BYTES: u64 = 4 * 1024 * 1024;
+const TRUNCATE_AT_BYTES: u64 = 4 * 1024 * 1024;
 
 #[derive(Debug)]
-pub(super) struct Tail {
+pub(super) struct FileTailer {
     file: File,
     read: u64,
-    given_back: u64,
+    freed: u64,
     /// Skip leading zeros: holes are page-aligned, so a partly consumed page starts with them.
     in_hole: bool,
-    holes: bool,
+    can_punch_holes: bool,
 }
 
-impl Tail {
+impl FileTailer {
     /// Opens the file and resumes after the hole left by a previous agent.
     pub(super) fn open(path: &Path) -> io::Result<Self> {
         let file = OpenOptions::new()
@@ -48,16 +48,16 @@ impl Tail {
         Ok(Self {
             file,
             read,
-            given_back: read,
+            freed: read,
             in_hole: true,
-            holes: true,
+            can_punch_holes: true,
         })
     }
 
     /// Returns the next chunk, which is empty at end of file.
     pub(super) fn read(&mut self) -> io::Result<Vec<u8>> {
         loop {
-            let mut bytes = self.read_on()?;
+            let mut bytes = self.read_chunk()?;
             if !self.in_hole || bytes.is_empty() {
                 return Ok(bytes);
             }
@@ -68,50 +68,54 @@ impl Tail {
         }
     }
 
-    fn read_on(&mut self) -> io::Result<Vec<u8>> {
+    fn read_chunk(&mut self) -> io::Result<Vec<u8>> {
         if self.file.metadata()?.size() < self.read {
             // The file was truncated externally.
-            (self.read, self.given_back) = (0, 0);
+            (self.read, self.freed) = (0, 0);
         }
-        let mut bytes = vec![0; BYTES];
+        let mut bytes = vec![0; CHUNK_BYTES];
         let length = self.file.read_at(&mut bytes, self.read)?;
         bytes.truncate(length);
         self.read += u64::try_from(length).unwrap_or_default();
-        if self.read - self.given_back >= u64::try_from(BYTES).unwrap_or_default() {
-            self.give_back();
+        if self.read - self.freed >= u64::try_from(CHUNK_BYTES).unwrap_or_default() {
+            self.free_consumed_bytes();
         }
         Ok(bytes)
     }
 
     /// Frees the consumed part of the file.
-    pub(super) fn give_back(&mut self) {
-        if self.given_back == self.read {
+    pub(super) fn free_consumed_bytes(&mut self) {
+        if self.freed == self.read {
             return;
         }
-        if self.holes {
-            match self.punch() {
+        if self.can_punch_holes {
+            match self.punch_hole() {
                 Ok(()) => {
-                    self.given_back = self.read;
+                    self.freed = self.read;
                     return;
                 }
                 Err(error) => {
                     tracing::warn!(%error, "failed to punch a hole in the slow log; falling back to truncation");
-                    self.holes = false;
+                    self.can_punch_holes = false;
                 }
             }
         }
         // A write between the size check and the truncation is lost, but that is unlikely.
-        let all = self.file.metadata().map(|of| of.size() == self.read);
-        if self.read >= CUT_AT_BYTES && matches!(all, Ok(true)) && self.file.set_len(0).is_ok() {
-            (self.read, self.given_back) = (0, 0);
+        let all = self
+            .file
+            .metadata()
+            .map(|metadata| metadata.size() == self.read);
+        if self.read >= TRUNCATE_AT_BYTES && matches!(all, Ok(true)) && self.file.set_len(0).is_ok()
+        {
+            (self.read, self.freed) = (0, 0);
         }
     }
 
-    fn punch(&self) -> io::Result<()> {
+    fn punch_hole(&self) -> io::Result<()> {
         let offset = |bytes: u64| i64::try_from(bytes).map_err(io::Error::other);
-        let how = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_KEEP_SIZE;
-        let (begin, length) = (self.given_back, self.read - self.given_back);
-        fallocate(&self.file, how, offset(begin)?, offset(length)?)?;
+        let flags = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_KEEP_SIZE;
+        let (begin, length) = (self.freed, self.read - self.freed);
+        fallocate(&self.file, flags, offset(begin)?, offset(length)?)?;
         Ok(())
     }
 }
@@ -127,7 +131,7 @@ mod tests {
         file.write_all(text).unwrap();
     }
 
-    fn all(tail: &mut Tail) -> Vec<u8> {
+    fn read_all(tail: &mut FileTailer) -> Vec<u8> {
         let mut all = Vec::new();
         loop {
             let bytes = tail.read().unwrap();
@@ -139,25 +143,25 @@ mod tests {
     }
 
     #[test]
-    fn what_was_read_takes_no_room_and_is_not_read_again_by_the_next_agent() {
+    fn frees_consumed_data_and_resumes_after_reopen() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("slow.log");
-        let mut tail = Tail::open(&path).unwrap();
+        let mut tail = FileTailer::open(&path).unwrap();
         assert_eq!(std::fs::metadata(&path).unwrap().mode() & 0o777, 0o600);
         let mut text = b"line of a log\n".repeat(100_000);
         append(&path, &text);
-        assert!(all(&mut tail) == text);
-        tail.give_back();
-        let room = std::fs::metadata(&path).unwrap().blocks() * 512;
-        assert!(room <= 64 * 1024, "{room} bytes are held");
+        assert!(read_all(&mut tail) == text);
+        tail.free_consumed_bytes();
+        let allocated = std::fs::metadata(&path).unwrap().blocks() * 512;
+        assert!(allocated <= 64 * 1024, "{allocated} bytes are held");
         append(&path, b"unread\n");
         drop(tail);
-        let mut tail = Tail::open(&path).unwrap();
-        assert_eq!(all(&mut tail), b"unread\n");
+        let mut tail = FileTailer::open(&path).unwrap();
+        assert_eq!(read_all(&mut tail), b"unread\n");
         // Truncate the file externally.
         std::fs::File::create(&path).unwrap();
         text.truncate(14);
         append(&path, &text);
-        assert!(all(&mut tail) == text);
+        assert!(read_all(&mut tail) == text);
     }
 }

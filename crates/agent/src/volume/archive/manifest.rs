@@ -7,24 +7,24 @@ use std::{
     time::{SystemTime, UNIX_EPOCH},
 };
 
-use wire::{Archive, ArchiveListing};
+use wire::{RollbackArchive, RollbackArchiveListing};
 
 use super::ArchiveError;
 use crate::volume::durable;
 
-pub(super) const MANIFEST: &str = "manifest.json";
+pub(super) const MANIFEST_FILE: &str = "manifest.json";
 
 /// Serializes archive changes between the agent and the CLI. Released when its process exits.
 #[derive(Debug)]
-pub(super) struct Lock {
+pub(super) struct ArchiveLock {
     _file: File,
 }
 
-impl Lock {
+impl ArchiveLock {
     /// Blocks until the lock is free. It is only held briefly.
-    pub(super) fn take(archive_dir: &Path) -> Result<Self, ArchiveError> {
+    pub(super) fn acquire(archive_dir: &Path) -> Result<Self, ArchiveError> {
         let path = archive_dir.with_extension("lock");
-        let failed = |source| ArchiveError::Keep {
+        let failed = |source| ArchiveError::Io {
             path: path.clone(),
             source,
         };
@@ -43,25 +43,28 @@ impl Lock {
 }
 
 /// Writes and fsyncs the manifest. A retry keeps the original timestamp.
-pub(super) fn describe(archive_dir: &Path, manifest: Archive) -> Result<(), ArchiveError> {
+pub(super) fn write_manifest(
+    archive_dir: &Path,
+    manifest: RollbackArchive,
+) -> Result<(), ArchiveError> {
     let directory = archive_dir.join(&manifest.name);
-    let path = directory.join(MANIFEST);
-    let keep = |source| ArchiveError::Keep {
+    let path = directory.join(MANIFEST_FILE);
+    let io_error = |source| ArchiveError::Io {
         path: path.clone(),
         source,
     };
-    let before = read(&directory).and_then(|archive| archive.at_seconds);
-    let manifest = Archive {
-        at_seconds: before.or_else(|| seconds_of(SystemTime::now())),
+    let before = read_manifest(&directory).and_then(|archive| archive.at_seconds);
+    let manifest = RollbackArchive {
+        at_seconds: before.or_else(|| unix_seconds(SystemTime::now())),
         ..manifest
     };
-    durable::write(&path, &serde_json::to_vec_pretty(&manifest)?).map_err(keep)?;
-    durable::sync_tree(archive_dir).map_err(keep)
+    durable::write(&path, &serde_json::to_vec_pretty(&manifest)?).map_err(io_error)?;
+    durable::sync_tree(archive_dir).map_err(io_error)
 }
 
 /// Returns `None` if the manifest is missing or unreadable.
-pub(super) fn read(directory: &Path) -> Option<Archive> {
-    let path = directory.join(MANIFEST);
+pub(super) fn read_manifest(directory: &Path) -> Option<RollbackArchive> {
+    let path = directory.join(MANIFEST_FILE);
     let content = match fs::read(&path) {
         Ok(content) => content,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return None,
@@ -70,7 +73,7 @@ pub(super) fn read(directory: &Path) -> Option<Archive> {
             return None;
         }
     };
-    let mut archive: Archive = match serde_json::from_slice(&content) {
+    let mut archive: RollbackArchive = match serde_json::from_slice(&content) {
         Ok(archive) => archive,
         Err(error) => {
             tracing::warn!(%error, path = %path.display(), "archive manifest is corrupt");
@@ -80,46 +83,46 @@ pub(super) fn read(directory: &Path) -> Option<Archive> {
     if archive.at_seconds.is_none() {
         // Older agents stored no timestamp, so use the modification time.
         let written = fs::metadata(&path).and_then(|metadata| metadata.modified());
-        archive.at_seconds = written.ok().and_then(seconds_of);
+        archive.at_seconds = written.ok().and_then(unix_seconds);
     }
     Some(archive)
 }
 
 /// Lists the archives that have a readable manifest, oldest first.
-pub(crate) fn list(archive_dir: &Path) -> io::Result<Vec<Archive>> {
+pub(crate) fn list(archive_dir: &Path) -> io::Result<Vec<RollbackArchive>> {
     let entries = match fs::read_dir(archive_dir) {
         Ok(entries) => entries,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
         Err(error) => return Err(error),
     };
-    let mut archives: Vec<Archive> = entries
+    let mut archives: Vec<RollbackArchive> = entries
         .filter_map(Result::ok)
-        .filter_map(|entry| read(&entry.path()))
+        .filter_map(|entry| read_manifest(&entry.path()))
         .collect();
     archives
-        .sort_by(|one, other| (one.at_seconds, &one.name).cmp(&(other.at_seconds, &other.name)));
+        .sort_by(|left, right| (left.at_seconds, &left.name).cmp(&(right.at_seconds, &right.name)));
     Ok(archives)
 }
 
 /// Lists the archives together with their files.
-pub(crate) fn listings(archive_dir: &Path) -> io::Result<Vec<ArchiveListing>> {
-    let with_files = |archive: Archive| {
+pub(crate) fn list_with_files(archive_dir: &Path) -> io::Result<Vec<RollbackArchiveListing>> {
+    let with_files = |archive: RollbackArchive| {
         let mut files = Vec::new();
         for entry in fs::read_dir(archive_dir.join(&archive.name))? {
             let path = entry?.path();
-            let is_half = path.extension().is_some_and(|extension| extension == "tmp");
+            let is_temporary = path.extension().is_some_and(|extension| extension == "tmp");
             let name = path
                 .file_name()
                 .map(|name| name.to_string_lossy().into_owned());
-            files.extend(name.filter(|name| name != MANIFEST && !is_half));
+            files.extend(name.filter(|name| name != MANIFEST_FILE && !is_temporary));
         }
         files.sort();
-        Ok(ArchiveListing { archive, files })
+        Ok(RollbackArchiveListing { archive, files })
     };
     list(archive_dir)?.into_iter().map(with_files).collect()
 }
 
-fn seconds_of(time: SystemTime) -> Option<u64> {
+fn unix_seconds(time: SystemTime) -> Option<u64> {
     let since = time.duration_since(UNIX_EPOCH).ok()?;
     Some(since.as_secs())
 }

@@ -7,37 +7,37 @@ use std::{
 };
 
 use gtid::GtidSet;
-use wire::Archive;
+use wire::RollbackArchive;
 
 use super::{
     ArchiveError,
-    manifest::{Lock, read},
+    manifest::{ArchiveLock, read_manifest},
 };
 use crate::volume::{
     durable,
-    record::{RecordError, read_undo},
+    record::{AgentRecordError, read_rollback_marker},
 };
 
 /// Temporary name of an archive that is being deleted.
-pub(crate) const DROPPED: &str = "dropped";
+pub(crate) const DELETING_DIR: &str = "dropped";
 
 /// An archive could not be deleted.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum RemovalError {
+pub(crate) enum ArchiveRemovalError {
     #[error(transparent)]
     Archive(#[from] ArchiveError),
     #[error(transparent)]
-    Record(#[from] RecordError),
+    Record(#[from] AgentRecordError),
     #[error("archives cannot be deleted while a rollback is in progress on server {uuid}")]
-    UnderWay { uuid: gtid::Uuid },
+    RollbackInProgress { uuid: gtid::Uuid },
     #[error("archive {name} holds GTIDs {has}, not the specified {named}")]
-    Another {
+    GtidMismatch {
         name: String,
         has: GtidSet,
         named: GtidSet,
     },
     #[error("archive {name} is less than {} s old according to the agent's clock", older_than.as_secs())]
-    TooYoung { name: String, older_than: Duration },
+    NotExpired { name: String, older_than: Duration },
     #[error("failed to delete {path}: {source}")]
     Io {
         path: PathBuf,
@@ -47,20 +47,20 @@ pub(crate) enum RemovalError {
 
 /// Durably deletes an archive, or returns `None` if it does not exist. `older_than` is checked
 /// against the local clock.
-pub(crate) fn remove(
+pub(crate) fn remove_archive(
     agent_dir: &Path,
     archive_dir: &Path,
     (name, gtids): (&str, &GtidSet),
     older_than: Option<Duration>,
-) -> Result<Option<Archive>, RemovalError> {
-    let _lock = Lock::take(archive_dir)?;
-    if let Some(undo) = read_undo(agent_dir)? {
-        return Err(RemovalError::UnderWay { uuid: undo.uuid });
+) -> Result<Option<RollbackArchive>, ArchiveRemovalError> {
+    let _lock = ArchiveLock::acquire(archive_dir)?;
+    if let Some(undo) = read_rollback_marker(agent_dir)? {
+        return Err(ArchiveRemovalError::RollbackInProgress { uuid: undo.uuid });
     }
-    let dropped = agent_dir.join(DROPPED);
+    let dropped = agent_dir.join(DELETING_DIR);
     let io = |path: &Path| {
         let path = path.to_owned();
-        move |source| RemovalError::Io { path, source }
+        move |source| ArchiveRemovalError::Io { path, source }
     };
     // Clean up after an interrupted deletion.
     durable::remove_directory(&dropped).map_err(io(&dropped))?;
@@ -70,18 +70,18 @@ pub(crate) fn remove(
         return Ok(None);
     };
     let directory = archive_dir.join(&archive.name);
-    if read(&directory).as_ref() != Some(&archive) || archive.gtids != *gtids {
-        return Err(RemovalError::Another {
+    if read_manifest(&directory).as_ref() != Some(&archive) || archive.gtids != *gtids {
+        return Err(ArchiveRemovalError::GtidMismatch {
             name: archive.name,
             has: archive.gtids,
             named: gtids.clone(),
         });
     }
     if let Some(older_than) = older_than
-        && !is_older(&archive, older_than)
+        && !is_older_than(&archive, older_than)
     {
         let name = archive.name;
-        return Err(RemovalError::TooYoung { name, older_than });
+        return Err(ArchiveRemovalError::NotExpired { name, older_than });
     }
     durable::rename(&directory, &dropped).map_err(io(&directory))?;
     durable::remove_directory(&dropped).map_err(io(&dropped))?;
@@ -89,12 +89,12 @@ pub(crate) fn remove(
 }
 
 /// Returns `false` for a missing or future timestamp.
-fn is_older(archive: &Archive, than: Duration) -> bool {
+fn is_older_than(archive: &RollbackArchive, min_age: Duration) -> bool {
     let Some(at) = archive.at_seconds else {
         return false;
     };
     let at = UNIX_EPOCH + Duration::from_secs(at);
     SystemTime::now()
         .duration_since(at)
-        .is_ok_and(|age| age >= than)
+        .is_ok_and(|age| age >= min_age)
 }

@@ -9,7 +9,7 @@ use super::*;
 const SOURCE: [u8; 16] = [0x11; 16];
 
 pub(crate) fn event(kind: u8, flags: u8, body: &[u8]) -> Vec<u8> {
-    let size = u32::try_from(HEADER + body.len()).unwrap();
+    let size = u32::try_from(HEADER_BYTES + body.len()).unwrap();
     let mut bytes = vec![0; 4];
     bytes.push(kind);
     bytes.extend(1_u32.to_le_bytes());
@@ -45,16 +45,16 @@ pub(crate) fn file(in_use: bool, events: &[Vec<u8>]) -> Vec<u8> {
     bytes
 }
 
-pub(crate) fn scan(bytes: &[u8]) -> Scan {
-    Scan::of(Cursor::new(bytes)).unwrap()
+pub(crate) fn scan(bytes: &[u8]) -> BinlogScan {
+    BinlogScan::from_file(Cursor::new(bytes)).unwrap()
 }
 
-pub(crate) fn set(text: &str) -> GtidSet {
+pub(crate) fn gtid_set(text: &str) -> GtidSet {
     text.parse().unwrap()
 }
 
 /// A row transaction, a compressed one, a DDL, an XA one.
-fn four() -> Vec<Vec<u8>> {
+fn four_transactions() -> Vec<Vec<u8>> {
     vec![
         gtid(1),
         query("BEGIN"),
@@ -72,42 +72,45 @@ fn four() -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn every_kind_of_transaction_counts_once_it_is_complete() {
-    let bytes = file(true, &four());
+fn counts_all_transaction_types() {
+    let bytes = file(true, &four_transactions());
     let scan = scan(&bytes);
-    assert_eq!(scan.gtids, set("11111111-1111-1111-1111-111111111111:1-4"));
+    assert_eq!(
+        scan.gtids,
+        gtid_set("11111111-1111-1111-1111-111111111111:1-4")
+    );
     assert!(scan.in_use && !scan.stopped);
     assert_eq!(scan.complete, bytes.len() as u64);
 }
 
 #[test]
-fn a_clean_end_shows_and_an_encrypted_file_proves_nothing() {
+fn detects_clean_shutdown_and_rejects_unreadable_files() {
     let stopped = scan(&file(false, &[event(kind::STOP, 0, &[])]));
     assert!(stopped.stopped && !stopped.in_use);
     assert!(matches!(
-        Scan::of(Cursor::new(MAGIC_ENCRYPTED)),
+        BinlogScan::from_file(Cursor::new(MAGIC_ENCRYPTED)),
         Err(BinlogError::Encrypted)
     ));
     assert!(matches!(
-        Scan::of(Cursor::new(b"ABCD")),
+        BinlogScan::from_file(Cursor::new(b"ABCD")),
         Err(BinlogError::NotABinlog)
     ));
-    assert_eq!(scan(b""), Scan::default(), "a new file is empty");
+    assert_eq!(scan(b""), BinlogScan::default(), "a new file is empty");
 }
 
 #[test]
-fn a_torn_transaction_does_not_count_and_is_read_on_when_its_rest_comes() {
-    let bytes = file(true, &four());
-    let before_xid = MAGIC.len() + HEADER + 80 + four()[..3].concat().len();
+fn partial_transaction_counts_once_completed() {
+    let bytes = file(true, &four_transactions());
+    let before_xid = MAGIC.len() + HEADER_BYTES + 80 + four_transactions()[..3].concat().len();
     let mut scan = scan(&bytes[..before_xid + 5]);
     assert!(scan.gtids.is_empty());
-    assert_eq!(scan.complete, (MAGIC.len() + HEADER + 80) as u64);
-    scan.go_on(Cursor::new(&bytes)).unwrap();
+    assert_eq!(scan.complete, (MAGIC.len() + HEADER_BYTES + 80) as u64);
+    scan.resume(Cursor::new(&bytes)).unwrap();
     assert_eq!(scan, self::scan(&bytes));
 }
 
 #[test]
-fn a_rotation_of_the_source_inside_a_torn_transaction_rolls_it_back() {
+fn rotation_discards_partial_transaction() {
     let relay = file(
         false,
         &[gtid(1), query("BEGIN"), event(kind::ROTATE, 0, &[0; 20])],
@@ -124,7 +127,7 @@ fn previous_gtids_are_read_with_and_without_tags() {
     let found = scan(&file(true, &[event(kind::PREVIOUS_GTIDS, 0, &plain)]));
     assert_eq!(
         found.previous,
-        set("11111111-1111-1111-1111-111111111111:1-5")
+        gtid_set("11111111-1111-1111-1111-111111111111:1-5")
     );
 
     let mut tagged = (1_u64 << 56 | 1 << 8 | 1).to_le_bytes().to_vec();
@@ -136,7 +139,7 @@ fn previous_gtids_are_read_with_and_without_tags() {
     let found = scan(&file(true, &[event(kind::PREVIOUS_GTIDS, 0, &tagged)]));
     assert_eq!(
         found.previous,
-        set("11111111-1111-1111-1111-111111111111:blue:1-2")
+        gtid_set("11111111-1111-1111-1111-111111111111:blue:1-2")
     );
 }
 
@@ -149,7 +152,7 @@ const TAGGED_PREVIOUS: &str = "8bdc0d6b230100000075000000f4000000800001020000000
      ecfc11f1ac2b02fc0000000100010000000000000001000000000000000200000000000000aae4d579ecfc11f1\
      ac2b02fc0000000108626c7565010000000000000001000000000000000300000000000000fe7c2eb4";
 
-fn bytes_of(hex: &str) -> Vec<u8> {
+fn decode_hex(hex: &str) -> Vec<u8> {
     let digits = hex.as_bytes().chunks(2);
     digits
         .map(|pair| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap())
@@ -159,18 +162,18 @@ fn bytes_of(hex: &str) -> Vec<u8> {
 #[test]
 fn tagged_gtids_are_read_as_the_server_writes_them() {
     let events = [
-        bytes_of(TAGGED_PREVIOUS),
-        bytes_of(TAGGED),
+        decode_hex(TAGGED_PREVIOUS),
+        decode_hex(TAGGED),
         query("CREATE DATABASE f"),
     ];
     let found = scan(&file(true, &events));
     let uuid = "aae4d579-ecfc-11f1-ac2b-02fc00000001";
-    assert_eq!(found.previous, set(&format!("{uuid}:1:blue:1-2")));
-    assert_eq!(found.gtids, set(&format!("{uuid}:blue:2")));
+    assert_eq!(found.previous, gtid_set(&format!("{uuid}:1:blue:1-2")));
+    assert_eq!(found.gtids, gtid_set(&format!("{uuid}:blue:2")));
 }
 
 #[test]
-fn the_order_of_a_file_is_told_in_intervals_and_not_at_all_when_it_is_too_long() {
+fn reports_gtid_order_up_to_interval_limit() {
     let source = "11111111-1111-1111-1111-111111111111";
     let ddl = |number| [gtid(number), query("CREATE TABLE t (id INT)")];
     let events: Vec<_> = [5, 6, 7, 2, 3, 9].into_iter().flat_map(ddl).collect();
@@ -185,19 +188,19 @@ fn the_order_of_a_file_is_told_in_intervals_and_not_at_all_when_it_is_too_long()
             .flat_map(|number| ddl(2 * number))
             .collect::<Vec<_>>()
     };
-    assert_eq!(intervals(&jumps(ORDER_MAX as u64)).len(), ORDER_MAX);
-    assert_eq!(intervals(&jumps(ORDER_MAX as u64 + 1)).len(), 0);
+    assert_eq!(intervals(&jumps(MAX_INTERVALS as u64)).len(), MAX_INTERVALS);
+    assert_eq!(intervals(&jumps(MAX_INTERVALS as u64 + 1)).len(), 0);
 }
 
 #[test]
-fn going_on_sees_a_flag_that_was_cleared_and_a_file_that_was_cut() {
-    let mut scan = scan(&file(true, &four()));
-    let mut ended = four();
-    ended.push(event(kind::STOP, 0, &[]));
-    scan.go_on(Cursor::new(file(false, &ended))).unwrap();
+fn resume_detects_cleared_flag_and_truncation() {
+    let mut scan = scan(&file(true, &four_transactions()));
+    let mut exit_status = four_transactions();
+    exit_status.push(event(kind::STOP, 0, &[]));
+    scan.resume(Cursor::new(file(false, &exit_status))).unwrap();
     assert!(!scan.in_use && scan.stopped);
-    let cut = file(true, &four()[..6]);
-    scan.go_on(Cursor::new(&cut)).unwrap();
+    let cut = file(true, &four_transactions()[..6]);
+    scan.resume(Cursor::new(&cut)).unwrap();
     assert_eq!(scan, self::scan(&cut));
 }
 
@@ -206,24 +209,24 @@ proptest! {
     fn any_bytes_are_read_without_a_panic(bytes in proptest::collection::vec(any::<u8>(), 0..600)) {
         let mut file = MAGIC.to_vec();
         file.extend(bytes);
-        let _ = Scan::of(Cursor::new(&file));
+        let _ = BinlogScan::from_file(Cursor::new(&file));
     }
 
     #[test]
     fn scan_resumes_from_any_offset(cut in 0_usize..1000) {
-        let bytes = file(true, &four());
+        let bytes = file(true, &four_transactions());
         let cut = cut.min(bytes.len());
         let mut part = scan(&bytes[..cut]);
         prop_assert!(scan(&bytes).gtids.contains(&part.gtids));
-        part.go_on(Cursor::new(&bytes)).unwrap();
+        part.resume(Cursor::new(&bytes)).unwrap();
         prop_assert_eq!(part, scan(&bytes));
     }
 
     #[test]
     fn damaged_bytes_never_panic(at in 4_usize..700, value in any::<u8>()) {
-        let mut bytes = file(true, &four());
+        let mut bytes = file(true, &four_transactions());
         let at = at.min(bytes.len() - 1);
         bytes[at] = value;
-        let _ = Scan::of(Cursor::new(&bytes));
+        let _ = BinlogScan::from_file(Cursor::new(&bytes));
     }
 }

@@ -27,9 +27,9 @@ use nix::{
 use rustls::ClientConfig;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
-use wire::{AgentState, Frame, Order, Reply, layout};
+use wire::{AgentState, CommandRequest, CommandResponse, WatchFrame, layout};
 
-use super::{CLUSTER_UID, PATIENCE, pki::Authority};
+use super::{CLUSTER_UID, WAIT_TIMEOUT, pki::TestCa};
 
 pub struct Instance {
     pub ordinal: usize,
@@ -39,7 +39,7 @@ pub struct Instance {
     pub agent_port: u16,
     pub probe_port: u16,
     /// The durability level sent with commands.
-    pub acknowledge: wire::Acknowledge,
+    pub acknowledge: wire::DurabilityLevel,
     /// The volume generation.
     pub generation: u32,
     /// A user id without an entry in passwd, for the agent and mysqld.
@@ -52,12 +52,13 @@ pub struct Instance {
 /// Finds a free port below the ephemeral range. An outgoing connection could take an ephemeral port
 /// before mysqld binds it, or during a restart.
 fn free_port() -> u16 {
-    static TAKEN: AtomicU16 = AtomicU16::new(0);
+    static NEXT_PORT_OFFSET: AtomicU16 = AtomicU16::new(0);
     // Far from those of tests that were started together with this one.
-    let first = std::process::id().wrapping_mul(97) % u32::from(PORTS);
+    let first = std::process::id().wrapping_mul(97) % u32::from(PORT_COUNT);
     let first = u16::try_from(first).unwrap();
     loop {
-        let port = FIRST_PORT + (first + TAKEN.fetch_add(1, Ordering::Relaxed) % PORTS) % PORTS;
+        let port = FIRST_PORT
+            + (first + NEXT_PORT_OFFSET.fetch_add(1, Ordering::Relaxed) % PORT_COUNT) % PORT_COUNT;
         if TcpListener::bind(("127.0.0.1", port)).is_ok() {
             return port;
         }
@@ -65,7 +66,7 @@ fn free_port() -> u16 {
 }
 
 const FIRST_PORT: u16 = 20_000;
-const PORTS: u16 = 12_000;
+const PORT_COUNT: u16 = 12_000;
 
 /// The OS user that runs mysqld.
 #[derive(Clone, Copy)]
@@ -76,7 +77,7 @@ enum User {
 
 /// Returns a world-readable path to the MySQL root file system, hard-linking or copying it if it is
 /// in a private directory.
-fn within_reach(root: &Path, beside: &Path) -> PathBuf {
+fn world_readable_root(root: &Path, beside: &Path) -> PathBuf {
     let is_open = |path: &Path| {
         let mode = fs::metadata(path).unwrap().permissions().mode();
         mode & 0o001 != 0
@@ -100,7 +101,7 @@ fn within_reach(root: &Path, beside: &Path) -> PathBuf {
 }
 
 /// Writes a script that runs mysqld from its root file system and creates the test accounts.
-fn mysqld(directory: &Path, user: User) -> PathBuf {
+fn write_mysqld_wrapper(directory: &Path, user: User) -> PathBuf {
     let root = std::env::var("KATAZUKE_MYSQL_ROOT").expect(
         "KATAZUKE_MYSQL_ROOT must name a root file system with mysqld in it; `cargo xtask test --tier mysqld` sets it",
     );
@@ -112,7 +113,7 @@ fn mysqld(directory: &Path, user: User) -> PathBuf {
     );
     let root = match user {
         User::Root => root.to_owned(),
-        User::Other => within_reach(root, directory.parent().unwrap()),
+        User::Other => world_readable_root(root, directory.parent().unwrap()),
     };
     let program = directory.join("mysqld");
     let root = root.display();
@@ -130,23 +131,23 @@ fn mysqld(directory: &Path, user: User) -> PathBuf {
     program
 }
 
-fn give_away(path: &Path, uid: u32) {
+fn chown_recursive(path: &Path, uid: u32) {
     std::os::unix::fs::chown(path, Some(uid), Some(uid)).unwrap();
     if path.is_dir() {
         for entry in fs::read_dir(path).unwrap() {
-            give_away(&entry.unwrap().path(), uid);
+            chown_recursive(&entry.unwrap().path(), uid);
         }
     }
 }
 
 impl Instance {
-    pub fn new(parent: &Path, authority: &Authority, ordinal: usize) -> Self {
+    pub fn new(parent: &Path, authority: &TestCa, ordinal: usize) -> Self {
         let name = format!("shop-{ordinal}");
         let directory = parent.join(&name);
         for part in ["volume", "run", "app", "config", "tmp"] {
             fs::create_dir_all(directory.join(part)).unwrap();
         }
-        authority.mount(&directory.join("tls"), &name);
+        authority.write_tls_files(&directory.join("tls"), &name);
         for (file, text) in [
             ("user", "app"),
             ("password", "app's own\\"),
@@ -165,7 +166,7 @@ impl Instance {
             mysql_port: free_port(),
             agent_port: free_port(),
             probe_port: free_port(),
-            acknowledge: wire::Acknowledge::Received,
+            acknowledge: wire::DurabilityLevel::Received,
             generation: 0,
             uid: None,
             process: None,
@@ -193,11 +194,11 @@ impl Instance {
             .unwrap();
         let program = env!("CARGO_BIN_EXE_katazuke-agent");
         let user = self.uid.map_or(User::Root, |_| User::Other);
-        let mysqld = mysqld(&self.directory, user);
+        let mysqld = write_mysqld_wrapper(&self.directory, user);
         let mut command = match self.uid {
             None => Command::new(program),
             Some(uid) => {
-                give_away(&self.directory, uid);
+                chown_recursive(&self.directory, uid);
                 let mut command = Command::new("setpriv");
                 command
                     .args([format!("--reuid={uid}"), format!("--regid={uid}")])
@@ -267,8 +268,8 @@ impl Instance {
         kill(Pid::from_raw(pid.try_into().unwrap()), signal).unwrap();
     }
 
-    pub async fn agent_exits(&mut self) -> ExitStatus {
-        let deadline = Instant::now() + PATIENCE;
+    pub async fn wait_for_agent_exit(&mut self) -> ExitStatus {
+        let deadline = Instant::now() + WAIT_TIMEOUT;
         loop {
             if let Some(status) = self.process.as_mut().unwrap().try_wait().unwrap() {
                 self.process = None;
@@ -316,13 +317,13 @@ impl Instance {
         sender.send_request(request).await.map_err(|e| text(&e))
     }
 
-    pub async fn try_order_as(
+    pub async fn try_send_as(
         &self,
         client: &Arc<ClientConfig>,
-        order: &Order,
-    ) -> Result<Reply, String> {
+        order: &CommandRequest,
+    ) -> Result<CommandResponse, String> {
         let body = Full::new(Bytes::from(serde_json::to_vec(order).unwrap()));
-        let uri = format!("https://{}{}", self.name, wire::PATH_ORDER);
+        let uri = format!("https://{}{}", self.name, wire::PATH_COMMAND);
         let body = self
             .request(client, Request::post(uri).body(body).unwrap())
             .await?;
@@ -350,11 +351,11 @@ impl Instance {
         Ok((status, body.map_err(|error| error.to_string())?.to_bytes()))
     }
 
-    pub async fn order(&self, order: &Order) -> Reply {
-        self.try_order_as(&self.operator, order).await.unwrap()
+    pub async fn send_command(&self, order: &CommandRequest) -> CommandResponse {
+        self.try_send_as(&self.operator, order).await.unwrap()
     }
 
-    pub async fn watch(&self) -> Result<Watch, String> {
+    pub async fn watch(&self) -> Result<WatchStream, String> {
         let uri = format!("https://{}{}", self.name, wire::PATH_WATCH);
         let body = self
             .request(
@@ -363,26 +364,30 @@ impl Instance {
             )
             .await?
             .into_body();
-        Ok(Watch {
+        Ok(WatchStream {
             body,
             buffer: Vec::new(),
         })
     }
 
-    pub async fn frame(&self) -> Result<Frame, String> {
+    pub async fn frame(&self) -> Result<WatchFrame, String> {
         self.watch().await?.next().await
     }
 
     /// Returns the current state, waiting for the agent to start if necessary.
     pub async fn state(&self) -> AgentState {
-        self.until("answer", |_| true).await
+        self.wait_for_state("answer", |_| true).await
     }
 
-    pub async fn until(&self, what: &str, wanted: impl Fn(&AgentState) -> bool) -> AgentState {
-        self.until_within(PATIENCE, what, wanted).await
+    pub async fn wait_for_state(
+        &self,
+        what: &str,
+        wanted: impl Fn(&AgentState) -> bool,
+    ) -> AgentState {
+        self.wait_for_state_within(WAIT_TIMEOUT, what, wanted).await
     }
 
-    pub async fn until_within(
+    pub async fn wait_for_state_within(
         &self,
         patience: Duration,
         what: &str,
@@ -468,13 +473,13 @@ impl Drop for Instance {
 }
 
 /// Reads frames from the agent's watch stream.
-pub struct Watch {
+pub struct WatchStream {
     body: Incoming,
     buffer: Vec<u8>,
 }
 
-impl Watch {
-    pub async fn next(&mut self) -> Result<Frame, String> {
+impl WatchStream {
+    pub async fn next(&mut self) -> Result<WatchFrame, String> {
         loop {
             if let Some(end) = self.buffer.iter().position(|byte| *byte == b'\n') {
                 let line: Vec<u8> = self.buffer.drain(..=end).collect();

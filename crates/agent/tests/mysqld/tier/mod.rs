@@ -9,11 +9,11 @@
     reason = "each test is a crate that uses its part of the tier; a failed step ends the test"
 )]
 
+pub mod accounts;
+mod commands;
+pub mod failed_primary;
 pub mod instance;
-mod orders;
-pub mod people;
 pub mod pki;
-pub mod stuck;
 pub mod writers;
 
 use std::{
@@ -28,45 +28,48 @@ use gtid::{GtidSet, Uuid};
 use mysql_async::prelude::Queryable;
 use tempfile::TempDir;
 use tokio::task::JoinHandle;
-use wire::{Act, AgentState, Endpoint, Member, Mysqld, Outcome, Server, Stamp, Topology, Volume};
+use wire::{
+    AgentState, Command, CommandOutcome, MysqlEndpoint, MysqldState, RecordRevision, ServerState,
+    Topology, TopologyMember, VolumeState,
+};
 
 use instance::Instance;
-use pki::Authority;
+use pki::TestCa;
 
 pub const CLUSTER_UID: &str = "5b1fe0a4-0000-4000-8000-000000000000";
 
 /// The timeout for all waits, sized for a loaded machine.
-pub const PATIENCE: Duration = Duration::from_secs(90);
+pub const WAIT_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A cluster's instances, and the HA record that its operator would maintain.
 pub struct Cluster {
     pub instances: Vec<Instance>,
     pub directory: TempDir,
-    authority: Authority,
+    ca: TestCa,
     version: AtomicU64,
     epoch: AtomicU64,
     /// The topology sent with commands, if any.
-    told: Mutex<Option<Topology>>,
+    topology: Mutex<Option<Topology>>,
 }
 
 impl Cluster {
     /// Starts `count` agents with empty volumes.
-    pub async fn of(count: usize) -> Self {
-        Self::of_user(count, None).await
+    pub async fn start_empty(count: usize) -> Self {
+        Self::start_empty_as(count, None).await
     }
 
     /// Starts `count` agents with empty volumes, optionally as a user without a passwd entry.
-    pub async fn of_user(count: usize, uid: Option<u32>) -> Self {
+    pub async fn start_empty_as(count: usize, uid: Option<u32>) -> Self {
         let everybody = std::os::unix::fs::PermissionsExt::from_mode(0o755);
         let directory = tempfile::Builder::new()
             .permissions(everybody)
             .prefix("kz")
             .tempdir()
             .unwrap();
-        let authority = Authority::new();
+        let ca = TestCa::new();
         let mut instances = Vec::new();
         for ordinal in 0..count {
-            let mut instance = Instance::new(directory.path(), &authority, ordinal);
+            let mut instance = Instance::new(directory.path(), &ca, ordinal);
             instance.uid = uid;
             instance.start();
             instances.push(instance);
@@ -74,15 +77,15 @@ impl Cluster {
         let cluster = Self {
             instances,
             directory,
-            authority,
+            ca,
             version: AtomicU64::new(1),
             epoch: AtomicU64::new(1),
-            told: Mutex::new(None),
+            topology: Mutex::new(None),
         };
         for ordinal in 0..count {
             cluster
-                .until(ordinal, "empty volume", |state| {
-                    state.volume == Volume::Empty
+                .wait_for_state(ordinal, "empty volume", |state| {
+                    state.volume == VolumeState::Empty
                 })
                 .await;
         }
@@ -91,13 +94,13 @@ impl Cluster {
 
     /// Starts a writable primary and its semi-sync replicas. Commits require one acknowledgement if
     /// there are replicas.
-    pub async fn open(count: usize) -> Self {
-        Self::open_with(count, &[]).await
+    pub async fn start_writable(count: usize) -> Self {
+        Self::start_writable_with(count, &[]).await
     }
 
     /// Starts a writable cluster with additional my.cnf settings.
-    pub async fn open_with(count: usize, settings: &[&str]) -> Self {
-        let cluster = Self::of(count).await;
+    pub async fn start_writable_with(count: usize, settings: &[&str]) -> Self {
+        let cluster = Self::start_empty(count).await;
         for instance in &cluster.instances {
             for setting in settings {
                 instance.append_to_my_cnf(setting);
@@ -106,42 +109,42 @@ impl Cluster {
         cluster.bootstrap().await;
         let k = u32::from(count > 1);
         for ordinal in 1..count {
-            let clone = Act::Clone {
+            let clone = Command::Clone {
                 donor: cluster.endpoint(0).await,
             };
             assert_eq!(
-                cluster.order(ordinal, clone).await.outcome,
-                Outcome::Started
+                cluster.send(ordinal, clone).await.outcome,
+                CommandOutcome::Started
             );
         }
         for ordinal in 1..count {
             cluster.join(ordinal, 0).await;
         }
-        cluster.done(0, Act::SemiSync { k }).await;
-        cluster.done(0, Act::Open { k }).await;
-        cluster.done(0, Act::EnsureApp).await;
+        cluster.execute(0, Command::SemiSync { k }).await;
+        cluster.execute(0, Command::Open { k }).await;
+        cluster.execute(0, Command::EnsureApp).await;
         cluster
     }
 
     /// Initializes the data directory of instance 0.
-    pub async fn initialise(&self) -> AgentState {
+    pub async fn initialize(&self) -> AgentState {
         assert_eq!(
-            self.order(0, Act::Initialise).await.outcome,
-            Outcome::Started
+            self.send(0, Command::Initialise).await.outcome,
+            CommandOutcome::Started
         );
-        self.until(0, "data", |state| {
-            matches!(state.volume, Volume::Data { .. }) && state.job.is_none()
+        self.wait_for_state(0, "data", |state| {
+            matches!(state.volume, VolumeState::Data { .. }) && state.job.is_none()
         })
         .await
     }
 
     /// Initializes, starts and promotes instance 0, with semi-sync disabled.
     pub async fn bootstrap(&self) {
-        self.initialise().await;
+        self.initialize().await;
         self.boot(0).await;
-        self.done(
+        self.execute(
             0,
-            Act::Promote {
+            Command::Promote {
                 until: GtidSet::default(),
                 k: 0,
             },
@@ -151,14 +154,14 @@ impl Cluster {
 
     /// Waits for the clone to finish, then starts the instance as a semi-sync replica.
     pub async fn join(&self, ordinal: usize, source: usize) {
-        self.until(ordinal, "cloned data", |state| {
+        self.wait_for_state(ordinal, "cloned data", |state| {
             assert_eq!(state.job_failure, None);
-            matches!(state.volume, Volume::Data { .. }) && state.job.is_none()
+            matches!(state.volume, VolumeState::Data { .. }) && state.job.is_none()
         })
         .await;
         self.boot(ordinal).await;
         self.attach(ordinal, source).await;
-        self.until_server(ordinal, "acknowledging", |server| {
+        self.wait_for_server(ordinal, "acknowledging", |server| {
             server
                 .replication
                 .as_ref()
@@ -167,27 +170,27 @@ impl Cluster {
         .await;
     }
 
-    pub async fn follow(&self, ordinal: usize, source: usize) {
+    pub async fn start_replication(&self, ordinal: usize, source: usize) {
         let server = self.server(source).await;
         let within = server.executed.union(&server.last_binlog_gtids);
-        let act = Act::Follow {
+        let act = Command::Follow {
             source: self.endpoint(source).await,
             within,
         };
-        self.done(ordinal, act).await;
-        self.until_server(ordinal, "receiver attached", |server| {
+        self.execute(ordinal, act).await;
+        self.wait_for_server(ordinal, "receiver attached", |server| {
             server
                 .replication
                 .as_ref()
-                .is_some_and(|r| r.receiver == wire::Receiver::Yes)
+                .is_some_and(|r| r.receiver == wire::ReceiverState::Yes)
         })
         .await;
     }
 
     pub async fn boot(&self, ordinal: usize) -> AgentState {
-        self.done(ordinal, Act::Boot).await;
-        self.until(ordinal, "mysqld answering", |state| {
-            matches!(state.mysqld, Mysqld::Running { .. })
+        self.execute(ordinal, Command::Boot).await;
+        self.wait_for_state(ordinal, "mysqld answering", |state| {
+            matches!(state.mysqld, MysqldState::Running { .. })
         })
         .await
     }
@@ -195,40 +198,42 @@ impl Cluster {
     /// Sends SIGKILL to mysqld and waits until the agent reports the exit.
     pub async fn kill_mysqld(&self, ordinal: usize) -> AgentState {
         self.instances[ordinal].signal_mysqld(nix::sys::signal::Signal::SIGKILL);
-        self.until(ordinal, "the end of its mysqld", |state| {
-            matches!(state.mysqld, Mysqld::Gated { .. })
+        self.wait_for_state(ordinal, "the end of its mysqld", |state| {
+            matches!(state.mysqld, MysqldState::Gated { .. })
         })
         .await
     }
 
     /// Fences instance 1 and starts an INSERT into a new table `w` on instance 0. Returns the
     /// blocked commit and the primary's state.
-    pub async fn commit_that_waits(&self) -> (JoinHandle<Result<(), mysql_async::Error>>, Server) {
+    pub async fn start_blocked_commit(
+        &self,
+    ) -> (JoinHandle<Result<(), mysql_async::Error>>, ServerState) {
         let mut client = self.instances[0].client().await.unwrap();
         client
             .query_drop("CREATE TABLE w (id BIGINT PRIMARY KEY)")
             .await
             .unwrap();
-        self.done(1, Act::Fence).await;
+        self.execute(1, Command::Fence).await;
         let insert = async move { client.query_drop("INSERT INTO w VALUES (7)").await };
         let waiting = tokio::spawn(insert);
         let primary = self
-            .until_server(0, "a waiter", |server| server.semi_sync.waiting > 0)
+            .wait_for_server(0, "a waiter", |server| server.semi_sync.waiting > 0)
             .await;
         (waiting, primary)
     }
 
-    pub fn raise_version(&self) {
+    pub fn increment_version(&self) {
         self.version.fetch_add(1, Ordering::SeqCst);
     }
 
-    pub fn raise_epoch(&self) {
-        self.raise_version();
+    pub fn increment_epoch(&self) {
+        self.increment_version();
         self.epoch.fetch_add(1, Ordering::SeqCst);
     }
 
-    pub fn stamp(&self) -> Stamp {
-        Stamp {
+    pub fn record_version(&self) -> RecordRevision {
+        RecordRevision {
             version: self.version.load(Ordering::SeqCst),
             epoch: self.epoch.load(Ordering::SeqCst),
         }
@@ -236,14 +241,18 @@ impl Cluster {
 
     /// Sends the stop command and waits for mysqld to exit.
     pub async fn stop(&self, ordinal: usize) -> AgentState {
-        let outcome = self.order(ordinal, Act::Stop).await.outcome;
-        assert!(matches!(outcome, Outcome::Done | Outcome::Started));
-        let is_ended = |state: &AgentState| matches!(state.mysqld, Mysqld::Gated { .. });
-        self.until(ordinal, "the end of mysqld", is_ended).await
+        let outcome = self.send(ordinal, Command::Stop).await.outcome;
+        assert!(matches!(
+            outcome,
+            CommandOutcome::Done | CommandOutcome::Started
+        ));
+        let is_ended = |state: &AgentState| matches!(state.mysqld, MysqldState::Gated { .. });
+        self.wait_for_state(ordinal, "the end of mysqld", is_ended)
+            .await
     }
 
     /// Returns the peer names of the given instances.
-    pub fn names(&self, ordinals: &[usize]) -> Vec<String> {
+    pub fn peer_names(&self, ordinals: &[usize]) -> Vec<String> {
         let instances = ordinals.iter().map(|ordinal| &self.instances[*ordinal]);
         let name = |instance: &Instance| wire::peer_name(&instance.name, instance.generation);
         instances.map(name).collect()
@@ -253,20 +262,20 @@ impl Cluster {
         self.instances[ordinal].state().await
     }
 
-    pub async fn server(&self, ordinal: usize) -> Server {
+    pub async fn server(&self, ordinal: usize) -> ServerState {
         match self.state(ordinal).await.mysqld {
-            Mysqld::Running { server } => *server,
-            other @ (Mysqld::Gated { .. } | Mysqld::Starting) => {
+            MysqldState::Running { server } => *server,
+            other @ (MysqldState::Gated { .. } | MysqldState::Starting) => {
                 panic!("{ordinal} does not run: {other:?}")
             }
         }
     }
 
     /// Makes the agent query mysqld now. The watch stream can be one poll behind.
-    pub async fn asked(&self, ordinal: usize) -> Server {
-        match self.done(ordinal, Act::Peers).await.mysqld {
-            Mysqld::Running { server } => *server,
-            other @ (Mysqld::Gated { .. } | Mysqld::Starting) => {
+    pub async fn query_server(&self, ordinal: usize) -> ServerState {
+        match self.execute(ordinal, Command::Peers).await.mysqld {
+            MysqldState::Running { server } => *server,
+            other @ (MysqldState::Gated { .. } | MysqldState::Starting) => {
                 panic!("{ordinal} does not run: {other:?}")
             }
         }
@@ -276,8 +285,8 @@ impl Cluster {
         uuid_of(&self.state(ordinal).await).expect("a server with a uuid")
     }
 
-    pub async fn endpoint(&self, ordinal: usize) -> Endpoint {
-        Endpoint {
+    pub async fn endpoint(&self, ordinal: usize) -> MysqlEndpoint {
+        MysqlEndpoint {
             instance: self.instances[ordinal].name.clone(),
             host: "127.0.0.1".to_owned(),
             port: self.instances[ordinal].mysql_port,
@@ -285,41 +294,46 @@ impl Cluster {
         }
     }
 
-    pub async fn until(
+    pub async fn wait_for_state(
         &self,
         ordinal: usize,
         what: &str,
         wanted: impl Fn(&AgentState) -> bool,
     ) -> AgentState {
-        self.instances[ordinal].until(what, wanted).await
+        self.instances[ordinal].wait_for_state(what, wanted).await
     }
 
-    pub async fn until_server(
+    pub async fn wait_for_server(
         &self,
         ordinal: usize,
         what: &str,
-        wanted: impl Fn(&Server) -> bool,
-    ) -> Server {
+        wanted: impl Fn(&ServerState) -> bool,
+    ) -> ServerState {
         let state = self
-            .until(ordinal, what, |state| match &state.mysqld {
-                Mysqld::Running { server } => wanted(server),
-                Mysqld::Gated { .. } | Mysqld::Starting => false,
+            .wait_for_state(ordinal, what, |state| match &state.mysqld {
+                MysqldState::Running { server } => wanted(server),
+                MysqldState::Gated { .. } | MysqldState::Starting => false,
             })
             .await;
         match state.mysqld {
-            Mysqld::Running { server } => *server,
-            Mysqld::Gated { .. } | Mysqld::Starting => unreachable!("just seen running"),
+            MysqldState::Running { server } => *server,
+            MysqldState::Gated { .. } | MysqldState::Starting => unreachable!("just seen running"),
         }
     }
 }
 
 pub fn uuid_of(state: &AgentState) -> Option<Uuid> {
     match (&state.mysqld, &state.volume) {
-        (Mysqld::Running { server }, _) => Some(server.uuid),
-        (Mysqld::Gated { .. } | Mysqld::Starting, Volume::Data { on_disk }) => on_disk.uuid,
+        (MysqldState::Running { server }, _) => Some(server.uuid),
+        (MysqldState::Gated { .. } | MysqldState::Starting, VolumeState::Data { on_disk }) => {
+            on_disk.uuid
+        }
         (
-            Mysqld::Gated { .. } | Mysqld::Starting,
-            Volume::Locked | Volume::Empty | Volume::Partial { .. } | Volume::Unreadable { .. },
+            MysqldState::Gated { .. } | MysqldState::Starting,
+            VolumeState::Locked
+            | VolumeState::Empty
+            | VolumeState::Partial { .. }
+            | VolumeState::Unreadable { .. },
         ) => None,
     }
 }
@@ -329,53 +343,55 @@ impl Cluster {
     /// time.
     pub async fn promote(&self, new: usize, k: u32) -> Duration {
         let begun = std::time::Instant::now();
-        let fenced = self.done(new, Act::Fence).await;
-        let Mysqld::Running { server } = fenced.mysqld else {
+        let fenced = self.execute(new, Command::Fence).await;
+        let MysqldState::Running { server } = fenced.mysqld else {
             panic!("{new} was killed by its fence")
         };
-        let until = received(&server);
-        match self.order(new, Act::CatchUp).await.outcome {
-            Outcome::Done => {}
-            Outcome::Started => {
-                self.until(new, "everything applied", |state| state.job.is_none())
+        let until = received_gtids(&server);
+        match self.send(new, Command::CatchUp).await.outcome {
+            CommandOutcome::Done => {}
+            CommandOutcome::Started => {
+                self.wait_for_state(new, "everything applied", |state| state.job.is_none())
                     .await;
             }
-            other @ (Outcome::Refused { .. } | Outcome::Failed { .. }) => panic!("{other:?}"),
+            other @ (CommandOutcome::Refused { .. } | CommandOutcome::Failed { .. }) => {
+                panic!("{other:?}")
+            }
         }
-        self.done(new, Act::Promote { until, k }).await;
+        self.execute(new, Command::Promote { until, k }).await;
         begun.elapsed()
     }
 
-    pub async fn open_writes(&self, ordinal: usize, k: u32) -> Duration {
+    pub async fn enable_writes(&self, ordinal: usize, k: u32) -> Duration {
         let begun = std::time::Instant::now();
-        self.done(ordinal, Act::Open { k }).await;
+        self.execute(ordinal, Command::Open { k }).await;
         begun.elapsed()
     }
 
     /// Starts replication from `source` and enables acknowledgements.
     pub async fn attach(&self, ordinal: usize, source: usize) {
-        self.follow(ordinal, source).await;
-        self.done(
+        self.start_replication(ordinal, source).await;
+        self.execute(
             ordinal,
-            Act::Admit {
+            Command::Admit {
                 source: self.uuid(source).await,
             },
         )
         .await;
     }
 
-    pub fn authority(&self) -> &Authority {
-        &self.authority
+    pub fn ca(&self) -> &TestCa {
+        &self.ca
     }
 
     /// Returns a TLS client with the given common name and no organization.
-    pub fn stranger(&self, common_name: &str) -> std::sync::Arc<rustls::ClientConfig> {
-        self.authority.client(common_name)
+    pub fn tls_client(&self, common_name: &str) -> std::sync::Arc<rustls::ClientConfig> {
+        self.ca.client(common_name)
     }
 }
 
 /// Returns the union of the executed and retrieved GTID sets.
-pub fn received(server: &Server) -> GtidSet {
+pub fn received_gtids(server: &ServerState) -> GtidSet {
     match &server.replication {
         Some(replication) => server.executed.union(&replication.retrieved),
         None => server.executed.clone(),
@@ -384,11 +400,11 @@ pub fn received(server: &Server) -> GtidSet {
 
 impl Cluster {
     fn topology(&self) -> Option<Topology> {
-        self.told.lock().unwrap().clone()
+        self.topology.lock().unwrap().clone()
     }
 
     /// Sets the topology for future commands and sends it to every agent with a new version.
-    pub async fn tell(&self, primary: usize, k: u32, ackers: &[usize]) -> Topology {
+    pub async fn publish_topology(&self, primary: usize, k: u32, ackers: &[usize]) -> Topology {
         let mut members = Vec::new();
         for ordinal in ackers {
             members.push(self.member(*ordinal).await);
@@ -401,28 +417,28 @@ impl Cluster {
             watermark: GtidSet::default(),
             transition: None,
         };
-        *self.told.lock().unwrap() = Some(topology.clone());
-        self.raise_version();
+        *self.topology.lock().unwrap() = Some(topology.clone());
+        self.increment_version();
         for ordinal in 0..self.instances.len() {
-            self.done(ordinal, Act::Peers).await;
+            self.execute(ordinal, Command::Peers).await;
         }
         topology
     }
 
     /// Sets the desired instance count in the topology for future commands.
     #[allow(dead_code, reason = "not every test scales")]
-    pub async fn tell_of_only(&self, instances: u32, ackers: &[usize]) {
-        let topology = self.tell(0, 1, ackers).await;
-        *self.told.lock().unwrap() = Some(Topology {
+    pub async fn set_desired_instances(&self, instances: u32, ackers: &[usize]) {
+        let topology = self.publish_topology(0, 1, ackers).await;
+        *self.topology.lock().unwrap() = Some(Topology {
             instances,
             ..topology
         });
-        self.raise_version();
+        self.increment_version();
     }
 
-    async fn member(&self, ordinal: usize) -> Member {
+    async fn member(&self, ordinal: usize) -> TopologyMember {
         let instance = &self.instances[ordinal];
-        Member {
+        TopologyMember {
             instance: instance.name.clone(),
             uuid: self.uuid(ordinal).await,
             incarnation: self.state(ordinal).await.incarnation,
@@ -433,7 +449,7 @@ impl Cluster {
 
     /// A client that holds the certificate of an instance.
     pub fn instance_client(&self, name: &str) -> std::sync::Arc<rustls::ClientConfig> {
-        self.authority
-            .client_of(name, Some(wire::layout::INSTANCE_ORGANISATION))
+        self.ca
+            .client_in_organization(name, Some(wire::layout::INSTANCE_ORGANIZATION))
     }
 }

@@ -12,11 +12,11 @@ use rustls::{
 };
 use wire::layout;
 
-pub struct Authority {
+pub struct TestCa {
     issuer: CertifiedIssuer<'static, KeyPair>,
 }
 
-impl Authority {
+impl TestCa {
     pub fn new() -> Self {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -55,8 +55,8 @@ impl Authority {
     }
 
     /// Writes the files of an instance's TLS Secret to `directory`.
-    pub fn mount(&self, directory: &Path, instance: &str) {
-        let (certificate, key) = self.issue(instance, Some(layout::INSTANCE_ORGANISATION));
+    pub fn write_tls_files(&self, directory: &Path, instance: &str) {
+        let (certificate, key) = self.issue(instance, Some(layout::INSTANCE_ORGANIZATION));
         fs::create_dir_all(directory).unwrap();
         fs::write(directory.join(layout::TLS_CA), self.issuer.pem()).unwrap();
         fs::write(directory.join(layout::TLS_CERT), certificate).unwrap();
@@ -65,23 +65,30 @@ impl Authority {
 
     /// Returns a TLS client with the given common name.
     pub fn client(&self, common_name: &str) -> Arc<ClientConfig> {
-        self.client_of(common_name, None)
+        self.client_in_organization(common_name, None)
     }
 
     /// Returns a TLS client with the given common name and organization.
-    pub fn client_of(&self, common_name: &str, organisation: Option<&str>) -> Arc<ClientConfig> {
-        config(&self.pem(), self.issue(common_name, organisation))
+    pub fn client_in_organization(
+        &self,
+        common_name: &str,
+        organisation: Option<&str>,
+    ) -> Arc<ClientConfig> {
+        client_config(&self.pem(), self.issue(common_name, organisation))
     }
 
     /// Returns a TLS client and its PEM certificate.
-    pub fn client_shown(&self, common_name: &str) -> (Arc<ClientConfig>, String) {
+    pub fn client_with_certificate(&self, common_name: &str) -> (Arc<ClientConfig>, String) {
         let (certificate, key) = self.issue(common_name, None);
-        (config(&self.pem(), (certificate.clone(), key)), certificate)
+        (
+            client_config(&self.pem(), (certificate.clone(), key)),
+            certificate,
+        )
     }
 
     /// Returns a TLS client that is signed by this CA but trusts the `trusted` CA.
     pub fn client_trusting(&self, trusted: &str, common_name: &str) -> Arc<ClientConfig> {
-        config(trusted, self.issue(common_name, None))
+        client_config(trusted, self.issue(common_name, None))
     }
 
     pub fn pem(&self) -> String {
@@ -89,7 +96,7 @@ impl Authority {
     }
 }
 
-fn config(trusted: &str, (certificate, key): (String, String)) -> Arc<ClientConfig> {
+fn client_config(trusted: &str, (certificate, key): (String, String)) -> Arc<ClientConfig> {
     let mut roots = RootCertStore::empty();
     roots
         .add(CertificateDer::from_pem_slice(trusted.as_bytes()).unwrap())

@@ -62,10 +62,10 @@ impl Writers {
     }
 
     /// Stops the clients and returns the IDs of the acknowledged rows.
-    pub async fn end(self) -> BTreeSet<u64> {
+    pub async fn finish(self) -> BTreeSet<u64> {
         self.stop.store(true, Ordering::SeqCst);
         for task in self.tasks {
-            let ended = tokio::time::timeout(super::PATIENCE, task).await;
+            let ended = tokio::time::timeout(super::WAIT_TIMEOUT, task).await;
             ended.expect("a writer ends").unwrap();
         }
         self.acknowledged.lock().unwrap().clone()
@@ -73,14 +73,14 @@ impl Writers {
 }
 
 /// Returns all IDs in table `w`.
-pub async fn rows(client: &mut Conn) -> BTreeSet<u64> {
+pub async fn row_ids(client: &mut Conn) -> BTreeSet<u64> {
     let rows: Vec<u64> = client.query("SELECT id FROM w").await.unwrap();
     rows.into_iter().collect()
 }
 
 /// Asserts that every acknowledged row exists.
-pub async fn are_there(acknowledged: &BTreeSet<u64>, client: &mut Conn) {
-    let present = rows(client).await;
+pub async fn assert_rows_present(acknowledged: &BTreeSet<u64>, client: &mut Conn) {
+    let present = row_ids(client).await;
     let lost: BTreeSet<_> = acknowledged.difference(&present).collect();
     eprintln!(
         "{} acknowledged, {} present",
@@ -90,7 +90,7 @@ pub async fn are_there(acknowledged: &BTreeSet<u64>, client: &mut Conn) {
     assert_eq!(lost, BTreeSet::new());
 }
 
-pub async fn writers(cluster: &super::Cluster, count: usize) -> Writers {
+pub async fn start_writers(cluster: &super::Cluster, count: usize) -> Writers {
     let mut client = cluster.instances[0].client().await.unwrap();
     client
         .query_drop("CREATE TABLE IF NOT EXISTS w (id BIGINT PRIMARY KEY)")
@@ -103,8 +103,8 @@ pub async fn writers(cluster: &super::Cluster, count: usize) -> Writers {
     Writers::start(clients)
 }
 
-pub async fn until_written(writers: &Writers, count: usize) {
-    let deadline = std::time::Instant::now() + super::PATIENCE;
+pub async fn wait_for_writes(writers: &Writers, count: usize) {
+    let deadline = std::time::Instant::now() + super::WAIT_TIMEOUT;
     while writers.count() < count {
         assert!(
             std::time::Instant::now() < deadline,

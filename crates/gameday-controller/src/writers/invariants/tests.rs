@@ -2,76 +2,85 @@
 
 use std::collections::BTreeSet;
 
-use verify::{Answer, Attempt, Keeper, More, PROBE, Reading};
+use verify::{FlushMode, HistoryRecorder, PROBE_CLIENT, TableSnapshot, WriteAttempt, WriteOutcome};
 
 use super::*;
 
 /// Builds writes 1, 2, 3, …, each acknowledged by the server with the corresponding letter.
-fn history(servers: &str) -> Keeper {
-    let mut keeper = Keeper::begin(None, None, 0).unwrap();
+fn record_history(servers: &str) -> HistoryRecorder {
+    let mut recorder = HistoryRecorder::start(None, None, 0).unwrap();
     for (id, server) in (1..).zip(servers.chars()) {
-        let answer = Answer::Acknowledged {
+        let answer = WriteOutcome::Acknowledged {
             server: server.to_string(),
             gtid: None,
         };
-        let attempt = Attempt {
+        let attempt = WriteAttempt {
             id,
-            client: PROBE,
+            client: PROBE_CLIENT,
             started_micros: 10 * id,
             ended_micros: 10 * id + 5,
             answer,
             link: None,
         };
-        keeper.keep(attempt, More::Later).unwrap();
+        recorder.record(attempt, FlushMode::Immediate).unwrap();
     }
-    keeper
+    recorder
 }
 
-fn copy(address: &str, standing: Standing, ids: &[u64]) -> Copy {
-    Copy {
+fn server_rows(address: &str, catch_up_state: CatchUpState, ids: &[u64]) -> ServerReadResult {
+    ServerReadResult {
         address: address.to_owned(),
-        standing,
-        reading: Ok(Reading {
+        catch_up_state,
+        snapshot: Ok(TableSnapshot {
             server: address.to_owned(),
             executed: String::new(),
             checksum: None,
             ids: ids.iter().copied().collect::<BTreeSet<u64>>(),
             entries: Vec::new(),
         }),
-        beyond: Ok(BTreeSet::new()),
+        extra_writes: Ok(BTreeSet::new()),
     }
 }
 
 /// Returns one line per invariant.
-fn told(servers: &str, changes: Option<u64>, copies: &[Copy]) -> Vec<String> {
-    let history = history(servers).end().unwrap();
-    lines(&found(&history, copies, changes, Writes::default()).invariants)
+fn describe_results(
+    servers: &str,
+    changes: Option<u64>,
+    copies: &[ServerReadResult],
+) -> Vec<String> {
+    let history = record_history(servers).finish().unwrap();
+    format_invariants(
+        &check_invariants(&history, copies, changes, WriteStatistics::default()).invariants,
+    )
 }
 
-fn lines(all: &[Invariant]) -> Vec<String> {
+fn format_invariants(all: &[Invariant]) -> Vec<String> {
     let line = |Invariant {
-                    name, holds, why, ..
+                    name,
+                    holds,
+                    why: reason,
+                    ..
                 }: &Invariant| match holds {
-        Some(true) => format!("{name} holds: {why}"),
-        Some(false) => format!("{name} is broken: {why}"),
-        None => format!("{name} is not known: {why}"),
+        Some(true) => format!("{name} holds: {reason}"),
+        Some(false) => format!("{name} is broken: {reason}"),
+        None => format!("{name} is not known: {reason}"),
     };
     all.iter().map(line).collect()
 }
 
-fn three(ids: [&[u64]; 3]) -> [Copy; 3] {
+fn cluster_rows(ids: [&[u64]; 3]) -> [ServerReadResult; 3] {
     [
-        copy("primary", Standing::Endpoint, ids[0]),
-        copy("shop-0", Standing::CaughtUp, ids[1]),
-        copy("shop-1", Standing::CaughtUp, ids[2]),
+        server_rows("primary", CatchUpState::Endpoint, ids[0]),
+        server_rows("shop-0", CatchUpState::CaughtUp, ids[1]),
+        server_rows("shop-1", CatchUpState::CaughtUp, ids[2]),
     ]
 }
 
 #[test]
-fn a_cluster_that_kept_its_word() {
-    let told = told("aab", Some(1), &three([&[1, 2, 3]; 3]));
+fn all_invariants_hold() {
+    let results = describe_results("aab", Some(1), &cluster_rows([&[1, 2, 3]; 3]));
     assert_eq!(
-        told,
+        results,
         [
             "NoAcknowledgedLost holds: All 3 acknowledged writes are present on all 2 \
              instances.",
@@ -84,10 +93,14 @@ fn a_cluster_that_kept_its_word() {
 }
 
 #[test]
-fn a_cluster_that_broke_every_promise() {
-    let told = told("aba", Some(1), &three([&[1, 2, 9], &[1, 2, 9], &[1]]));
+fn all_invariants_are_violated() {
+    let results = describe_results(
+        "aba",
+        Some(1),
+        &cluster_rows([&[1, 2, 9], &[1, 2, 9], &[1]]),
+    );
     assert_eq!(
-        told,
+        results,
         [
             "NoAcknowledgedLost is broken: 2 of 3 acknowledged writes were lost. Example: write 2, acknowledged at 1970-01-01T00:00:00.000025Z by b; missing on shop-1; still on primary, shop-0",
             "NothingFromNowhere is broken: Found 1 rows that match no attempted write. Example \
@@ -100,12 +113,12 @@ fn a_cluster_that_broke_every_promise() {
 }
 
 #[test]
-fn what_could_not_be_read_proves_nothing() {
-    let mut copies = three([&[1]; 3]);
-    copies[2].reading = Err("no connection".to_owned());
-    let told = told("a", None, &copies);
+fn unreadable_instance_is_inconclusive() {
+    let mut copies = cluster_rows([&[1]; 3]);
+    copies[2].snapshot = Err("no connection".to_owned());
+    let results = describe_results("a", None, &copies);
     assert_eq!(
-        told,
+        results,
         [
             "NoAcknowledgedLost is not known: No loss was found among 1 acknowledged writes, \
              but verification is incomplete: shop-1: no connection",
@@ -118,21 +131,29 @@ fn what_could_not_be_read_proves_nothing() {
 }
 
 #[test]
-fn what_a_killed_writer_wrote_down_is_still_held_against_the_cluster() {
-    let killed = history("ab").history().clone();
-    let told = lines(&found(&killed, &three([&[1]; 3]), None, Writes::default()).invariants);
+fn unfinished_history_still_detects_loss() {
+    let killed = record_history("ab").history().clone();
+    let results = format_invariants(
+        &check_invariants(
+            &killed,
+            &cluster_rows([&[1]; 3]),
+            None,
+            WriteStatistics::default(),
+        )
+        .invariants,
+    );
     assert!(
-        told[0].starts_with("NoAcknowledgedLost is broken: 1 of 2"),
-        "{told:#?}"
+        results[0].starts_with("NoAcknowledgedLost is broken: 1 of 2"),
+        "{results:#?}"
     );
 }
 
 #[test]
-fn a_row_that_an_instance_alone_has_is_a_disagreement_once_the_primary_said_so_again() {
+fn extra_row_is_mismatch_only_after_primary_recheck() {
     let agree = |beyond| {
-        let mut copies = three([&[1], &[1], &[1, 2]]);
-        copies[2].beyond = beyond;
-        told("a", None, &copies).pop().unwrap()
+        let mut copies = cluster_rows([&[1], &[1], &[1, 2]]);
+        copies[2].extra_writes = beyond;
+        describe_results("a", None, &copies).pop().unwrap()
     };
     assert_eq!(
         agree(Ok([2].into())),
@@ -150,8 +171,13 @@ fn a_row_that_an_instance_alone_has_is_a_disagreement_once_the_primary_said_so_a
 
 #[test]
 fn invariant_names_match_baseline() {
-    let history = history("a").end().unwrap();
-    let result = found(&history, &three([&[1]; 3]), None, Writes::default());
+    let history = record_history("a").finish().unwrap();
+    let result = check_invariants(
+        &history,
+        &cluster_rows([&[1]; 3]),
+        None,
+        WriteStatistics::default(),
+    );
     compat::assert_lines(
         "status/invariants.txt",
         result.invariants.iter().map(|invariant| &invariant.name),

@@ -2,33 +2,33 @@
 
 use serde_json::{Value, json};
 
-use super::{Story, enumerate, is_healthy};
-use crate::game_days::{allow, is_armed, is_disarmed};
+use super::{CrashScenario, check_crash_recovery, is_healthy};
+use crate::game_days::{game_days_disabled, game_days_enabled, set_game_days};
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_is_armed_for_game_days_whatever_call_is_the_last() {
-    enumerate(Story {
+async fn enabling_game_days_survives_crashes() {
+    check_crash_recovery(CrashScenario {
         name: "arm",
         replicas: 3,
         healthy: true,
         primary: None,
         spec: json!({"replicas": 3}),
-        begin: |scene| allow(scene, &json!({"blastClassMax": 1})),
-        is_over: |scene| is_healthy(scene) && is_armed(scene),
+        trigger: |env| set_game_days(env, &json!({"blastClassMax": 1})),
+        is_complete: |env| is_healthy(env) && game_days_enabled(env),
     })
     .await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_is_disarmed_whatever_call_is_the_last() {
-    enumerate(Story {
+async fn disabling_game_days_survives_crashes() {
+    check_crash_recovery(CrashScenario {
         name: "disarm",
         replicas: 3,
         healthy: true,
         primary: None,
         spec: json!({"replicas": 3, "gameDays": {"blastClassMax": 1}}),
-        begin: |scene| allow(scene, &Value::Null),
-        is_over: |scene| is_healthy(scene) && is_disarmed(scene),
+        trigger: |env| set_game_days(env, &Value::Null),
+        is_complete: |env| is_healthy(env) && game_days_disabled(env),
     })
     .await;
 }

@@ -20,7 +20,10 @@ use rustls::server::WebPkiClientVerifier;
 use serde_json::json;
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
-use wire::{Act, AgentState, Frame, Mysqld, Order, Outcome, Refusal, Reply, Volume};
+use wire::{
+    AgentState, Command, CommandOutcome, CommandRequest, CommandResponse, MysqldState,
+    RejectionReason, VolumeState, WatchFrame,
+};
 
 const UUID: &str = "3e11fa47-71ca-11e1-9e33-c80aa9429562";
 
@@ -31,7 +34,7 @@ pub(crate) struct FakeAgent {
 
 /// The PEM contents of the instance's TLS Secret.
 pub(crate) struct Certificates {
-    pub(crate) trust: String,
+    pub(crate) ca_bundle: String,
     pub(crate) certificate: String,
     pub(crate) key: String,
 }
@@ -51,7 +54,7 @@ impl FakeAgent {
 
     /// Serves until its runtime ends.
     pub(crate) async fn run(self, address: SocketAddr, certificates: Certificates) {
-        let acceptor = TlsAcceptor::from(Arc::new(tls(&certificates)));
+        let acceptor = TlsAcceptor::from(Arc::new(tls_config(&certificates)));
         let listener = TcpListener::bind(address).await.unwrap();
         loop {
             let (tcp, _) = listener.accept().await.unwrap();
@@ -61,14 +64,14 @@ impl FakeAgent {
             let this = self.clone();
             let service = service_fn(move |request| {
                 let this = this.clone();
-                async move { Ok::<_, Infallible>(this.answer(request).await) }
+                async move { Ok::<_, Infallible>(this.handle_request(request).await) }
             });
             let server = hyper::server::conn::http2::Builder::new(TokioExecutor::new());
             tokio::spawn(server.serve_connection(TokioIo::new(stream), service));
         }
     }
 
-    async fn answer(
+    async fn handle_request(
         self,
         request: Request<Incoming>,
     ) -> Response<UnsyncBoxBody<Bytes, Infallible>> {
@@ -79,7 +82,7 @@ impl FakeAgent {
                 }
                 let state = this.state.lock().unwrap().clone();
                 let changed = former.as_ref() != Some(&state);
-                let frame = Frame {
+                let frame = WatchFrame {
                     state: changed.then(|| Box::new(state.clone())),
                     unanswered_milliseconds: 0,
                     source_silent_milliseconds: None,
@@ -89,81 +92,81 @@ impl FakeAgent {
             });
             return Response::new(StreamBody::new(frames).boxed_unsync());
         }
-        let is_trial = request.uri().path() == wire::PATH_TRIAL;
+        let is_trial = request.uri().path() == wire::PATH_CONFIG_VALIDATION;
         let body = request.into_body().collect().await.unwrap().to_bytes();
         let answer = if is_trial {
-            super::tried(&body)
+            super::validate_config(&body)
         } else {
-            let order: Order = serde_json::from_slice(&body).unwrap();
-            serde_json::to_vec(&self.obey(&order)).unwrap().into()
+            let order: CommandRequest = serde_json::from_slice(&body).unwrap();
+            serde_json::to_vec(&self.execute(&order)).unwrap().into()
         };
         Response::new(Full::new(answer).boxed_unsync())
     }
 
-    fn obey(&self, order: &Order) -> Reply {
+    fn execute(&self, order: &CommandRequest) -> CommandResponse {
         let mut state = self.state.lock().unwrap();
-        if order.stamp.version < state.seen.version {
-            return stale(state.clone());
+        if order.revision.version < state.highest_revision.version {
+            return stale_reply(state.clone());
         }
-        state.seen = order.stamp;
-        let mut outcome = Outcome::Done;
-        match &order.act {
-            Act::Initialise => {
-                outcome = Outcome::Started;
-                state.volume = serde_json::from_value::<Volume>(json!({
+        state.highest_revision = order.revision;
+        let mut outcome = CommandOutcome::Done;
+        match &order.command {
+            Command::Initialise => {
+                outcome = CommandOutcome::Started;
+                state.volume = serde_json::from_value::<VolumeState>(json!({
                     "kind": "Data", "on_disk": {"uuid": UUID, "binlog": "", "relay": "", "tail": []},
                 }))
                 .unwrap();
             }
-            Act::Boot | Act::Resume => {
-                state.mysqld = booted();
+            Command::Boot | Command::Resume => {
+                state.mysqld = running_mysqld();
             }
-            Act::SemiSync { k } | Act::Promote { k, .. } => {
+            Command::SemiSync { k } | Command::Promote { k, .. } => {
                 let (enabled, k) = (*k > 0, *k);
-                server(&mut state, |server| {
+                update_server(&mut state, |server| {
                     server.semi_sync.enabled = enabled;
                     server.semi_sync.k = k;
                 });
             }
-            Act::Open { .. } => server(&mut state, |server| {
+            Command::Open { .. } => update_server(&mut state, |server| {
                 server.read_only = false;
                 server.offline = false;
             }),
-            Act::EnsureApp => server(&mut state, |server| server.app_ready = true),
-            act @ (Act::Clone { .. }
-            | Act::RenewUuid
-            | Act::Follow { .. }
-            | Act::Admit { .. }
-            | Act::Fence
-            | Act::FenceSelf
-            | Act::CatchUp
-            | Act::ServeReads
-            | Act::OpenReads
-            | Act::CloseReads
-            | Act::Freeze { .. }
-            | Act::Kill
-            | Act::Stop
-            | Act::Trim { .. }
-            | Act::Discard { .. }
-            | Act::DiscardRelayLogs { .. }
-            | Act::PutBack { .. }
-            | Act::DropArchive { .. }
-            | Act::Peers) => {
-                outcome = Outcome::Failed {
+            Command::EnsureApp => update_server(&mut state, |server| server.app_ready = true),
+            act @ (Command::Clone { .. }
+            | Command::RenewUuid
+            | Command::Follow { .. }
+            | Command::Admit { .. }
+            | Command::Fence
+            | Command::FenceSelf
+            | Command::CatchUp
+            | Command::ServeReads
+            | Command::OpenReads
+            | Command::CloseReads
+            | Command::Freeze { .. }
+            | Command::Kill
+            | Command::Stop
+            | Command::Trim { .. }
+            | Command::Discard { .. }
+            | Command::DiscardRelayLogs { .. }
+            | Command::PutBack { .. }
+            | Command::DropArchive { .. }
+            | Command::Peers) => {
+                outcome = CommandOutcome::Failed {
                     message: format!("{act:?} is not modelled"),
                 }
             }
         }
-        let stamp = state.seen;
-        server(&mut state, |server| server.as_of = stamp);
-        Reply {
+        let stamp = state.highest_revision;
+        update_server(&mut state, |server| server.as_of = stamp);
+        CommandResponse {
             outcome,
             state: state.clone(),
         }
     }
 }
 
-fn booted() -> Mysqld {
+fn running_mysqld() -> MysqldState {
     serde_json::from_value(json!({"kind": "Running", "server": {
         "uuid": UUID, "version": "9.7.4", "executed": format!("{UUID}:1-3"),
         "read_only": true, "offline": true, "binlog_end": {"file": 1, "offset": 4},
@@ -173,24 +176,24 @@ fn booted() -> Mysqld {
     .unwrap()
 }
 
-fn stale(state: AgentState) -> Reply {
-    let outcome = Outcome::Refused {
-        refusal: Refusal::Stale,
+fn stale_reply(state: AgentState) -> CommandResponse {
+    let outcome = CommandOutcome::Refused {
+        refusal: RejectionReason::Stale,
         message: "a newer version was seen".to_owned(),
     };
-    Reply { outcome, state }
+    CommandResponse { outcome, state }
 }
 
-fn server(state: &mut AgentState, change: impl FnOnce(&mut wire::Server)) {
-    if let Mysqld::Running { server } = &mut state.mysqld {
+fn update_server(state: &mut AgentState, change: impl FnOnce(&mut wire::ServerState)) {
+    if let MysqldState::Running { server } = &mut state.mysqld {
         change(server);
     }
 }
 
-fn tls(certificates: &Certificates) -> rustls::ServerConfig {
+fn tls_config(certificates: &Certificates) -> rustls::ServerConfig {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let mut roots = RootCertStore::empty();
-    for certificate in CertificateDer::pem_slice_iter(certificates.trust.as_bytes()) {
+    for certificate in CertificateDer::pem_slice_iter(certificates.ca_bundle.as_bytes()) {
         roots.add(certificate.unwrap()).unwrap();
     }
     let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider.clone());

@@ -12,14 +12,14 @@ use tracing_subscriber::layer::SubscriberExt;
 
 thread_local! {
     /// A test and its operator share one thread.
-    static HEARD: RefCell<Option<Vec<u8>>> = const { RefCell::new(None) };
+    static CAPTURED: RefCell<Option<Vec<u8>>> = const { RefCell::new(None) };
 }
 
-struct Ear;
+struct CaptureWriter;
 
-impl io::Write for Ear {
+impl io::Write for CaptureWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        HEARD.with_borrow_mut(|heard| heard.get_or_insert_default().extend(bytes));
+        CAPTURED.with_borrow_mut(|heard| heard.get_or_insert_default().extend(bytes));
         Ok(bytes.len())
     }
 
@@ -32,21 +32,21 @@ impl io::Write for Ear {
 pub(super) fn install() {
     static INSTALLED: Once = Once::new();
     INSTALLED.call_once(|| {
-        let (subscriber, _) = logs::subscriber(&logs::Options::default(), || Ear);
-        let somebody_listens = dynamic_filter_fn(|_, _| HEARD.with_borrow(Option::is_some));
+        let (subscriber, _) = logs::subscriber(&logs::LogOptions::default(), || CaptureWriter);
+        let somebody_listens = dynamic_filter_fn(|_, _| CAPTURED.with_borrow(Option::is_some));
         let subscriber = subscriber.with(somebody_listens);
         tracing::subscriber::set_global_default(subscriber).unwrap();
     });
 }
 
 /// Starts capturing on this thread.
-pub(crate) fn listen() {
-    HEARD.set(Some(Vec::new()));
+pub(crate) fn start_capture() {
+    CAPTURED.set(Some(Vec::new()));
 }
 
 /// Stops capturing and returns the captured lines.
-pub(crate) fn lines() -> Vec<Value> {
-    let text = String::from_utf8(HEARD.take().unwrap()).unwrap();
+pub(crate) fn take_lines() -> Vec<Value> {
+    let text = String::from_utf8(CAPTURED.take().unwrap()).unwrap();
     let line = |line| serde_json::from_str(line).unwrap();
     text.lines().map(line).collect()
 }

@@ -1,144 +1,151 @@
 //! Converts between the simulator's core types and wire types, preserving every field that the
 //! operator reads.
 
-use katazuke_core::Directive;
-use katazuke_core::alone::Told;
+use katazuke_core::AgentCommand;
+use katazuke_core::autonomous::StoredTopology;
 use katazuke_core::observed::{
-    Access, Agent, Memory, Mysqld, Position, Receiver, RelayLog, Replication, Server, Undoing,
-    Volume,
+    Agent, BinlogCoordinates, ClientAccess, Mysqld, ReceiverState, RelayLogDurability, Replication,
+    RollbackMethod, Server, StoredRecord, Volume,
 };
-use katazuke_core::record::{Acknowledge, Member, Ordinal};
-use wire::{Act, AgentState, BinlogPosition, Order, Refusal, Stamp};
+use katazuke_core::record::{DurabilityLevel, Member, Ordinal};
+use wire::{AgentState, BinlogPosition, Command, CommandRequest, RecordRevision, RejectionReason};
 
 /// Identifies the agent that reports a state.
-pub(crate) struct Speaker {
+pub(crate) struct StateSource {
     pub(crate) instance: String,
     pub(crate) cluster_uid: String,
     pub(crate) sequence: u64,
 }
 
-pub(crate) fn state(speaker: Speaker, agent: &Agent) -> AgentState {
+pub(crate) fn state(speaker: StateSource, agent: &Agent) -> AgentState {
     let cluster = speaker.instance.rsplit_once('-').unwrap().0.to_owned();
-    let told = remembered(&agent.memory, &cluster, &speaker.cluster_uid);
+    let last_topology = stored_topology(&agent.stored_record, &cluster, &speaker.cluster_uid);
     AgentState {
         instance: speaker.instance,
         agent_version: "model".to_owned(),
         cluster_uid: speaker.cluster_uid,
         incarnation: agent.incarnation.clone(),
         sequence: speaker.sequence,
-        seen: Stamp {
+        highest_revision: RecordRevision {
             version: agent.seen_version,
-            epoch: epoch(&agent.memory),
+            epoch: epoch(&agent.stored_record),
         },
-        self_fenced: agent.self_fenced.map(stamp),
+        self_fenced: agent.self_fenced.map(record_version),
         not_strict: agent.not_strict.iter().copied().collect(),
         volume: volume(&agent.volume),
         mysqld: mysqld(&agent.mysqld, &cluster),
         terminating: agent.terminating,
         job: agent.job.as_deref().map(job),
         job_failure: agent.job_failure.clone(),
-        disk: wire::Disk::default(),
-        flush: None,
+        disk: wire::DiskUsage::default(),
+        fsync_latency: None,
         archives: Vec::new(),
         // Of a resumption without an operator only the words are modelled.
-        alone: None,
-        told,
+        autonomous: None,
+        last_topology,
     }
 }
 
-fn epoch(memory: &Memory) -> u64 {
+fn epoch(memory: &StoredRecord) -> u64 {
     match memory {
-        Memory::Record { told, enforce: _ } => told.epoch,
-        Memory::Nothing | Memory::OfAnotherResource => 0,
+        StoredRecord::Record {
+            topology,
+            enforce: _,
+        } => topology.epoch,
+        StoredRecord::NotReported | StoredRecord::OtherCluster => 0,
     }
 }
 
 /// Converts the topology that the agent has persisted.
-fn remembered(memory: &Memory, cluster: &str, cluster_uid: &str) -> Option<Box<wire::Told>> {
-    let Memory::Record { told, enforce } = memory else {
+fn stored_topology(
+    memory: &StoredRecord,
+    cluster: &str,
+    cluster_uid: &str,
+) -> Option<Box<wire::PersistedTopology>> {
+    let StoredRecord::Record { topology, enforce } = memory else {
         return None;
     };
-    let member = |member: &Member| wire::Member {
+    let member = |member: &Member| wire::TopologyMember {
         instance: format!("{cluster}-{}", member.ordinal),
         uuid: member.uuid,
         incarnation: member.incarnation.clone(),
         host: String::new(),
         port: wire::layout::AGENT_PORT,
     };
-    Some(Box::new(wire::Told {
+    Some(Box::new(wire::PersistedTopology {
         cluster_uid: cluster_uid.to_owned(),
         acknowledge: match enforce {
-            Acknowledge::Received => wire::Acknowledge::Received,
-            Acknowledge::Fsynced => wire::Acknowledge::Fsynced,
+            DurabilityLevel::Received => wire::DurabilityLevel::Received,
+            DurabilityLevel::Fsynced => wire::DurabilityLevel::Fsynced,
         },
         topology: wire::Topology {
-            instances: told.instances,
-            primary: told.primary.as_ref().map(member),
-            k: told.k,
-            ackers: told.ackers.iter().map(member).collect(),
-            watermark: told.watermark.clone(),
-            transition: told.transition.clone(),
+            instances: topology.instances,
+            primary: topology.primary.as_ref().map(member),
+            k: topology.k,
+            ackers: topology.ackers.iter().map(member).collect(),
+            watermark: topology.watermark.clone(),
+            transition: topology.transition.clone(),
         },
     }))
 }
 
-fn stamp(version: u64) -> Stamp {
-    Stamp { version, epoch: 0 }
+fn record_version(version: u64) -> RecordRevision {
+    RecordRevision { version, epoch: 0 }
 }
 
-fn job(name: &str) -> wire::Job {
+fn job(name: &str) -> wire::JobProgress {
     let kind = match name {
         "Initialise" => wire::JobKind::Initialise,
         "Clone" => wire::JobKind::Clone,
         other => panic!("{other}"),
     };
-    wire::Job {
+    wire::JobProgress {
         kind,
         stage: "under way".to_owned(),
         percent: None,
     }
 }
 
-fn volume(volume: &Volume) -> wire::Volume {
+fn volume(volume: &Volume) -> wire::VolumeState {
     match volume {
-        Volume::Locked => wire::Volume::Locked,
-        Volume::Empty => wire::Volume::Empty,
-        Volume::PartialInitialise => wire::Volume::Partial {
-            what: wire::JobKind::Initialise,
+        Volume::Locked => wire::VolumeState::Locked,
+        Volume::Empty => wire::VolumeState::Empty,
+        Volume::PartialInitialize => wire::VolumeState::Partial {
+            job: wire::JobKind::Initialise,
         },
-        Volume::PartialClone => wire::Volume::Partial {
-            what: wire::JobKind::Clone,
+        Volume::PartialClone => wire::VolumeState::Partial {
+            job: wire::JobKind::Clone,
         },
-        Volume::Data(on_disk) => wire::Volume::Data {
-            on_disk: wire::OnDisk {
+        Volume::Data(on_disk) => wire::VolumeState::Data {
+            on_disk: wire::DataDirState {
                 uuid: on_disk.uuid,
                 binlog: on_disk.binlog.clone(),
                 relay: on_disk.relay.clone(),
-                tail: on_disk.tail.iter().map(tail).collect(),
-                undo: on_disk.undo.as_ref().map(undo),
+                last_binlogs: on_disk.last_binlogs.iter().map(binlog_summary).collect(),
+                rollback: on_disk.rollback.as_ref().map(rollback),
             },
         },
-        Volume::Unreadable(message) => wire::Volume::Unreadable {
+        Volume::Unreadable(message) => wire::VolumeState::Unreadable {
             message: message.clone(),
         },
     }
 }
 
-fn undo(undo: &katazuke_core::observed::Undo) -> wire::Undo {
-    wire::Undo {
+fn rollback(undo: &katazuke_core::observed::RollbackMarker) -> wire::RollbackMarker {
+    wire::RollbackMarker {
         uuid: undo.uuid,
         epoch: undo.epoch,
         kept: undo.kept.clone(),
-        how: match undo.how {
-            Undoing::Trim => wire::Undoing::Trim,
-            Undoing::Discard => wire::Undoing::Discard,
+        method: match undo.method {
+            RollbackMethod::Truncate => wire::RollbackMethod::Trim,
+            RollbackMethod::Reclone => wire::RollbackMethod::Discard,
         },
-        why: undo.why.clone(),
+        fallback_reason: undo.reason.clone(),
     }
 }
 
-fn tail(tail: &katazuke_core::observed::Tail) -> wire::Tail {
-    wire::Tail {
+fn binlog_summary(tail: &katazuke_core::observed::BinlogSummary) -> wire::BinlogFileSummary {
+    wire::BinlogFileSummary {
         file: String::new(),
         gtids: tail.gtids.clone(),
         order: tail.order.clone(),
@@ -148,71 +155,71 @@ fn tail(tail: &katazuke_core::observed::Tail) -> wire::Tail {
     }
 }
 
-fn mysqld(mysqld: &Mysqld, cluster: &str) -> wire::Mysqld {
+fn mysqld(mysqld: &Mysqld, cluster: &str) -> wire::MysqldState {
     match mysqld {
-        Mysqld::Gated {
+        Mysqld::Stopped {
             failed_starts,
             message,
-        } => wire::Mysqld::Gated {
-            last_exit: (*failed_starts > 0 || message.is_some()).then(|| wire::Exit {
+        } => wire::MysqldState::Gated {
+            last_exit: (*failed_starts > 0 || message.is_some()).then(|| wire::MysqldExit {
                 code: None,
                 signal: None,
                 message: message.clone(),
                 failed_starts: *failed_starts,
             }),
         },
-        Mysqld::Starting => wire::Mysqld::Starting,
-        Mysqld::Running(server) => wire::Mysqld::Running {
+        Mysqld::Starting => wire::MysqldState::Starting,
+        Mysqld::Running(server) => wire::MysqldState::Running {
             server: Box::new(self::server(server, cluster)),
         },
     }
 }
 
-fn server(server: &Server, cluster: &str) -> wire::Server {
+fn server(server: &Server, cluster: &str) -> wire::ServerState {
     let name = |ordinal: &Ordinal| format!("{cluster}-{ordinal}");
     let (major, minor, patch) = server.version;
-    wire::Server {
-        as_of: stamp(server.as_of_version),
+    wire::ServerState {
+        as_of: record_version(server.as_of_version),
         uuid: server.uuid,
         version: format!("{major}.{minor}.{patch}"),
         executed: server.executed.clone(),
-        read_only: matches!(server.access, Access::Closed | Access::Reads),
-        offline: matches!(server.access, Access::Closed | Access::Opening),
+        read_only: matches!(server.access, ClientAccess::Closed | ClientAccess::Reads),
+        offline: matches!(server.access, ClientAccess::Closed | ClientAccess::Opening),
         binlog_end: position(&server.binlog_end),
         last_binlog_gtids: server.last_binlog.clone(),
         semi_sync: wire::SemiSyncSource {
             enabled: server.semi_sync.is_some(),
             k: server.semi_sync.unwrap_or(0),
-            waiting: u32::from(server.waiters),
+            waiting: u32::from(server.has_waiting_commits),
             no_tx: 0,
             stalled: false,
         },
         replication: server.replication.as_ref().map(replication),
         drift: Vec::new(),
         filtered: None,
-        outsiders: Vec::new(),
-        open_to: server
-            .open_to
+        external_replica_accounts: Vec::new(),
+        unlocked_peers: server
+            .unlocked_accounts
             .as_ref()
             .map(|open| open.iter().map(name).collect()),
         relay_log: match server.relay_log {
-            RelayLog::Written => wire::RelayLog::Written,
-            RelayLog::Settling => wire::RelayLog::Settling,
-            RelayLog::Fsynced => wire::RelayLog::Fsynced,
+            RelayLogDurability::Written => wire::RelayLogDurability::Written,
+            RelayLogDurability::Settling => wire::RelayLogDurability::Settling,
+            RelayLogDurability::Fsynced => wire::RelayLogDurability::Fsynced,
         },
         clients: 0,
         app_ready: server.app_ready,
     }
 }
 
-fn replication(replication: &Replication) -> wire::Replication {
-    wire::Replication {
+fn replication(replication: &Replication) -> wire::ReplicationStatus {
+    wire::ReplicationStatus {
         source: replication.source,
         host: String::new(),
         receiver: match replication.receiver {
-            Receiver::Yes => wire::Receiver::Yes,
-            Receiver::Connecting => wire::Receiver::Connecting,
-            Receiver::No => wire::Receiver::No,
+            ReceiverState::Yes => wire::ReceiverState::Yes,
+            ReceiverState::Connecting => wire::ReceiverState::Connecting,
+            ReceiverState::No => wire::ReceiverState::No,
         },
         applier: replication.applier,
         retrieved: replication.retrieved.clone(),
@@ -220,13 +227,13 @@ fn replication(replication: &Replication) -> wire::Replication {
         semi_sync_enabled: replication.semi_sync_enabled,
         semi_sync_active: replication.semi_sync_active,
         lag_seconds: replication.lag_seconds,
-        applier_waits: replication.applier_waits.clone(),
+        applier_waits: replication.applier_lock_wait.clone(),
         receiver_error: replication.receiver_error.clone(),
         applier_error: replication.applier_error.clone(),
     }
 }
 
-fn position(position: &Position) -> BinlogPosition {
+fn position(position: &BinlogCoordinates) -> BinlogPosition {
     BinlogPosition {
         file: position.file,
         offset: position.offset,
@@ -234,16 +241,16 @@ fn position(position: &Position) -> BinlogPosition {
 }
 
 /// Extracts the topology from a command.
-pub(crate) fn told(order: &Order) -> Told {
+pub(crate) fn command_topology(order: &CommandRequest) -> StoredTopology {
     let topology = order.topology.clone().unwrap();
-    let member = |member: wire::Member| Member {
+    let member = |member: wire::TopologyMember| Member {
         ordinal: ordinal(&member.instance),
         uuid: member.uuid,
         incarnation: member.incarnation,
     };
-    Told {
-        version: order.stamp.version,
-        epoch: order.stamp.epoch,
+    StoredTopology {
+        version: order.revision.version,
+        epoch: order.revision.epoch,
         instances: topology.instances,
         primary: topology.primary.map(member),
         k: topology.k,
@@ -253,10 +260,10 @@ pub(crate) fn told(order: &Order) -> Told {
     }
 }
 
-pub(crate) fn acknowledge(level: wire::Acknowledge) -> Acknowledge {
+pub(crate) fn durability_level(level: wire::DurabilityLevel) -> DurabilityLevel {
     match level {
-        wire::Acknowledge::Received => Acknowledge::Received,
-        wire::Acknowledge::Fsynced => Acknowledge::Fsynced,
+        wire::DurabilityLevel::Received => DurabilityLevel::Received,
+        wire::DurabilityLevel::Fsynced => DurabilityLevel::Fsynced,
     }
 }
 
@@ -265,87 +272,87 @@ pub(crate) fn ordinal(instance: &str) -> Ordinal {
     Ordinal(instance.rsplit_once('-').unwrap().1.parse().unwrap())
 }
 
-pub(crate) fn directive(act: &Act) -> Directive {
+pub(crate) fn agent_command(act: &Command) -> AgentCommand {
     match act {
-        Act::Initialise => Directive::Initialise,
-        Act::Clone { donor } => Directive::Clone {
+        Command::Initialise => AgentCommand::Initialize,
+        Command::Clone { donor } => AgentCommand::Clone {
             donor: ordinal(&donor.instance),
             donor_uuid: donor.uuid,
         },
-        Act::Boot => Directive::Boot,
-        Act::Resume => Directive::Resume,
-        Act::Follow { source, within } => Directive::Follow {
+        Command::Boot => AgentCommand::Boot,
+        Command::Resume => AgentCommand::Resume,
+        Command::Follow { source, within } => AgentCommand::Follow {
             source: ordinal(&source.instance),
             source_uuid: source.uuid,
             within: within.clone(),
         },
-        Act::Admit { source } => Directive::Admit {
+        Command::Admit { source } => AgentCommand::Admit {
             source_uuid: *source,
         },
-        Act::Fence => Directive::Fence,
-        Act::FenceSelf => Directive::FenceSelf,
-        Act::CatchUp => Directive::CatchUp,
-        Act::Promote { until, k } => Directive::Promote {
+        Command::Fence => AgentCommand::Fence,
+        Command::FenceSelf => AgentCommand::FenceSelf,
+        Command::CatchUp => AgentCommand::CatchUp,
+        Command::Promote { until, k } => AgentCommand::Promote {
             until: until.clone(),
             k: *k,
         },
-        Act::SemiSync { k } => Directive::SemiSync { k: *k },
-        Act::Open { k } => Directive::Open { k: *k },
-        Act::ServeReads => Directive::ServeReads,
-        Act::CloseReads => Directive::CloseReads,
-        Act::OpenReads => Directive::OpenReads,
-        Act::Peers => Directive::Enforce,
-        Act::PutBack { settings } => Directive::PutBack {
+        Command::SemiSync { k } => AgentCommand::SemiSync { k: *k },
+        Command::Open { k } => AgentCommand::Open { k: *k },
+        Command::ServeReads => AgentCommand::ServeReads,
+        Command::CloseReads => AgentCommand::CloseReads,
+        Command::OpenReads => AgentCommand::OpenReads,
+        Command::Peers => AgentCommand::Enforce,
+        Command::PutBack { settings } => AgentCommand::PutBack {
             settings: settings.clone(),
         },
-        Act::Freeze {
+        Command::Freeze {
             id,
             wait_milliseconds,
-        } => Directive::Freeze {
+        } => AgentCommand::Freeze {
             id: id.clone(),
             wait_milliseconds: *wait_milliseconds,
         },
-        Act::Stop => Directive::Stop,
-        Act::Trim { epoch, kept } => Directive::Trim {
+        Command::Stop => AgentCommand::Stop,
+        Command::Trim { epoch, kept } => AgentCommand::Trim {
             epoch: *epoch,
             kept: kept.clone(),
         },
-        Act::Discard { epoch, kept } => Directive::Discard {
+        Command::Discard { epoch, kept } => AgentCommand::Discard {
             epoch: *epoch,
             kept: kept.clone(),
         },
-        Act::RenewUuid => Directive::RenewUuid,
-        Act::DiscardRelayLogs { kept } => Directive::DiscardRelayLogs { kept: kept.clone() },
-        Act::DropArchive {
+        Command::RenewUuid => AgentCommand::RenewUuid,
+        Command::DiscardRelayLogs { kept } => AgentCommand::DiscardRelayLogs { kept: kept.clone() },
+        Command::DropArchive {
             name,
             gtids,
             older_than_seconds,
-        } => Directive::DropArchive {
+        } => AgentCommand::DropArchive {
             name: name.clone(),
             gtids: gtids.clone(),
             older_than_seconds: *older_than_seconds,
         },
-        Act::EnsureApp => Directive::EnsureApp,
-        other @ Act::Kill => panic!("{other:?} is never ordered"),
+        Command::EnsureApp => AgentCommand::EnsureApp,
+        other @ Command::Kill => panic!("{other:?} is never ordered"),
     }
 }
 
 /// Whether the real agent runs this command in the background.
-pub(crate) fn is_long(act: &Act) -> bool {
+pub(crate) fn runs_in_background(act: &Command) -> bool {
     matches!(
         act,
-        Act::Initialise | Act::Clone { .. } | Act::CatchUp | Act::Trim { .. }
+        Command::Initialise | Command::Clone { .. } | Command::CatchUp | Command::Trim { .. }
     )
 }
 
-pub(crate) fn refusal(words: &str) -> Refusal {
+pub(crate) fn refusal(words: &str) -> RejectionReason {
     if words.contains("was seen") {
-        Refusal::Stale
+        RejectionReason::Stale
     } else if words.contains("another server") {
-        Refusal::NotMe
+        RejectionReason::NotMe
     } else if words.contains("not covered") {
-        Refusal::Errant
+        RejectionReason::Errant
     } else {
-        Refusal::WrongState
+        RejectionReason::WrongState
     }
 }

@@ -9,7 +9,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use super::ContextError;
 use crate::demo::DemoError;
-use testbed::stage::{Environment, Stage};
+use testbed::harness::{Environment, TestHarness};
 
 /// A cluster that is reachable only through its API server.
 #[derive(Debug, Default)]
@@ -30,7 +30,7 @@ impl Environment for ExistingCluster {
     }
 }
 
-pub(super) fn connect(context: &str) -> Result<Stage<ExistingCluster>, DemoError> {
+pub(super) fn connect(context: &str) -> Result<TestHarness<ExistingCluster>, DemoError> {
     let invalid = |error| DemoError::from(ContextError::Kubeconfig(Box::new(error)));
     let file = Kubeconfig::read().map_err(invalid)?;
     let name = context.to_owned();
@@ -42,14 +42,14 @@ pub(super) fn connect(context: &str) -> Result<Stage<ExistingCluster>, DemoError
         context: Some(name),
         ..KubeConfigOptions::default()
     };
-    Stage::connect(ExistingCluster::default(), async {
+    TestHarness::connect(ExistingCluster::default(), async {
         let config = Config::from_custom_kubeconfig(file, &options).await;
         config.map_err(invalid)
     })
 }
 
 /// From now on SIGINT, SIGTERM and SIGHUP fail the current wait instead of ending the process.
-pub(super) fn handle_signals(stage: &Stage<ExistingCluster>) -> Result<(), ContextError> {
+pub(super) fn handle_signals(stage: &TestHarness<ExistingCluster>) -> Result<(), ContextError> {
     for kind in [
         SignalKind::interrupt(),
         SignalKind::terminate(),
@@ -58,7 +58,7 @@ pub(super) fn handle_signals(stage: &Stage<ExistingCluster>) -> Result<(), Conte
         let signals = stage.block_on(async { signal(kind) });
         let mut signals = signals.map_err(ContextError::Signals)?;
         let interrupts = Arc::clone(&stage.cluster.interrupts);
-        stage.beside(async move {
+        stage.spawn(async move {
             while signals.recv().await.is_some() {
                 // Closing a terminal can send SIGHUP twice, and `timeout` sends SIGTERM twice.
                 match kind == SignalKind::interrupt() {

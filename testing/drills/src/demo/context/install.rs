@@ -9,12 +9,12 @@ use manifests::OPERATOR_SERVICE_ACCOUNT;
 use serde_json::{Value, json};
 
 use super::{RUN_LABEL, Run, pods};
-use testbed::stage::{StageError, Wait};
+use testbed::harness::{HarnessError, WaitOptions};
 use testbed::terminal::Terminal;
 
-pub(super) fn namespace(run: &Run<'_>, terminal: &mut Terminal) -> Result<(), StageError> {
+pub(super) fn namespace(run: &Run<'_>, terminal: &mut Terminal) -> Result<(), HarnessError> {
     let namespace = &run.name.namespace;
-    terminal.say(&format!("creating namespace {namespace}"));
+    terminal.log(&format!("creating namespace {namespace}"));
     let labels = json!({"pod-security.kubernetes.io/enforce": "restricted"});
     let metadata = json!({"name": namespace, "labels": labels});
     create(
@@ -22,7 +22,7 @@ pub(super) fn namespace(run: &Run<'_>, terminal: &mut Terminal) -> Result<(), St
         json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata}),
     )?;
     // The API server rejects Pods until it exists.
-    let wait = Wait {
+    let wait = WaitOptions {
         what: "the default ServiceAccount",
         seconds_max: pods::START_SECONDS_MAX,
     };
@@ -32,13 +32,13 @@ pub(super) fn namespace(run: &Run<'_>, terminal: &mut Terminal) -> Result<(), St
     })
 }
 
-pub(super) fn operator(run: &Run<'_>, terminal: &mut Terminal) -> Result<(), StageError> {
+pub(super) fn operator(run: &Run<'_>, terminal: &mut Terminal) -> Result<(), HarnessError> {
     let namespace = &run.name.namespace;
-    terminal.say("installing the CRD and a temporary operator for this namespace");
+    terminal.log("installing the CRD and a temporary operator for this namespace");
     for object in operator_objects(&run.options.image, namespace)? {
         create(run, object)?;
     }
-    let wait = Wait {
+    let wait = WaitOptions {
         what: "the operator to be available",
         seconds_max: pods::START_SECONDS_MAX,
     };
@@ -51,7 +51,7 @@ pub(super) fn operator(run: &Run<'_>, terminal: &mut Terminal) -> Result<(), Sta
 }
 
 /// Creates an object with the label of this run.
-pub(super) fn create(run: &Run<'_>, mut object: Value) -> Result<(), StageError> {
+pub(super) fn create(run: &Run<'_>, mut object: Value) -> Result<(), HarnessError> {
     object["metadata"]["labels"][RUN_LABEL] = json!(run.name.namespace);
     let object: DynamicObject = serde_json::from_value(object)?;
     let types = object.types.clone().unwrap_or_default();
@@ -64,7 +64,7 @@ pub(super) fn create(run: &Run<'_>, mut object: Value) -> Result<(), StageError>
     };
     let doing = format!("create {} {}", types.kind, object.name_any());
     run.stage
-        .ask(doing, api.create(&PostParams::default(), &object))?;
+        .api_request(doing, api.create(&PostParams::default(), &object))?;
     Ok(())
 }
 

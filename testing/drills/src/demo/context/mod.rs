@@ -18,8 +18,8 @@ use self::connection::ExistingCluster;
 use self::preflight::Installation;
 use self::writer::WriterPod;
 use super::measure::{StepRunner, switchover_id};
-use super::{DemoError, Fault, Score, example};
-use testbed::stage::{Name, Stage};
+use super::{DemoError, DemoReport, Fault, example};
+use testbed::harness::{MysqlClusterName, TestHarness};
 use testbed::terminal::Terminal;
 
 /// Marks the objects that a run creates. The value is the run's namespace.
@@ -38,19 +38,19 @@ pub struct ContextOptions {
 
 /// One run of the demo.
 struct Run<'a> {
-    stage: Stage<ExistingCluster>,
+    stage: TestHarness<ExistingCluster>,
     /// The MySQLCluster, in the run's own namespace.
-    name: Name,
+    name: MysqlClusterName,
     options: &'a ContextOptions,
 }
 
 /// Runs the demo and cleans up, whatever the outcome.
-pub fn demo_in_context(options: &ContextOptions) -> Result<Score, DemoError> {
+pub fn demo_in_context(options: &ContextOptions) -> Result<DemoReport, DemoError> {
     let mut terminal = Terminal::new();
-    terminal.say(&format!("checking context {}", options.context));
+    terminal.log(&format!("checking context {}", options.context));
     let run = Run {
         stage: connection::connect(&options.context)?,
-        name: Name::new(&format!("katazuke-demo-{:08x}", fastrand::u32(..)), "shop"),
+        name: MysqlClusterName::new(&format!("katazuke-demo-{:08x}", fastrand::u32(..)), "shop"),
         options,
     };
     let installation = preflight::check(&run)?;
@@ -61,7 +61,7 @@ pub fn demo_in_context(options: &ContextOptions) -> Result<Score, DemoError> {
         pods::check_images(&run, &mut terminal)?;
         match installation {
             Installation::Temporary => install::operator(&run, &mut terminal)?,
-            Installation::Existing => terminal.say(
+            Installation::Existing => terminal.log(
                 "using the existing Katazuke installation; --image applies to the writer only",
             ),
         }
@@ -70,13 +70,13 @@ pub fn demo_in_context(options: &ContextOptions) -> Result<Score, DemoError> {
     let cleaned = cleanup::delete_all(&run, installation);
     let result = result.unwrap_or_else(|panic| resume_unwind(panic));
     if let (Err(error), Err(_)) = (&result, &cleaned) {
-        eprintln!("error: {}", verify::chain(error));
+        eprintln!("error: {}", verify::format_error_chain(error));
     }
     cleaned?;
     result
 }
 
-fn run_steps(run: &Run<'_>, terminal: &mut Terminal) -> Result<Score, DemoError> {
+fn run_steps(run: &Run<'_>, terminal: &mut Terminal) -> Result<DemoReport, DemoError> {
     let Run {
         stage,
         name,
@@ -100,6 +100,6 @@ fn run_steps(run: &Run<'_>, terminal: &mut Terminal) -> Result<Score, DemoError>
     })?;
     let (history, verdict) = writer.stop_and_verify(terminal)?;
     steps.check_single_primary(&history)?;
-    steps.score.judge(&history, verdict);
-    Ok(steps.score)
+    steps.report.record_verdict(&history, verdict);
+    Ok(steps.report)
 }

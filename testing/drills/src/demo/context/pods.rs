@@ -8,7 +8,7 @@ use kube::{Api, ResourceExt};
 use serde_json::{Value, json};
 
 use super::{Run, install};
-use testbed::stage::{StageError, Wait};
+use testbed::harness::{HarnessError, WaitOptions};
 use testbed::terminal::Terminal;
 
 /// Includes pulling an image.
@@ -61,7 +61,7 @@ pub(super) fn manifest(run: &Run<'_>, name: &str, image: &str, command: &[&str])
 }
 
 /// Runs both images once, so that a wrong reference fails before the installation.
-pub(super) fn check_images(run: &Run<'_>, terminal: &mut Terminal) -> Result<(), StageError> {
+pub(super) fn check_images(run: &Run<'_>, terminal: &mut Terminal) -> Result<(), HarnessError> {
     let checks: [(_, _, &[&str]); 2] = [
         (
             "check-katazuke",
@@ -77,7 +77,7 @@ pub(super) fn check_images(run: &Run<'_>, terminal: &mut Terminal) -> Result<(),
     for (pod, image, command) in checks {
         install::create(run, manifest(run, pod, image, command))?;
         let what = format!("image {image} to be pulled and run");
-        let wait = Wait {
+        let wait = WaitOptions {
             what: &what,
             seconds_max: START_SECONDS_MAX,
         };
@@ -90,7 +90,7 @@ pub(super) fn check_images(run: &Run<'_>, terminal: &mut Terminal) -> Result<(),
             );
             return Err(failure(pod, problem));
         }
-        terminal.say(&format!("image {image}: {}", output.trim()));
+        terminal.log(&format!("image {image}: {}", output.trim()));
     }
     Ok(())
 }
@@ -99,9 +99,9 @@ pub(super) fn check_images(run: &Run<'_>, terminal: &mut Terminal) -> Result<(),
 pub(super) fn wait_for_exit(
     run: &Run<'_>,
     pod: &str,
-    wait: &Wait<'_>,
+    wait: &WaitOptions<'_>,
     terminal: &mut Terminal,
-) -> Result<(ContainerStateTerminated, String), StageError> {
+) -> Result<(ContainerStateTerminated, String), HarnessError> {
     run.stage.wait(wait, terminal, &run.name, |_| {
         match state(run, pod)?.terminated {
             Some(exit) => Ok(Some((exit, log(run, pod)?))),
@@ -111,7 +111,7 @@ pub(super) fn wait_for_exit(
 }
 
 /// The state of a Pod's only container.
-pub(super) fn state(run: &Run<'_>, name: &str) -> Result<ContainerState, StageError> {
+pub(super) fn state(run: &Run<'_>, name: &str) -> Result<ContainerState, HarnessError> {
     let pod: Pod = run.stage.get(&run.name.namespace, name)?;
     check_pulls(&pod)?;
     let containers = pod.status.and_then(|status| status.container_statuses);
@@ -119,21 +119,21 @@ pub(super) fn state(run: &Run<'_>, name: &str) -> Result<ContainerState, StageEr
     Ok(state.unwrap_or_default())
 }
 
-pub(super) fn log(run: &Run<'_>, pod: &str) -> Result<String, StageError> {
+pub(super) fn log(run: &Run<'_>, pod: &str) -> Result<String, HarnessError> {
     let doing = format!("read the log of Pod {pod}");
     run.stage
-        .ask(doing, api(run).logs(pod, &LogParams::default()))
+        .api_request(doing, api(run).logs(pod, &LogParams::default()))
 }
 
 /// Fails if any Pod in the namespace cannot pull its image.
-pub(super) fn check_all(run: &Run<'_>) -> Result<(), StageError> {
+pub(super) fn check_all(run: &Run<'_>) -> Result<(), HarnessError> {
     let pods = run
         .stage
-        .ask("list Pods", api(run).list(&ListParams::default()))?;
+        .api_request("list Pods", api(run).list(&ListParams::default()))?;
     pods.iter().try_for_each(check_pulls)
 }
 
-fn check_pulls(pod: &Pod) -> Result<(), StageError> {
+fn check_pulls(pod: &Pod) -> Result<(), HarnessError> {
     let containers = pod.status.iter().flat_map(|it| &it.container_statuses);
     for container in containers.flatten() {
         if let Some(waiting) = container.state.as_ref().and_then(|it| it.waiting.as_ref())
@@ -152,11 +152,11 @@ fn check_pulls(pod: &Pod) -> Result<(), StageError> {
 }
 
 /// Sends SIGKILL to mysqld from inside its container.
-pub(super) fn kill_mysqld(run: &Run<'_>, pod: &str) -> Result<(), StageError> {
+pub(super) fn kill_mysqld(run: &Run<'_>, pod: &str) -> Result<(), HarnessError> {
     let parameters = AttachParams::default()
-        .container(manifests::MYSQLD)
+        .container(manifests::MYSQLD_CONTAINER)
         .stderr(false);
-    let status = run.stage.ask(format!("exec in Pod {pod}"), async {
+    let status = run.stage.api_request(format!("exec in Pod {pod}"), async {
         let mut process = api(run)
             .exec(pod, ["sh", "-c", KILL_MYSQLD], &parameters)
             .await?;
@@ -183,7 +183,7 @@ pub(super) fn describe(exit: &ContainerStateTerminated) -> String {
     )
 }
 
-pub(super) fn failure(pod: &str, problem: String) -> StageError {
+pub(super) fn failure(pod: &str, problem: String) -> HarnessError {
     let pod = pod.to_owned();
-    StageError::Pod { pod, problem }
+    HarnessError::Pod { pod, problem }
 }

@@ -66,10 +66,10 @@ pub(super) enum Installation {
 pub(super) fn check(run: &Run<'_>) -> Result<Installation, DemoError> {
     let stage = &run.stage;
     let connecting = format!("cannot connect to context {}", run.options.context);
-    stage.ask(connecting, stage.client().apiserver_version())?;
+    stage.api_request(connecting, stage.client().apiserver_version())?;
     require(run, TO_RUN)?;
     let classes = Api::<StorageClass>::all(stage.client());
-    let classes = stage.ask("list StorageClasses", classes.list(&ListParams::default()))?;
+    let classes = stage.api_request("list StorageClasses", classes.list(&ListParams::default()))?;
     let mut defaults = classes
         .iter()
         .filter_map(|class| class.annotations().get(DEFAULT_CLASS));
@@ -77,7 +77,7 @@ pub(super) fn check(run: &Run<'_>) -> Result<Installation, DemoError> {
         return Err(ContextError::NoStorageClass.into());
     }
     let crds = Api::<CustomResourceDefinition>::all(stage.client());
-    let Some(crd) = stage.ask(
+    let Some(crd) = stage.api_request(
         "read the CRD",
         crds.get_metadata_opt(MySQLCluster::crd_name()),
     )?
@@ -117,7 +117,7 @@ fn require(run: &Run<'_>, permissions: &[Permission]) -> Result<(), DemoError> {
             };
             let review = run
                 .stage
-                .ask("check permissions", reviews.create(&parameters, &review))?;
+                .api_request("check permissions", reviews.create(&parameters, &review))?;
             if !review.status.is_some_and(|status| status.allowed) {
                 missing.push(format!("{verb} {path}"));
             }

@@ -11,9 +11,9 @@ use serde_json::json;
 
 use super::{Run, install, pods};
 use crate::demo::measure::Workload;
-use testbed::stage::{StageError, Wait};
+use testbed::harness::{HarnessError, WaitOptions};
 use testbed::terminal::Terminal;
-use testbed::workload::{History, Verdict, WorkloadError};
+use testbed::workload::{DurabilityCheck, WorkloadError, WriteHistory};
 
 const POD: &str = "writer";
 /// Each poll transfers the whole log.
@@ -28,7 +28,7 @@ const COMMAND: &str = "/usr/bin/katazuke verify --user=app --schema=app \
 pub(super) struct WriterPod<'a> {
     run: &'a Run<'a>,
     instances: Vec<String>,
-    history: History,
+    history: WriteHistory,
     next_poll: Instant,
 }
 
@@ -42,11 +42,11 @@ struct Report {
 }
 
 impl<'a> WriterPod<'a> {
-    pub(super) fn start(run: &'a Run<'a>, terminal: &mut Terminal) -> Result<Self, StageError> {
+    pub(super) fn start(run: &'a Run<'a>, terminal: &mut Terminal) -> Result<Self, HarnessError> {
         let (namespace, cluster) = (&run.name.namespace, &run.name.name);
         let instances = run.stage.pods(&run.name)?;
         let instances: Vec<_> = instances.iter().map(ResourceExt::name_any).collect();
-        let domain = format!("{}.{namespace}.svc", names::headless(cluster));
+        let domain = format!("{}.{namespace}.svc", names::headless_service(cluster));
         let mut hosts = vec![format!(
             "--host={}",
             names::primary_host(namespace, cluster)
@@ -66,13 +66,13 @@ impl<'a> WriterPod<'a> {
         spec["containers"][0]["args"] = json!(hosts);
         install::create(run, pod)?;
         let service = names::primary_service(cluster);
-        terminal.say(&format!(
+        terminal.log(&format!(
             "created Pod {POD}: four clients and a probe use Service {service}"
         ));
         Ok(Self {
             run,
             instances,
-            history: History::default(),
+            history: WriteHistory::default(),
             next_poll: Instant::now(),
         })
     }
@@ -81,31 +81,34 @@ impl<'a> WriterPod<'a> {
     pub(super) fn stop_and_verify(
         mut self,
         terminal: &mut Terminal,
-    ) -> Result<(History, Verdict), StageError> {
+    ) -> Result<(WriteHistory, DurabilityCheck), HarnessError> {
         let run = self.run;
-        terminal.say("stopping the writer and reading back from every instance");
+        terminal.log("stopping the writer and reading back from every instance");
         // Unlike a deletion, an expired deadline sends SIGTERM and keeps the Pod and its log.
         let expire = Patch::Merge(json!({"spec": {"activeDeadlineSeconds": 1}}));
-        run.stage.ask(
+        run.stage.api_request(
             "stop the writer",
             pods::api(run).patch(POD, &PatchParams::default(), &expire),
         )?;
-        let wait = Wait {
+        let wait = WaitOptions {
             what: "the writer's report",
             seconds_max: VERIFY_SECONDS_MAX + 60,
         };
         let (exit, log) = pods::wait_for_exit(run, POD, &wait, terminal)?;
         let verdict = verdict(exit.exit_code, &log)?;
         extend(&mut self.history, &log)?;
-        let history = self.history.complete().map_err(WorkloadError::from)?;
+        let history = self
+            .history
+            .require_complete()
+            .map_err(WorkloadError::from)?;
         let instances = self.instances.join(", ");
-        terminal.say(&format!("every acknowledged write is on {instances}"));
+        terminal.log(&format!("every acknowledged write is on {instances}"));
         Ok((history, verdict))
     }
 }
 
 impl Workload for WriterPod<'_> {
-    fn history(&mut self) -> Result<&History, StageError> {
+    fn history(&mut self) -> Result<&WriteHistory, HarnessError> {
         if Instant::now() >= self.next_poll {
             let state = pods::state(self.run, POD)?;
             if let Some(exit) = &state.terminated {
@@ -132,22 +135,22 @@ fn is_history(line: &str) -> bool {
 }
 
 /// Adds the part of the whole log that `history` does not have yet.
-fn extend(history: &mut History, log: &str) -> Result<(), StageError> {
+fn extend(history: &mut WriteHistory, log: &str) -> Result<(), HarnessError> {
     let lines: String = log
         .split_inclusive('\n')
         .filter(|line| is_history(line))
         .collect();
-    let offset = usize::try_from(history.bytes()).unwrap_or(usize::MAX);
+    let offset = usize::try_from(history.bytes_consumed()).unwrap_or(usize::MAX);
     let new = lines.get(offset..).ok_or_else(|| {
         let problem = "the log was rotated, so the history of writes is incomplete. \
                        Increase the kubelet's containerLogMaxSize";
         pods::failure(POD, problem.to_owned())
     })?;
-    Ok(history.extend(new).map_err(WorkloadError::from)?)
+    Ok(history.parse_chunk(new).map_err(WorkloadError::from)?)
 }
 
 /// Exit code 0 means that all instances were read and no write is lost or unexpected.
-fn verdict(exit_code: i32, log: &str) -> Result<Verdict, StageError> {
+fn verdict(exit_code: i32, log: &str) -> Result<DurabilityCheck, HarnessError> {
     let output: String = log
         .split_inclusive('\n')
         .filter(|line| !is_history(line))
@@ -157,12 +160,12 @@ fn verdict(exit_code: i32, log: &str) -> Result<Verdict, StageError> {
         return Err(pods::failure(POD, problem));
     };
     let report = Report::deserialize(&mut serde_json::Deserializer::from_str(&output[start..]))?;
-    Ok(Verdict {
+    Ok(DurabilityCheck {
         attempted: report.attempted,
         acknowledged: report.ok,
         unknown: report.unknown,
         recovered: report.recovered,
-        ..Verdict::default()
+        ..DurabilityCheck::default()
     })
 }
 
@@ -182,12 +185,12 @@ writing ends
 
     #[test]
     fn a_growing_log_is_read_once_and_rotation_is_an_error() {
-        let mut history = History::default();
+        let mut history = WriteHistory::default();
         for end in 0..=LOG.len() {
             extend(&mut history, &LOG[..end]).unwrap();
         }
         assert!(extend(&mut history, "").is_err());
-        assert_eq!(history.complete().unwrap().attempts.len(), 1);
+        assert_eq!(history.require_complete().unwrap().attempts.len(), 1);
     }
 
     #[test]

@@ -6,10 +6,10 @@ use std::time::Duration;
 use manifests::OPERATOR_NAMESPACE;
 
 use super::super::DrillError;
-use super::super::scene::Scene;
-use super::LONGER_THAN_SILENCE;
+use super::super::context::DrillContext;
+use super::LONGER_THAN_DETECTION_TIMEOUT;
 
-type Done = Result<(), DrillError>;
+type ScriptResult = Result<(), DrillError>;
 
 /// The maximum number of conflicting updates.
 const STORM_WRITES_MAX: usize = 1000;
@@ -19,92 +19,92 @@ const DRAIN_SECONDS: u64 = 40;
 const LONGER_THAN_THE_LEASE: Duration = Duration::from_secs(9);
 
 /// The leader dies in the middle of a failover.
-pub(crate) fn operator_dies(scene: &mut Scene<'_>) -> Done {
-    let primary = scene.primary()?;
-    scene.kill_mysqld(&primary)?;
-    scene.stage.kill_operator()?;
-    scene.until_writes_flow()
+pub(crate) fn operator_dies(drill: &mut DrillContext<'_>) -> ScriptResult {
+    let primary = drill.primary()?;
+    drill.kill_mysqld(&primary)?;
+    drill.stage.kill_operator()?;
+    drill.wait_for_writes()
 }
 
 /// Freezes the leader until another is elected, then resumes it.
-pub(crate) fn two_operators(scene: &mut Scene<'_>) -> Done {
-    let primary = scene.primary()?;
-    scene.freeze_leader()?;
-    scene.hold(LONGER_THAN_THE_LEASE);
-    scene.kill_mysqld(&primary)?;
-    scene.heal()?;
-    scene.until_failed_over().map(drop)
+pub(crate) fn two_operators(drill: &mut DrillContext<'_>) -> ScriptResult {
+    let primary = drill.primary()?;
+    drill.freeze_leader()?;
+    drill.hold_fault(LONGER_THAN_THE_LEASE);
+    drill.kill_mysqld(&primary)?;
+    drill.undo_faults()?;
+    drill.wait_for_failover().map(drop)
 }
 
 /// Writes must continue without an API server.
-pub(crate) fn api_server_down(scene: &mut Scene<'_>) -> Done {
-    scene.kill_api_server()?;
-    scene.hold(Duration::from_secs(30));
-    let good = scene.writer_is_well()?;
-    scene.heal()?;
+pub(crate) fn api_server_down(drill: &mut DrillContext<'_>) -> ScriptResult {
+    drill.kill_api_server()?;
+    drill.hold_fault(Duration::from_secs(30));
+    let good = drill.has_recent_writes()?;
+    drill.undo_faults()?;
     match good {
         true => Ok(()),
-        false => Err(DrillError::NotSo(
+        false => Err(DrillError::Assertion(
             "writes stopped while the API server was down".to_owned(),
         )),
     }
 }
 
 /// Clients must reach the new primary while the EndpointSlice controller is frozen.
-pub(crate) fn controllers_away(scene: &mut Scene<'_>) -> Done {
-    let primary = scene.primary()?;
-    scene.freeze_controllers()?;
-    scene.kill_mysqld(&primary)?;
-    scene.until_failed_over()?;
-    scene.until_event("WritersLed")?;
-    scene.until_writes_flow()
+pub(crate) fn controllers_frozen(drill: &mut DrillContext<'_>) -> ScriptResult {
+    let primary = drill.primary()?;
+    drill.freeze_controllers()?;
+    drill.kill_mysqld(&primary)?;
+    drill.wait_for_failover()?;
+    drill.wait_for_event("WritersLed")?;
+    drill.wait_for_writes()
 }
 
 /// Deleted TLS Secrets must be recreated without replacing Pods.
-pub(crate) fn secrets_deleted(scene: &mut Scene<'_>) -> Done {
-    let uids = |scene: &Scene<'_>| -> Result<Vec<Option<String>>, DrillError> {
-        Ok(scene
+pub(crate) fn secrets_deleted(drill: &mut DrillContext<'_>) -> ScriptResult {
+    let uids = |drill: &DrillContext<'_>| -> Result<Vec<Option<String>>, DrillError> {
+        Ok(drill
             .pods()?
             .into_iter()
             .map(|pod| pod.metadata.uid)
             .collect())
     };
-    let before = uids(scene)?;
-    let name = scene.name.name.clone();
+    let before = uids(drill)?;
+    let name = drill.name.name.clone();
     for ordinal in 0..3 {
         let secret = manifests::names::tls_secret(&name, ordinal);
-        scene.kubectl(&["delete", "secret", &secret])?;
+        drill.kubectl(&["delete", "secret", &secret])?;
     }
-    scene.until_event("ObjectCreated")?;
-    scene.hold(LONGER_THAN_SILENCE);
-    scene.until_writes_flow()?;
-    match uids(scene)? == before {
+    drill.wait_for_event("ObjectCreated")?;
+    drill.hold_fault(LONGER_THAN_DETECTION_TIMEOUT);
+    drill.wait_for_writes()?;
+    match uids(drill)? == before {
         true => Ok(()),
-        false => Err(DrillError::NotSo("Pods were recreated".to_owned())),
+        false => Err(DrillError::Assertion("Pods were recreated".to_owned())),
     }
 }
 
 /// Deletes the cluster's objects. The primary Service is spared because its IP would change and the
 /// writer has no DNS.
-pub(crate) fn children_deleted(scene: &mut Scene<'_>) -> Done {
-    let name = scene.name.name.clone();
+pub(crate) fn children_deleted(drill: &mut DrillContext<'_>) -> ScriptResult {
+    let name = drill.name.name.clone();
     let readers = manifests::names::replica_service(&name);
-    scene.kubectl(&["delete", "service", &name, &readers])?;
-    scene.kubectl(&["delete", "configmap,poddisruptionbudget", "--all"])?;
-    scene.kubectl(&["delete", "pods", "--all", "--wait=false"])?;
-    scene.until_said("the failure to be reported", |picture| {
-        !picture.is("Healthy")
+    drill.kubectl(&["delete", "service", &name, &readers])?;
+    drill.kubectl(&["delete", "configmap,poddisruptionbudget", "--all"])?;
+    drill.kubectl(&["delete", "pods", "--all", "--wait=false"])?;
+    drill.wait_for_status("the failure to be reported", |snapshot| {
+        !snapshot.is_condition_true("Healthy")
     })?;
-    scene.until_healthy()?;
-    scene
+    drill.wait_until_healthy()?;
+    drill
         .kubectl(&["get", "service", &name, &readers])
         .map(drop)
 }
 
 /// Updates the resource continuously during a failover, so that HA record writes conflict.
-pub(crate) fn conflict_storm(scene: &mut Scene<'_>) -> Done {
-    let (primary, name) = (scene.primary()?, scene.name.clone());
-    let cluster = &scene.stage.cluster;
+pub(crate) fn conflict_storm(drill: &mut DrillContext<'_>) -> ScriptResult {
+    let (primary, name) = (drill.primary()?, drill.name.clone());
+    let cluster = &drill.stage.cluster;
     let storms = AtomicBool::new(true);
     let result = std::thread::scope(|scope| {
         let storm = scope.spawn(|| {
@@ -126,87 +126,87 @@ pub(crate) fn conflict_storm(scene: &mut Scene<'_>) -> Done {
             }
             Ok::<(), DrillError>(())
         });
-        let result = scene
+        let result = drill
             .kill_mysqld(&primary)
-            .and_then(|()| scene.until_failed_over().map(drop))
-            .and_then(|()| scene.until_writes_flow());
+            .and_then(|()| drill.wait_for_failover().map(drop))
+            .and_then(|()| drill.wait_for_writes());
         storms.store(false, Ordering::Relaxed);
         let stormed = storm
             .join()
             .unwrap_or_else(|panic| std::panic::resume_unwind(panic));
         result.and(stormed)
     });
-    scene.kubectl(&["annotate", "mysqlcluster", &name.name, "example.com/storm-"])?;
+    drill.kubectl(&["annotate", "mysqlcluster", &name.name, "example.com/storm-"])?;
     result
 }
 
 /// Drains both replica nodes. Local volumes prevent rescheduling, so the PodDisruptionBudget must
 /// block the second eviction.
-pub(crate) fn two_nodes_drained(scene: &mut Scene<'_>) -> Done {
-    let primary = scene.primary()?;
+pub(crate) fn two_nodes_drained(drill: &mut DrillContext<'_>) -> ScriptResult {
+    let primary = drill.primary()?;
     let mut nodes = Vec::new();
-    for replica in scene.replicas()? {
-        nodes.push(scene.node_of(&replica)?.name());
+    for replica in drill.replicas()? {
+        nodes.push(drill.node_of(&replica)?.name());
     }
-    if scene.drain(&nodes, DRAIN_SECONDS).is_ok() {
-        return Err(DrillError::NotSo(format!(
+    if drill.drain(&nodes, DRAIN_SECONDS).is_ok() {
+        return Err(DrillError::Assertion(format!(
             "both nodes {} were drained, leaving {primary} without a semi-sync replica",
             nodes.join(" and ")
         )));
     }
-    scene.until_said("the drained instance to be reported", |picture| {
-        !picture.is("Healthy")
+    drill.wait_for_status("the drained instance to be reported", |snapshot| {
+        !snapshot.is_condition_true("Healthy")
     })?;
-    scene.until_writes_flow()
+    drill.wait_for_writes()
 }
 
 /// Established replication connections must survive a DNS outage.
-pub(crate) fn no_dns(scene: &mut Scene<'_>) -> Done {
-    scene.kill_dns()?;
-    scene.hold(LONGER_THAN_SILENCE);
-    scene.until_writes_flow()
+pub(crate) fn no_dns(drill: &mut DrillContext<'_>) -> ScriptResult {
+    drill.kill_dns()?;
+    drill.hold_fault(LONGER_THAN_DETECTION_TIMEOUT);
+    drill.wait_for_writes()
 }
 
 /// Writes must continue with the operator scaled to zero.
-pub(crate) fn no_operator(scene: &mut Scene<'_>) -> Done {
-    scene.scale(OPERATOR_NAMESPACE, "katazuke-operator", (0, 2))?;
-    scene.hold(Duration::from_secs(20));
-    scene.until_writes_flow()
+pub(crate) fn no_operator(drill: &mut DrillContext<'_>) -> ScriptResult {
+    drill.scale(OPERATOR_NAMESPACE, "katazuke-operator", (0, 2))?;
+    drill.hold_fault(Duration::from_secs(20));
+    drill.wait_for_writes()
 }
 
 /// Force-deletes each Pod in turn, the primary last.
-pub(crate) fn pods_move(scene: &mut Scene<'_>) -> Done {
-    let replicas = scene.replicas()?;
+pub(crate) fn pods_move(drill: &mut DrillContext<'_>) -> ScriptResult {
+    let replicas = drill.replicas()?;
     for replica in replicas {
-        scene.force_delete(&replica)?;
-        scene.until_healthy()?;
+        drill.force_delete(&replica)?;
+        drill.wait_until_healthy()?;
     }
-    let primary = scene.primary()?;
-    scene.force_delete(&primary)?;
-    scene.until_failed_over().map(drop)
+    let primary = drill.primary()?;
+    drill.force_delete(&primary)?;
+    drill.wait_for_failover().map(drop)
 }
 
 /// Restores a status from before a failover. Writes must continue, and the suggested adopt command
 /// must rebuild the HA record from the agents' state.
-pub(crate) fn status_restored(scene: &mut Scene<'_>) -> Done {
-    let older = scene.look()?;
-    let primary = scene.primary()?;
-    scene.kill_mysqld(&primary)?;
-    scene.until_failed_over()?;
-    let newer = scene.until_healthy()?;
-    scene.restore_record(&older)?;
-    let picture = scene.until_said("StatusBehind, with a command", |picture| {
-        picture.situation() == "StatusBehind" && picture.why().contains("/adopt='")
+pub(crate) fn status_restored(drill: &mut DrillContext<'_>) -> ScriptResult {
+    let older = drill.snapshot()?;
+    let primary = drill.primary()?;
+    drill.kill_mysqld(&primary)?;
+    drill.wait_for_failover()?;
+    let newer = drill.wait_until_healthy()?;
+    drill.restore_record(&older)?;
+    let snapshot = drill.wait_for_status("StatusBehind, with a command", |snapshot| {
+        snapshot.situation() == "StatusBehind" && snapshot.message().contains("/adopt='")
     })?;
-    scene.until_writes_flow()?;
-    scene.consent(&picture, "adopt")?;
-    let now = scene.until_healthy()?;
+    drill.wait_for_writes()?;
+    drill.approve(&snapshot, "adopt")?;
+    let now = drill.wait_until_healthy()?;
     match (
         now.primary() == newer.primary(),
         now.version() > newer.version(),
     ) {
         (true, true) => Ok(()),
-        (false, _) | (_, false) => Err(DrillError::NotSo(format!(
+        (false, _) | (_, false) => Err(DrillError::Assertion(format!(
             "the adopted HA record has version {} and primary {}; expected a version above {} and primary {}",
             now.version(),
             now.primary().unwrap_or("none"),

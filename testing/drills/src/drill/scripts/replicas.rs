@@ -5,10 +5,10 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 
 use super::super::DrillError;
-use super::super::scene::Scene;
-use super::{A_WHILE, LONGER_THAN_SILENCE};
+use super::super::context::DrillContext;
+use super::{LONGER_THAN_DETECTION_TIMEOUT, OBSERVATION_PERIOD};
 
-type Done = Result<(), DrillError>;
+type ScriptResult = Result<(), DrillError>;
 
 /// The offset of the corruption from the end of the relay log.
 const DAMAGED_BEFORE_THE_END_BYTES: u64 = 4096;
@@ -18,157 +18,160 @@ const LONGER_THAN_RETRIES: Duration = Duration::from_secs(630);
 const TORN_BYTES: u64 = 37;
 
 /// Kills a replica with unapplied relay logs, then the primary.
-pub(crate) fn backlog_then_primary(scene: &mut Scene<'_>) -> Done {
-    let (primary, replicas) = (scene.primary()?, scene.replicas()?);
+pub(crate) fn backlog_then_primary(drill: &mut DrillContext<'_>) -> ScriptResult {
+    let (primary, replicas) = (drill.primary()?, drill.replicas()?);
     // Its applier waits for the lock; its receiver goes on.
     let mut locks = Vec::new();
     for replica in &replicas {
-        let mut admin = scene.admin(replica)?;
+        let mut admin = drill.admin(replica)?;
         admin.run("FLUSH TABLES WITH READ LOCK")?;
         locks.push(admin);
     }
-    scene.hold(Duration::from_secs(2));
+    drill.hold_fault(Duration::from_secs(2));
     if let Some(first) = replicas.first() {
-        scene.kill_mysqld(first)?;
+        drill.kill_mysqld(first)?;
     }
-    scene.kill_mysqld(&primary)?;
+    drill.kill_mysqld(&primary)?;
     drop(locks);
-    scene.until_writes_flow()
+    drill.wait_for_writes()
 }
 
 /// Kills the primary while one replica's node is down.
-pub(crate) fn one_down_then_primary(scene: &mut Scene<'_>) -> Done {
-    let (primary, replica) = (scene.primary()?, scene.replica()?);
-    let node = scene.node_of(&replica)?;
-    scene.crash_node(&node)?;
-    scene.until_said("the failure to be reported", |picture| {
-        !picture.is("Healthy")
+pub(crate) fn one_down_then_primary(drill: &mut DrillContext<'_>) -> ScriptResult {
+    let (primary, replica) = (drill.primary()?, drill.replica()?);
+    let node = drill.node_of(&replica)?;
+    drill.crash_node(&node)?;
+    drill.wait_for_status("the failure to be reported", |snapshot| {
+        !snapshot.is_condition_true("Healthy")
     })?;
-    scene.hold(LONGER_THAN_SILENCE);
-    scene.kill_mysqld(&primary)?;
-    scene
-        .until_said("the primary to be unavailable", |picture| {
-            !picture.is("Available")
+    drill.hold_fault(LONGER_THAN_DETECTION_TIMEOUT);
+    drill.kill_mysqld(&primary)?;
+    drill
+        .wait_for_status("the primary to be unavailable", |snapshot| {
+            !snapshot.is_condition_true("Available")
         })
         .map(drop)
 }
 
 /// Commits must block without a semi-sync replica.
-pub(crate) fn both_down(scene: &mut Scene<'_>) -> Done {
-    for replica in scene.replicas()? {
-        scene.freeze_both(&replica)?;
+pub(crate) fn both_down(drill: &mut DrillContext<'_>) -> ScriptResult {
+    for replica in drill.replicas()? {
+        drill.freeze_agent_and_mysqld(&replica)?;
     }
-    scene.no_write_for(A_WHILE)?;
-    scene
-        .until_said("blocked writes to be reported", |picture| {
-            !picture.is("Available")
+    drill.check_writes_blocked(OBSERVATION_PERIOD)?;
+    drill
+        .wait_for_status("blocked writes to be reported", |snapshot| {
+            !snapshot.is_condition_true("Available")
         })
         .map(drop)
 }
 
-pub(crate) fn disk_full(scene: &mut Scene<'_>) -> Done {
-    let replica = scene.replica()?;
-    scene.fill_disk(&replica, 0)?;
-    scene.until_said("the full volume to be reported", |picture| {
-        picture.instance(&replica) == Some("DiskFull")
+pub(crate) fn disk_full(drill: &mut DrillContext<'_>) -> ScriptResult {
+    let replica = drill.replica()?;
+    drill.fill_disk(&replica, 0)?;
+    drill.wait_for_status("the full volume to be reported", |snapshot| {
+        snapshot.instance_situation(&replica) == Some("DiskFull")
     })?;
-    scene.hold(LONGER_THAN_SILENCE);
-    scene.until_writes_flow()
+    drill.hold_fault(LONGER_THAN_DETECTION_TIMEOUT);
+    drill.wait_for_writes()
 }
 
 /// A crash in the middle of a write to the relay log.
-pub(crate) fn torn_relay_log(scene: &mut Scene<'_>) -> Done {
-    let replica = scene.replica()?;
-    let processes = scene.freeze_both(&replica)?;
+pub(crate) fn torn_relay_log(drill: &mut DrillContext<'_>) -> ScriptResult {
+    let replica = drill.replica()?;
+    let processes = drill.freeze_agent_and_mysqld(&replica)?;
     let volume = processes.volume()?;
     processes.signal_mysqld(Signal::SIGKILL)?;
-    volume.tear_relay_log(TORN_BYTES)?;
+    volume.truncate_relay_log(TORN_BYTES)?;
     processes.signal_agent(Signal::SIGCONT)?;
-    scene
-        .until_said("the failure to be reported", |picture| {
-            !picture.is("Healthy")
+    drill
+        .wait_for_status("the failure to be reported", |snapshot| {
+            !snapshot.is_condition_true("Healthy")
         })
         .map(drop)
 }
 
 /// Corrupts a running replica's unapplied relay log. It must leave the semi-sync set and fetch the
 /// transactions again.
-pub(crate) fn damaged_relay_log(scene: &mut Scene<'_>) -> Done {
-    let replica = scene.replica()?;
+pub(crate) fn damaged_relay_log(drill: &mut DrillContext<'_>) -> ScriptResult {
+    let replica = drill.replica()?;
     // An applier that runs has read what it has not applied, and one that was
     // stopped is started again.
-    scene.pause()?;
-    let mut admin = scene.admin(&replica)?;
+    drill.pause()?;
+    let mut admin = drill.admin(&replica)?;
     admin.run("STOP REPLICA SQL_THREAD")?;
-    scene.hold(Duration::from_secs(3));
+    drill.hold_fault(Duration::from_secs(3));
     admin.run("FLUSH LOCAL RELAY LOGS")?;
-    let volume = scene.processes(&replica)?.volume()?;
-    volume.damage_relay_log(DAMAGED_BEFORE_THE_END_BYTES)?;
+    let volume = drill.processes(&replica)?.volume()?;
+    volume.corrupt_relay_log(DAMAGED_BEFORE_THE_END_BYTES)?;
     admin.run("START REPLICA SQL_THREAD")?;
-    scene.resume()?;
-    scene.until_said("the damage to be reported", |picture| {
-        picture.instance(&replica) == Some("RelayLogsDamaged")
+    drill.resume()?;
+    drill.wait_for_status("the damage to be reported", |snapshot| {
+        snapshot.instance_situation(&replica) == Some("RelayLogsDamaged")
     })?;
-    scene.until_writes_flow()
+    drill.wait_for_writes()
 }
 
 /// At startup mysqld silently truncates a corrupt relay log, so the replica's earlier
 /// acknowledgements must be invalidated.
-pub(crate) fn relay_log_damaged_at_boot(scene: &mut Scene<'_>) -> Done {
-    let replica = scene.replica()?;
-    let mut admin = scene.admin(&replica)?;
+pub(crate) fn relay_log_damaged_at_boot(drill: &mut DrillContext<'_>) -> ScriptResult {
+    let replica = drill.replica()?;
+    let mut admin = drill.admin(&replica)?;
     admin.run("FLUSH TABLES WITH READ LOCK")?;
-    scene.hold(Duration::from_secs(3));
+    drill.hold_fault(Duration::from_secs(3));
     admin.run("FLUSH LOCAL RELAY LOGS")?;
-    let processes = scene.freeze_both(&replica)?;
+    let processes = drill.freeze_agent_and_mysqld(&replica)?;
     let volume = processes.volume()?;
     processes.signal_mysqld(Signal::SIGKILL)?;
-    volume.damage_relay_log(DAMAGED_BEFORE_THE_END_BYTES)?;
-    let before = scene.look()?.acker_life(&replica).map(str::to_owned);
+    volume.corrupt_relay_log(DAMAGED_BEFORE_THE_END_BYTES)?;
+    let before = drill
+        .snapshot()?
+        .acker_incarnation(&replica)
+        .map(str::to_owned);
     processes.signal_agent(Signal::SIGCONT)?;
-    scene.until("a new replica incarnation in the HA record", |picture| {
-        let life = picture.acker_life(&replica);
+    drill.wait_until("a new replica incarnation in the HA record", |snapshot| {
+        let life = snapshot.acker_incarnation(&replica);
         life.is_some() && life != before.as_deref()
     })?;
-    scene.until_writes_flow()
+    drill.wait_for_writes()
 }
 
 /// Partitions a replica for longer than MySQL's default reconnect attempts last (fact 20).
-pub(crate) fn long_partition(scene: &mut Scene<'_>) -> Done {
-    let (primary, replica) = (scene.primary()?, scene.replica()?);
-    scene.cut_between(&primary, &replica)?;
-    scene.until_said("the failure to be reported", |picture| {
-        !picture.is("Healthy")
+pub(crate) fn long_partition(drill: &mut DrillContext<'_>) -> ScriptResult {
+    let (primary, replica) = (drill.primary()?, drill.replica()?);
+    drill.partition_pods(&primary, &replica)?;
+    drill.wait_for_status("the failure to be reported", |snapshot| {
+        !snapshot.is_condition_true("Healthy")
     })?;
-    scene.hold(LONGER_THAN_RETRIES);
-    scene.until_writes_flow()
+    drill.hold_fault(LONGER_THAN_RETRIES);
+    drill.wait_for_writes()
 }
 
 /// Freezes mysqld on both replicas. Their agents respond and their TCP connections stay open.
-pub(crate) fn both_stopped(scene: &mut Scene<'_>) -> Done {
-    for replica in scene.replicas()? {
-        scene.freeze_mysqld(&replica)?;
+pub(crate) fn both_stopped(drill: &mut DrillContext<'_>) -> ScriptResult {
+    for replica in drill.replicas()? {
+        drill.freeze_mysqld(&replica)?;
     }
-    scene.no_write_for(A_WHILE)?;
-    scene
-        .until_said("blocked writes to be reported", |picture| {
-            picture.situation() == "WritesWaiting"
+    drill.check_writes_blocked(OBSERVATION_PERIOD)?;
+    drill
+        .wait_for_status("blocked writes to be reported", |snapshot| {
+            snapshot.situation() == "WritesWaiting"
         })
         .map(drop)
 }
 
 /// A replica with an errant transaction must be reported, keep its data and be excluded from
 /// semi-sync and failover.
-pub(crate) fn errant_write(scene: &mut Scene<'_>) -> Done {
-    let replica = scene.replica()?;
-    let mut admin = scene.admin(&replica)?;
-    let uuid = admin.value("SELECT @@server_uuid")?;
+pub(crate) fn errant_write(drill: &mut DrillContext<'_>) -> ScriptResult {
+    let replica = drill.replica()?;
+    let mut admin = drill.admin(&replica)?;
+    let uuid = admin.query_value("SELECT @@server_uuid")?;
     admin.run("SET GLOBAL super_read_only=0")?;
     admin.run("CREATE DATABASE errant_by_hand")?;
     admin.run("SET GLOBAL super_read_only=1")?;
     drop(admin);
-    scene.until_said("the errant transaction to be reported", |picture| {
-        let status = picture.resource.status.clone().unwrap_or_default();
+    drill.wait_for_status("the errant transaction to be reported", |snapshot| {
+        let status = snapshot.resource.status.clone().unwrap_or_default();
         status.instances.iter().any(|instance| {
             instance.name == replica
                 && instance
@@ -177,44 +180,44 @@ pub(crate) fn errant_write(scene: &mut Scene<'_>) -> Done {
                     .is_some_and(|gtids| gtids.contains(&uuid))
         })
     })?;
-    scene.until_said("the replica to leave the semi-sync set", |picture| {
-        picture.acker_life(&replica).is_none()
+    drill.wait_for_status("the replica to leave the semi-sync set", |snapshot| {
+        snapshot.acker_incarnation(&replica).is_none()
     })?;
-    scene.until_writes_flow()?;
-    let primary = scene.primary()?;
-    scene.kill_mysqld(&primary)?;
-    let picture = scene.until_failed_over()?;
-    if picture.primary() == Some(replica.as_str()) {
-        return Err(DrillError::NotSo(format!(
+    drill.wait_for_writes()?;
+    let primary = drill.primary()?;
+    drill.kill_mysqld(&primary)?;
+    let snapshot = drill.wait_for_failover()?;
+    if snapshot.primary() == Some(replica.as_str()) {
+        return Err(DrillError::Assertion(format!(
             "{replica} was promoted despite an errant transaction"
         )));
     }
-    scene.until_writes_flow()?;
+    drill.wait_for_writes()?;
     // What a person may do about it: give its data up.
-    scene.lose_disk(&replica)
+    drill.wipe_disk(&replica)
 }
 
 /// Kills the donor during a clone.
-pub(crate) fn donor_dies(scene: &mut Scene<'_>) -> Done {
-    let replica = scene.replica()?;
-    scene.lose_disk(&replica)?;
-    scene.until_event("InstanceCloning")?;
-    let donors: Vec<String> = scene
+pub(crate) fn donor_dies(drill: &mut DrillContext<'_>) -> ScriptResult {
+    let replica = drill.replica()?;
+    drill.wipe_disk(&replica)?;
+    drill.wait_for_event("InstanceCloning")?;
+    let donors: Vec<String> = drill
         .replicas()?
         .into_iter()
         .filter(|other| *other != replica)
         .collect();
     for donor in donors {
-        scene.kill_mysqld(&donor)?;
+        drill.kill_mysqld(&donor)?;
     }
     Ok(())
 }
 
 /// Kills the recipient during a clone.
-pub(crate) fn recipient_dies(scene: &mut Scene<'_>) -> Done {
-    let replica = scene.replica()?;
-    scene.lose_disk(&replica)?;
-    scene.until_event("InstanceCloning")?;
-    scene.processes(&replica)?.signal_both(Signal::SIGKILL)?;
+pub(crate) fn recipient_dies(drill: &mut DrillContext<'_>) -> ScriptResult {
+    let replica = drill.replica()?;
+    drill.wipe_disk(&replica)?;
+    drill.wait_for_event("InstanceCloning")?;
+    drill.processes(&replica)?.signal_both(Signal::SIGKILL)?;
     Ok(())
 }

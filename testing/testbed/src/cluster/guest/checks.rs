@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use crate::cluster::layout::API_SERVICE_ADDRESS;
 use crate::cluster::up::{Artifacts, up_with};
 use crate::cluster::{
-    Cluster, ClusterError, Existing, Node, Options, Snapshot, cgroup, down, leftovers,
-    limit_memory, limit_write_iops, prepare_kernel, process,
+    Cluster, ClusterError, ExistingClusterPolicy, HostSnapshot, Node, UpOptions, cgroup, down,
+    leftovers, limit_memory, limit_write_iops, prepare_kernel, process,
 };
-use crate::host::{Progress, read, rename, run, succeed, write};
+use crate::host::{Progress, read, rename, run, succeeds, write};
 use crate::image::MYSQL;
 
 use super::{GUEST_PARAMETER, PASSED, failure};
@@ -30,7 +30,7 @@ pub fn run_checks() -> Result<(), ClusterError> {
     check_unusable_cgroups()?;
     // Modules add sysctls, so they are loaded before the snapshot.
     prepare_kernel()?;
-    let before = Snapshot::take()?;
+    let before = HostSnapshot::take()?;
     let cluster = start_cluster()?;
     let node = cluster.node("kz-1")?;
     let ticker = check_pod(&cluster)?;
@@ -39,7 +39,7 @@ pub fn run_checks() -> Result<(), ClusterError> {
     check_limits(ticker)?;
     node.freeze()?;
     down()?;
-    let mut left = Snapshot::take()?.changes_since(&before);
+    let mut left = HostSnapshot::take()?.changes_since(&before);
     left.extend(leftovers()?);
     check(
         &format!("`down` with a frozen node leaves nothing: {left:?}"),
@@ -98,10 +98,10 @@ fn check_unusable_cgroups() -> Result<(), ClusterError> {
 }
 
 fn start_cluster() -> Result<Cluster, ClusterError> {
-    let options = Options {
+    let options = UpOptions {
         nodes: 1,
-        existing: Existing::Replace,
-        progress: Progress::shown(),
+        existing: ExistingClusterPolicy::Replace,
+        progress: Progress::stderr(),
     };
     let cluster = up_with(&options, || {
         Ok(Artifacts {
@@ -131,7 +131,7 @@ fn check_pod(cluster: &Cluster) -> Result<Ticker, ClusterError> {
     ])?;
     let connect = format!("exec 3<>/dev/tcp/{API_SERVICE_ADDRESS}/443");
     wait_for("the client host reaches a Service", || {
-        succeed(
+        succeeds(
             cluster
                 .on_client_host()
                 .args(["timeout", "2", "bash", "-c", &connect]),
@@ -151,7 +151,7 @@ fn check_pod(cluster: &Cluster) -> Result<Ticker, ClusterError> {
 fn check_freeze(node: &Node, ticker: Ticker) -> Result<(), ClusterError> {
     node.freeze()?;
     let ticks = ticker.ticks();
-    node.wait_lost()?;
+    node.wait_unreachable()?;
     check(
         "a frozen node becomes NotReady and its Pod writes nothing",
         ticks.is_some() && ticker.ticks() == ticks,

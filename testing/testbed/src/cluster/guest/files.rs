@@ -5,11 +5,11 @@ use std::process::Command;
 
 use crate::cluster::ClusterError;
 use crate::host::{
-    Progress, cache_folder, download_package, key_of, local_kube, made_once, remove_file,
-    remove_folder, rename, run, write,
+    Progress, build_if_missing, cache_folder, download_package, hash_inputs, local_kube,
+    remove_file, remove_folder, rename, run, write,
 };
-use crate::image::golden;
-use crate::workload::program;
+use crate::image::unpack_images;
+use crate::workload::xtask_binary;
 
 use super::failure;
 
@@ -20,8 +20,11 @@ const KERNEL_METAPACKAGE: &str = "linux-image-amd64";
 
 /// Returns a directory with `vmlinuz`, `initramfs` and `usr/lib/modules`.
 pub(super) fn kernel(progress: &Progress) -> Result<PathBuf, ClusterError> {
-    let folder = cache_folder().join(format!("guest-kernel-{}", key_of(&[INIT, UNPACK_KERNEL])));
-    made_once(&folder, || {
+    let folder = cache_folder().join(format!(
+        "guest-kernel-{}",
+        hash_inputs(&[INIT, UNPACK_KERNEL])
+    ));
+    build_if_missing(&folder, || {
         let work = folder.with_extension("unfinished");
         remove_folder(&work)?;
         write(&work.join("init"), INIT)?;
@@ -58,7 +61,7 @@ pub(super) fn root_disk(folder: &Path, progress: &Progress) -> Result<PathBuf, C
     let (tree, disk) = (folder.join("tree"), folder.join("disk.img"));
     remove_folder(&tree)?;
     remove_file(&disk)?;
-    golden(&programs, progress)?.seed(&tree.join("images"))?;
+    unpack_images(&programs, progress)?.copy_to(&tree.join("images"))?;
     write(&tree.join("test.sh"), TEST)?;
     for (file, path) in [
         ("cache-path", cache_folder()),
@@ -66,7 +69,9 @@ pub(super) fn root_disk(folder: &Path, progress: &Progress) -> Result<PathBuf, C
     ] {
         write(&tree.join(file), path.as_os_str().as_encoded_bytes())?;
     }
-    run(Command::new("cp").arg(program()?).arg(tree.join("xtask")))?;
+    run(Command::new("cp")
+        .arg(xtask_binary()?)
+        .arg(tree.join("xtask")))?;
     run(Command::new("mke2fs")
         .args(["-q", "-t", "ext4", "-d"])
         .args([&tree, &disk])

@@ -7,7 +7,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use crate::cluster::ClusterError;
-use crate::host::{Progress, bound, cache_folder, read, start};
+use crate::host::{Progress, cache_folder, command_killed_with_parent, read, start};
 
 use super::{GUEST_PARAMETER, PASSED, failure};
 
@@ -74,7 +74,7 @@ fn has_kvm() -> bool {
 }
 
 fn command(kernel: &Path, disk: &Path, console: &Path) -> Command {
-    let mut qemu = bound(PROGRAM);
+    let mut qemu = command_killed_with_parent(PROGRAM);
     qemu.args(["-nodefaults", "-no-reboot", "-m", "3G"])
         .args(["-nic", "none", "-display", "none"])
         .arg("-kernel")

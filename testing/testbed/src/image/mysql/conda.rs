@@ -5,7 +5,7 @@ use std::process::Command;
 
 use super::debian;
 use crate::host::{
-    HostError, Progress, conda_environment, create_folder, key_of, remove_folder, run, write,
+    HostError, Progress, conda_environment, create_folder, hash_inputs, remove_folder, run, write,
 };
 
 const SCRIPT: &str = include_str!("conda-root.sh");
@@ -34,7 +34,7 @@ pub(super) const MYSQL_9: CondaImage = CondaImage {
 
 impl CondaImage {
     pub(super) fn cache_key(&self) -> String {
-        key_of(
+        hash_inputs(
             &[
                 &[SCRIPT, NSS_SUITE],
                 self.removed_programs,

@@ -4,12 +4,12 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::host::{HostError, cache_folder, key_of, read, remove_file, run};
+use crate::host::{HostError, cache_folder, hash_inputs, read, remove_file, run};
 
 const SUITE: &str = "sid";
 
 /// Files that no Pod reads; they are half of the image.
-const LEFT_OUT: [&str; 6] = [
+const EXCLUDED_PATHS: [&str; 6] = [
     "/usr/share/doc/*",
     "/usr/share/man/*",
     "/usr/share/locale/*",
@@ -20,10 +20,10 @@ const LEFT_OUT: [&str; 6] = [
 
 /// mysqld refuses to start without the folder of `secure-file-priv`. 999 is the
 /// user that Katazuke's Pods run as; others need to see it only.
-const PREPARE: &str = r#"mkdir -p "$1/var/lib/mysql-files" && chown 999:999 "$1/var/lib/mysql-files" && chmod 0755 "$1/var/lib/mysql-files""#;
+const CUSTOMIZE_HOOK: &str = r#"mkdir -p "$1/var/lib/mysql-files" && chown 999:999 "$1/var/lib/mysql-files" && chmod 0755 "$1/var/lib/mysql-files""#;
 
 pub(super) fn cache_key() -> String {
-    key_of(&[SUITE, PREPARE, &LEFT_OUT.concat()])
+    hash_inputs(&[SUITE, CUSTOMIZE_HOOK, &EXCLUDED_PATHS.concat()])
 }
 
 /// The apt records of sid's MySQL server packages; empty if there are none.
@@ -41,8 +41,8 @@ pub(super) fn write_layer(server_package: &str, layer: &Path) -> Result<String, 
     command
         .arg("--format=tar")
         .arg(format!("--include={server_package},{client_package}"))
-        .args(LEFT_OUT.map(|files| format!("--dpkgopt=path-exclude={files}")))
-        .arg(format!("--customize-hook={PREPARE}"))
+        .args(EXCLUDED_PATHS.map(|files| format!("--dpkgopt=path-exclude={files}")))
+        .arg(format!("--customize-hook={CUSTOMIZE_HOOK}"))
         .arg(r#"--customize-hook=chroot "$1" mysqld --version > "$HOOK_OUTPUT""#);
     run_for_hook_output(&mut command, &layer.with_extension("output"))
 }

@@ -6,11 +6,11 @@ mod source;
 
 use std::path::{Path, PathBuf};
 
-use super::archive::{Recipe, unpack_layer, write_archive};
+use super::archive::{ImageConfig, unpack_layer, write_archive};
 use super::{ImageError, MYSQL, MYSQL_8_4};
 use crate::host::{
-    HostError, Progress, cache_folder, ensure_packages, has_micromamba, key_of, made_once, read,
-    remove_file, remove_folder, rename, write,
+    HostError, Progress, build_if_missing, cache_folder, ensure_packages, has_micromamba,
+    hash_inputs, read, remove_file, remove_folder, rename, write,
 };
 use source::Source;
 
@@ -51,11 +51,11 @@ impl MysqlImage {
         self.check_available()?;
         let series = self.series();
         let key = match self {
-            Self::V9_7 => key_of(&[&debian::cache_key(), &conda::MYSQL_9.cache_key()]),
+            Self::V9_7 => hash_inputs(&[&debian::cache_key(), &conda::MYSQL_9.cache_key()]),
             Self::V8_4 => conda::MYSQL_8_4.cache_key(),
         };
         let archive = cache_folder().join(format!("mysql-{series}-{key}.tar"));
-        made_once(&archive, || self.build(&archive, progress))?;
+        build_if_missing(&archive, || self.build(&archive, progress))?;
         let version = read(&archive.with_extension("version"))?;
         if let Some(warning) = self.version_warning(&version) {
             eprintln!("{warning}");
@@ -88,7 +88,7 @@ impl MysqlImage {
         };
         let version = version_in(&output);
         write(&archive.with_extension("version"), version)?;
-        let recipe = Recipe {
+        let recipe = ImageConfig {
             name: self.reference(),
             entrypoint: &[],
         };
@@ -114,7 +114,7 @@ impl MysqlImage {
 pub fn mysql_root(image: MysqlImage, progress: &Progress) -> Result<PathBuf, ImageError> {
     let archive = image.archive(progress)?;
     let root = archive.with_extension("root");
-    made_once(&root, || -> Result<(), ImageError> {
+    build_if_missing(&root, || -> Result<(), ImageError> {
         let unfinished = archive.with_extension("root.unfinished");
         remove_folder(&unfinished)?;
         unpack_layer(&archive, &unfinished)?;

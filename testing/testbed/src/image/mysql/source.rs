@@ -3,9 +3,9 @@
 
 use crate::image::ImageError;
 
-const WANTED: (u32, u32) = (9, 7);
+const PREFERRED_SERIES: (u32, u32) = (9, 7);
 /// The oldest series that Katazuke supports.
-const OLDEST: (u32, u32) = (8, 4);
+const MIN_SERIES: (u32, u32) = (8, 4);
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Source {
@@ -18,13 +18,15 @@ pub(super) enum Source {
 pub(super) fn select(records: &str, has_micromamba: bool) -> Result<Source, ImageError> {
     let packages = || records.split("\n\n").filter_map(parse_record);
     let closest = packages()
-        .filter(|(series, _)| *series >= WANTED)
+        .filter(|(series, _)| *series >= PREFERRED_SERIES)
         .min()
-        .or_else(|| packages().filter(|(series, _)| *series >= OLDEST).max());
+        .or_else(|| packages().filter(|(series, _)| *series >= MIN_SERIES).max());
     match closest {
-        Some((series, name)) if series == WANTED || !has_micromamba => Ok(Source::Debian {
-            server_package: name.to_owned(),
-        }),
+        Some((series, name)) if series == PREFERRED_SERIES || !has_micromamba => {
+            Ok(Source::Debian {
+                server_package: name.to_owned(),
+            })
+        }
         _ if has_micromamba => Ok(Source::CondaForge),
         _ => Err(ImageError::NoMysqlPackage),
     }

@@ -2,7 +2,7 @@
 
 use super::*;
 
-const OPENED: &str = "/usr/sbin/mysqld, Version: 9.7.4-2 ((Debian)). started with:\n\
+const FILE_HEADER: &str = "/usr/sbin/mysqld, Version: 9.7.4-2 ((Debian)). started with:\n\
     Tcp port: 3306  Unix socket: /run/katazuke/mysqld.sock\n\
     Time                 Id Command    Argument\n";
 const SLEEP: &str = "# Time: 2026-12-09T20:54:05.934785Z\n\
@@ -14,26 +14,26 @@ const SLEEP: &str = "# Time: 2026-12-09T20:54:05.934785Z\n\
 
 fn statement(text: &str) -> Statement {
     Statement {
-        kept: Vec::new(),
+        buffer: Vec::new(),
         text: text.to_owned(),
-        cut: false,
+        truncated: false,
     }
 }
 
 /// Parses `text` in small chunks.
-fn entries(text: &str) -> (Vec<Entry>, u64) {
-    let mut parser = Parser::default();
-    let mut entries: Vec<Entry> = text
+fn parse_entries(text: &str) -> (Vec<SlowLogEntry>, u64) {
+    let mut parser = SlowLogParser::default();
+    let mut entries: Vec<SlowLogEntry> = text
         .as_bytes()
         .chunks(7)
-        .flat_map(|piece| parser.take(piece))
+        .flat_map(|piece| parser.feed(piece))
         .collect();
-    entries.extend(parser.whole());
-    (entries, parser.take_strange())
+    entries.extend(parser.take_complete_entry());
+    (entries, parser.take_unparsed_count())
 }
 
-fn sleep() -> Entry {
-    Entry {
+fn sleep_entry() -> SlowLogEntry {
+    SlowLogEntry {
         mysqld_time: "2026-12-09T20:54:05.934785Z".to_owned(),
         user: "app".to_owned(),
         host: "shop-1.db.svc".to_owned(),
@@ -50,36 +50,39 @@ fn sleep() -> Entry {
 }
 
 #[test]
-fn an_entry_is_taken_apart() {
-    assert_eq!(entries(&format!("{OPENED}{SLEEP}")), (vec![sleep()], 0));
+fn parses_entry() {
+    assert_eq!(
+        parse_entries(&format!("{FILE_HEADER}{SLEEP}")),
+        (vec![sleep_entry()], 0)
+    );
 }
 
 #[test]
-fn a_schema_holds_until_another_is_named_or_the_file_is_opened_again() {
+fn schema_carries_over_until_reopen() {
     let again = SLEEP.replace("use shop;\n", "");
-    let (all, strange) = entries(&format!("{SLEEP}{again}{OPENED}{again}"));
+    let (all, unparsed) = parse_entries(&format!("{SLEEP}{again}{FILE_HEADER}{again}"));
     let schemas: Vec<_> = all.iter().map(|entry| entry.schema.as_deref()).collect();
     assert_eq!(schemas, [Some("shop"), Some("shop"), None]);
-    assert_eq!(strange, 0);
+    assert_eq!(unparsed, 0);
 }
 
 #[test]
-fn a_statement_of_several_lines_is_one() {
+fn parses_multiline_statement() {
     let text = "select 'two\nlines; \n# Time: 2026-01-01T00:00:00.000000Z'";
-    let (all, strange) = entries(&SLEEP.replace("select sleep(0.2)", text));
+    let (all, unparsed) = parse_entries(&SLEEP.replace("select sleep(0.2)", text));
     let statements: Vec<_> = all.iter().map(|entry| entry.statement.text()).collect();
-    assert_eq!((statements, strange), (vec![text], 0));
+    assert_eq!((statements, unparsed), (vec![text], 0));
     let body = "create procedure p() begin\nselect 1;\nselect 2;\nend";
-    let (all, _) = entries(&format!(
+    let (all, _) = parse_entries(&format!(
         "{}{SLEEP}",
         SLEEP.replace("select sleep(0.2)", body)
     ));
     assert_eq!(all[0].statement, statement(body));
-    assert_eq!(all[1], sleep());
+    assert_eq!(all[1], sleep_entry());
 }
 
 #[test]
-fn what_log_slow_extra_adds_is_kept_and_so_is_a_command() {
+fn parses_extra_fields_and_admin_commands() {
     let text = SLEEP
         .replace(
             "Rows_examined: 2",
@@ -87,59 +90,59 @@ fn what_log_slow_extra_adds_is_kept_and_so_is_a_command() {
         )
         .replace("select sleep(0.2)", "# administrator command: Quit")
         .replace("SET timestamp", "SET last_insert_id=3,timestamp");
-    let expected = Entry {
+    let expected = SlowLogEntry {
         details: Some("Errno: 0 Killed: 0 Start: a End: b".to_owned()),
         statement: statement("# administrator command: Quit"),
         statement_bytes: 29,
-        ..sleep()
+        ..sleep_entry()
     };
-    assert_eq!(entries(&text), (vec![expected], 0));
+    assert_eq!(parse_entries(&text), (vec![expected], 0));
 }
 
 #[test]
-fn a_long_statement_is_cut_and_said_to_be() {
+fn truncates_long_statement() {
     let long = format!("select '{}é'", "x".repeat(100_000));
-    let (all, _) = entries(&format!(
+    let (all, _) = parse_entries(&format!(
         "{}{SLEEP}",
         SLEEP.replace("select sleep(0.2)", &long)
     ));
-    assert!(all[0].statement.is_cut());
+    assert!(all[0].statement.is_truncated());
     assert_eq!(all[0].statement.text(), &long[..STATEMENT_BYTES_MAX]);
     assert_eq!(all[0].statement_bytes, 100_011);
-    assert_eq!(all[1], sleep());
+    assert_eq!(all[1], sleep_entry());
     let fits = "x".repeat(STATEMENT_BYTES_MAX);
-    let (all, _) = entries(&SLEEP.replace("select sleep(0.2)", &fits));
+    let (all, _) = parse_entries(&SLEEP.replace("select sleep(0.2)", &fits));
     assert_eq!(all[0].statement, statement(&fits));
 }
 
 #[test]
-fn what_is_of_no_entry_is_counted() {
-    let (all, strange) = entries(&format!("half a line;\nmore\n{SLEEP}"));
-    assert_eq!((all, strange), (vec![sleep()], 2));
+fn counts_unparsable_lines() {
+    let (all, unparsed) = parse_entries(&format!("half a line;\nmore\n{SLEEP}"));
+    assert_eq!((all, unparsed), (vec![sleep_entry()], 2));
 }
 
 #[test]
-fn an_entry_whose_writer_died_is_told_as_far_as_it_came() {
-    let mut parser = Parser::default();
+fn flushes_incomplete_entry() {
+    let mut parser = SlowLogParser::default();
     let half = SLEEP.strip_suffix("(0.2);\n").unwrap();
-    assert_eq!(parser.take(half.as_bytes()), []);
-    assert_eq!(parser.whole(), None);
-    let entry = parser.rest().unwrap();
+    assert_eq!(parser.feed(half.as_bytes()), []);
+    assert_eq!(parser.take_complete_entry(), None);
+    let entry = parser.flush().unwrap();
     assert_eq!(entry.statement.text(), "select sleep");
-    assert_eq!(parser.rest(), None);
-    assert_eq!(parser.take(SLEEP.as_bytes()), []);
-    assert_eq!(parser.whole(), Some(sleep()));
+    assert_eq!(parser.flush(), None);
+    assert_eq!(parser.feed(SLEEP.as_bytes()), []);
+    assert_eq!(parser.take_complete_entry(), Some(sleep_entry()));
 }
 
 #[test]
-fn who_it_was_is_read_also_without_a_host_name() {
-    for (who, user, host) in [
+fn parses_user_with_or_without_host_name() {
+    for (user_host, user, host) in [
         ("root[root] @ localhost []", "root", "localhost"),
         ("app[app] @  [10.0.0.7]", "app", "10.0.0.7"),
         ("[someone] @ h [1.2.3.4]", "someone", "h"),
     ] {
-        let text = SLEEP.replace("app[app] @ shop-1.db.svc [10.0.0.7]", who);
-        let (all, _) = entries(&text);
+        let text = SLEEP.replace("app[app] @ shop-1.db.svc [10.0.0.7]", user_host);
+        let (all, _) = parse_entries(&text);
         assert_eq!((all[0].user.as_str(), all[0].host.as_str()), (user, host));
     }
 }

@@ -1,0 +1,286 @@
+//! The agent's mutual TLS API. The client certificate selects the routes: commands, config
+//! validation and the watch stream for the operator, status for peers, and faults for the game day
+//! controller. All other clients are rejected.
+
+pub(crate) mod certificate;
+pub(crate) mod presence;
+pub(crate) mod probes;
+pub(crate) mod tls;
+
+use std::{
+    convert::Infallible,
+    io,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+    sync::Arc,
+    time::Duration,
+};
+
+use axum::{
+    Json, Router,
+    body::{Body, Bytes},
+    extract::State,
+    http::{StatusCode, header::CONTENT_TYPE},
+    response::{IntoResponse, Response},
+    routing::{get, post},
+};
+use futures::stream;
+use hyper_util::{
+    rt::{TokioExecutor, TokioIo, TokioTimer},
+    server::conn::auto,
+    service::TowerToHyperService,
+};
+use rustls::pki_types::CertificateDer;
+use tokio::{
+    net::{TcpListener, TcpStream},
+    sync::watch,
+    time::{Instant, sleep, timeout, timeout_at},
+};
+use tokio_rustls::TlsAcceptor;
+use wire::{
+    AgentState, CommandOutcome, CommandRequest, CommandResponse, ConfigValidationRequest,
+    RejectionReason, WatchFrame, layout,
+};
+
+use crate::agent::Agent;
+use crate::api::certificate::{CertificateIdentity, may_inject_faults};
+use crate::api::tls::{ReloadingTlsConfig, TlsError};
+use crate::autonomous::local_peer_status;
+use crate::commands::dispatch;
+use crate::faults;
+use crate::mysqld::config_validation::validate_config;
+
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(2);
+const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(4);
+/// Shorter than the protocol's limit, to allow for network delay.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(wire::HEARTBEAT_MILLISECONDS * 4 / 5);
+
+/// Binds to `address`, or to all interfaces, preferring IPv6.
+pub(crate) async fn bind(address: Option<IpAddr>, port: u16) -> io::Result<TcpListener> {
+    if let Some(address) = address {
+        return TcpListener::bind(SocketAddr::new(address, port)).await;
+    }
+    match TcpListener::bind((Ipv6Addr::UNSPECIFIED, port)).await {
+        Ok(listener) => Ok(listener),
+        Err(_) => TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await,
+    }
+}
+
+/// Serves the API indefinitely.
+pub(crate) async fn serve(
+    agent: Arc<Agent>,
+    listener: TcpListener,
+) -> Result<Infallible, TlsError> {
+    let tls = ReloadingTlsConfig::read(&agent.options)?;
+    let routers = Routers {
+        operators: Router::new()
+            .route(wire::PATH_COMMAND, post(handle_command))
+            .route(wire::PATH_WATCH, get(handle_watch))
+            .route(wire::PATH_CONFIG_VALIDATION, post(handle_config_validation))
+            .with_state(Arc::clone(&agent)),
+        peers: Router::new()
+            .route(wire::PATH_PEER, post(handle_peer_status))
+            .with_state(Arc::clone(&agent)),
+        faults: faults::router(Arc::clone(&agent)),
+        agent,
+    };
+    loop {
+        match listener.accept().await {
+            Ok((stream, peer)) => {
+                let acceptor = tls.acceptor();
+                let routers = routers.clone();
+                tokio::spawn(async move {
+                    if let Err(error) = serve_connection(stream, acceptor, routers).await {
+                        tracing::debug!(%peer, %error, "API connection failed");
+                    }
+                });
+            }
+            Err(error) => {
+                tracing::warn!(%error, "failed to accept an API connection");
+                sleep(Duration::from_millis(100)).await;
+            }
+        }
+    }
+}
+
+/// The routes available to each kind of client.
+#[derive(Clone)]
+struct Routers {
+    operators: Router,
+    peers: Router,
+    faults: Router,
+    agent: Arc<Agent>,
+}
+
+/// The role of an authenticated client.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum ClientRole {
+    Operator,
+    Peer,
+    GameDayController,
+}
+
+impl Routers {
+    fn authorize(&self, presented: Option<&CertificateDer<'_>>) -> io::Result<ClientRole> {
+        let options = &self.agent.options;
+        if presented.is_some_and(|presented| {
+            may_inject_faults(presented, &options.tls_path(layout::TLS_GAMEDAY))
+        }) {
+            return Ok(ClientRole::GameDayController);
+        }
+        let caller = presented.and_then(CertificateIdentity::from_certificate);
+        match &caller {
+            Some(caller) if caller.is_operator() => Ok(ClientRole::Operator),
+            Some(caller) if caller.is_peer_of(&options.instance) => Ok(ClientRole::Peer),
+            Some(_) | None => Err(io::Error::other(format!(
+                "the client is neither the operator nor an instance of this cluster: {}",
+                caller
+                    .as_ref()
+                    .map_or("unknown subject".to_owned(), CertificateIdentity::to_string)
+            ))),
+        }
+    }
+
+    fn for_role(self, caller: ClientRole) -> Router {
+        match caller {
+            ClientRole::Operator => self.operators,
+            ClientRole::Peer => self.peers,
+            ClientRole::GameDayController => self.faults,
+        }
+    }
+}
+
+async fn serve_connection(
+    stream: TcpStream,
+    acceptor: TlsAcceptor,
+    routers: Routers,
+) -> io::Result<()> {
+    stream.set_nodelay(true)?;
+    let stream = timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream))
+        .await
+        .map_err(io::Error::other)??;
+    let certificates = stream.get_ref().1.peer_certificates();
+    let caller = routers.authorize(certificates.and_then(|chain| chain.first()))?;
+    let agent = Arc::clone(&routers.agent);
+    let mut builder = auto::Builder::new(TokioExecutor::new());
+    // Pings close dead streams, which would otherwise count as a connected operator.
+    builder
+        .http2()
+        .timer(TokioTimer::new())
+        .keep_alive_interval(KEEPALIVE_INTERVAL)
+        .keep_alive_timeout(KEEPALIVE_TIMEOUT);
+    let service = TowerToHyperService::new(routers.for_role(caller));
+    let serving = builder.serve_connection(TokioIo::new(stream), service);
+    let served = match caller {
+        // Exempt from a simulated partition, so that the controller can end it.
+        ClientRole::GameDayController => serving.await,
+        ClientRole::Operator | ClientRole::Peer => tokio::select! {
+            // Check for a partition first, so that no request is read during one.
+            biased;
+            () = agent.operator_presence.wait_for_partition() => Ok(()),
+            served = serving => served,
+        },
+    };
+    served.map_err(io::Error::other)
+}
+
+async fn handle_peer_status(State(agent): State<Arc<Agent>>, body: Bytes) -> Response {
+    let refused =
+        |error: &dyn std::fmt::Display| (StatusCode::CONFLICT, error.to_string()).into_response();
+    match serde_json::from_slice(&body) {
+        Ok(request) => match local_peer_status(&agent, &request) {
+            Ok(status) => Json(status).into_response(),
+            Err(error) => refused(&error),
+        },
+        Err(error) => refused(&error),
+    }
+}
+
+async fn handle_config_validation(State(agent): State<Arc<Agent>>, body: Bytes) -> Response {
+    let refused =
+        |error: &dyn std::fmt::Display| (StatusCode::CONFLICT, error.to_string()).into_response();
+    match serde_json::from_slice::<ConfigValidationRequest>(&body) {
+        Ok(request) => match validate_config(&agent, &request.my_cnf).await {
+            Ok(result) => Json(result).into_response(),
+            Err(error) => refused(&error),
+        },
+        Err(error) => refused(&error),
+    }
+}
+
+async fn handle_command(State(agent): State<Arc<Agent>>, body: Bytes) -> Json<CommandResponse> {
+    match serde_json::from_slice::<CommandRequest>(&body) {
+        Ok(request) => {
+            agent.operator_presence.command_received();
+            // Use a separate task, so that a client disconnect cannot cancel the command midway.
+            let worker = Arc::clone(&agent);
+            match tokio::spawn(async move { dispatch::handle_request(&worker, request).await })
+                .await
+            {
+                Ok(reply) => Json(reply),
+                Err(error) => Json(CommandResponse {
+                    outcome: CommandOutcome::Failed {
+                        message: error.to_string(),
+                    },
+                    state: agent.state(),
+                }),
+            }
+        }
+        Err(error) => Json(CommandResponse {
+            outcome: CommandOutcome::Refused {
+                refusal: RejectionReason::Unknown,
+                message: error.to_string(),
+            },
+            state: agent.state(),
+        }),
+    }
+}
+
+struct WatchStream {
+    agent: Arc<Agent>,
+    states: watch::Receiver<AgentState>,
+    next_heartbeat: Instant,
+}
+
+impl Drop for WatchStream {
+    fn drop(&mut self) {
+        self.agent.operator_presence.stream_closed();
+    }
+}
+
+async fn handle_watch(State(agent): State<Arc<Agent>>) -> Response {
+    let mut states = agent.subscribe();
+    states.mark_changed();
+    agent.operator_presence.stream_opened();
+    let watch = WatchStream {
+        agent,
+        states,
+        next_heartbeat: Instant::now(),
+    };
+    let lines = stream::unfold(watch, |mut watch| async {
+        let line = next_frame(&mut watch).await?;
+        Some((Ok::<_, Infallible>(line), watch))
+    });
+    (
+        [(CONTENT_TYPE, "application/jsonl")],
+        Body::from_stream(lines),
+    )
+        .into_response()
+}
+
+/// The next change, or a heartbeat.
+async fn next_frame(watch: &mut WatchStream) -> Option<Bytes> {
+    let changed = match timeout_at(watch.next_heartbeat, watch.states.changed()).await {
+        Ok(Ok(())) => true,
+        Ok(Err(_)) => return None,
+        Err(_) => watch.states.has_changed().unwrap_or(false),
+    };
+    watch.next_heartbeat = Instant::now() + HEARTBEAT_INTERVAL;
+    let mut frame: WatchFrame = watch.agent.heartbeat();
+    if changed {
+        frame.state = Some(Box::new(watch.states.borrow_and_update().clone()));
+    }
+    let mut line = serde_json::to_vec(&frame).ok()?;
+    line.push(b'\n');
+    Some(line.into())
+}

@@ -1,0 +1,154 @@
+//! Requests a peer agent's status over mutual TLS and verifies the peer's identity.
+
+use std::{io, sync::Arc, time::Duration};
+
+use http_body_util::{BodyExt, Full, Limited};
+use hyper::{
+    Request, StatusCode,
+    body::Bytes,
+    client::conn::http1,
+    header::{CONTENT_TYPE, HOST},
+};
+use hyper_util::rt::TokioIo;
+use katazuke_core::autonomous::{PeerReplication, PeerReport};
+use katazuke_core::observed::ReceiverState;
+use rustls::pki_types::{InvalidDnsNameError, ServerName};
+use tokio::{net::TcpStream, time::timeout};
+use tokio_rustls::TlsConnector;
+use wire::{PeerStatus, PeerStatusRequest, TopologyMember};
+
+use crate::api::certificate::CertificateIdentity;
+use crate::api::tls::{self, TlsError};
+use crate::options::Options;
+
+/// Limits the whole request, and thereby the age of a response.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
+/// Allows for GTID sets with many gaps.
+const MAX_RESPONSE_BYTES: usize = 16 * 1024 * 1024;
+
+/// A peer status request failed.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum PeerRequestError {
+    #[error(transparent)]
+    Tls(#[from] TlsError),
+    #[error("{host} is not a valid TLS server name: {source}")]
+    InvalidName {
+        host: String,
+        source: InvalidDnsNameError,
+    },
+    #[error("failed to connect to {host}:{port}: {source}")]
+    Connect {
+        host: String,
+        port: u16,
+        source: io::Error,
+    },
+    #[error("HTTP request failed: {0}")]
+    Http(#[from] hyper::Error),
+    #[error("failed to build the request: {0}")]
+    Request(#[from] hyper::http::Error),
+    /// An error status, an invalid body, or a response from the wrong instance.
+    #[error("{0}")]
+    InvalidResponse(String),
+    #[error("no response within {} ms", REQUEST_TIMEOUT.as_millis())]
+    Timeout,
+}
+
+pub(super) async fn fetch_peer_status(
+    options: &Options,
+    member: &TopologyMember,
+) -> Result<PeerReport, PeerRequestError> {
+    let exchange = timeout(REQUEST_TIMEOUT, send_status_request(options, member)).await;
+    let status = exchange.unwrap_or(Err(PeerRequestError::Timeout))?;
+    if status.instance != member.instance {
+        return Err(PeerRequestError::InvalidResponse(format!(
+            "the response came from a different instance, {}",
+            status.instance
+        )));
+    }
+    Ok(peer_from_wire(status))
+}
+
+async fn send_status_request(
+    options: &Options,
+    member: &TopologyMember,
+) -> Result<PeerStatus, PeerRequestError> {
+    let TopologyMember { host, port, .. } = member;
+    let connect = |source| PeerRequestError::Connect {
+        host: host.clone(),
+        port: *port,
+        source,
+    };
+    let name =
+        ServerName::try_from(host.clone()).map_err(|source| PeerRequestError::InvalidName {
+            host: host.clone(),
+            source,
+        })?;
+    let connector = TlsConnector::from(Arc::new(tls::client_config(options)?));
+    let stream = TcpStream::connect((host.as_str(), *port))
+        .await
+        .map_err(connect)?;
+    let stream = connector.connect(name, stream).await.map_err(connect)?;
+    let certificates = stream.get_ref().1.peer_certificates();
+    let identity =
+        certificates.and_then(|chain| CertificateIdentity::from_certificate(chain.first()?));
+    if !identity.is_some_and(|identity| identity.is_instance(&member.instance)) {
+        return Err(PeerRequestError::InvalidResponse(format!(
+            "the peer's certificate was not issued to {}",
+            member.instance
+        )));
+    }
+    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
+    let exchange = async {
+        let payload = PeerStatusRequest {
+            cluster_uid: options.cluster_uid.clone(),
+        };
+        let body = serde_json::to_vec(&payload).map_err(|error| {
+            PeerRequestError::InvalidResponse(format!("failed to encode the request: {error}"))
+        })?;
+        let request = Request::post(wire::PATH_PEER)
+            .header(HOST, host)
+            .header(CONTENT_TYPE, "application/json")
+            .body(Full::<Bytes>::from(body))?;
+        let response = sender.send_request(request).await?;
+        let status = response.status();
+        let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES)
+            .collect()
+            .await
+            .map_err(|error| PeerRequestError::InvalidResponse(error.to_string()))?
+            .to_bytes();
+        if status != StatusCode::OK {
+            let text = String::from_utf8_lossy(&body).into_owned();
+            return Err(PeerRequestError::InvalidResponse(format!(
+                "the peer returned {status}: {text}"
+            )));
+        }
+        serde_json::from_slice(&body)
+            .map_err(|error| PeerRequestError::InvalidResponse(error.to_string()))
+    };
+    tokio::select! {
+        result = exchange => result,
+        closed = connection => Err(match closed {
+            Ok(()) => PeerRequestError::InvalidResponse("the peer closed the connection".to_owned()),
+            Err(error) => error.into(),
+        }),
+    }
+}
+
+fn peer_from_wire(status: PeerStatus) -> PeerReport {
+    PeerReport {
+        incarnation: status.incarnation,
+        seen_version: status.highest_revision.version,
+        uuid: status.uuid,
+        received: status.received,
+        replication: status.replication.map(|follows| PeerReplication {
+            source: follows.source,
+            receiver: match follows.receiver {
+                wire::ReceiverState::Yes => ReceiverState::Yes,
+                wire::ReceiverState::Connecting => ReceiverState::Connecting,
+                wire::ReceiverState::No => ReceiverState::No,
+            },
+            semi_sync_enabled: follows.semi_sync_enabled,
+            semi_sync_active: follows.semi_sync_active,
+        }),
+    }
+}

@@ -1,0 +1,319 @@
+//! Commands that enable and disable writes and client access. A server counts as read-only only
+//! after `SET GLOBAL super_read_only` has returned (fact 9).
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+use wire::{AgentState, CommandOutcome, RecordRevision, RejectionReason, ServerState};
+
+use super::{
+    CommandError, CommandSession,
+    promote::{reset_replication, set_semi_sync},
+};
+use crate::lock;
+use crate::semisync::external_replicas;
+use crate::semisync::strictness::WritablePrimary;
+use crate::sql::accounts::{FROM_CLIENT_SESSIONS, kill_clients};
+use crate::sql::session::column_text;
+
+const LOCK_WAIT_TIMEOUT: u16 = 1205;
+/// Extra time allowed beyond a server-side timeout.
+const GRACE_PERIOD: Duration = Duration::from_secs(2);
+
+/// A self-fence lasts until a newer HA record names this server as primary, after an aborted
+/// failover or an adoption. Both may keep the epoch, so versions are compared (R2).
+pub(crate) fn require_not_fenced(
+    state: &AgentState,
+    stamp: RecordRevision,
+) -> Result<(), CommandError> {
+    match state.self_fenced {
+        Some(fence) if fence.version >= stamp.version => Err(CommandError::wrong_state(format!(
+            "the instance fenced itself at HA record version {}",
+            fence.version
+        ))),
+        Some(_) | None => Ok(()),
+    }
+}
+
+/// Enables writes and client access on the primary.
+pub(crate) async fn enable_writes(
+    context: &mut CommandSession<'_>,
+    stamp: RecordRevision,
+    k: u32,
+) -> Result<CommandOutcome, CommandError> {
+    let state = context.agent.state();
+    require_not_fenced(&state, stamp)?;
+    if state.terminating {
+        return Err(CommandError::wrong_state("the Pod is being deleted"));
+    }
+    let server = context.observe().await?;
+    if server.is_replica() {
+        return Err(CommandError::wrong_state(
+            "the instance is still configured as a replica",
+        ));
+    }
+    if k > 0 && !(server.semi_sync.enabled && server.semi_sync.k == k) {
+        return Err(CommandError::wrong_state(format!(
+            "semi-sync must be enabled with {k} required acknowledgements \
+             (enabled: {}, current: {})",
+            server.semi_sync.enabled, server.semi_sync.k
+        )));
+    }
+    let serving = WritablePrimary {
+        epoch: stamp.epoch,
+        k,
+    };
+    if k == 0 {
+        context.agent.try_record_ack_violation(serving)?;
+    }
+    {
+        let mut runtime = lock(&context.running.state);
+        runtime.serving = Some(serving);
+        runtime.read_only = false;
+    }
+    // Disabling `super_read_only` leaves `read_only` on, so that is disabled separately.
+    context
+        .session
+        .execute("SET GLOBAL super_read_only=OFF")
+        .await?;
+    if k > 0 {
+        // Account statements are now allowed, while client writes are still blocked.
+        external_replicas::block_before_enabling_writes(context.agent, &mut context.session)
+            .await?;
+    }
+    context.session.execute("SET GLOBAL read_only=OFF").await?;
+    context
+        .session
+        .execute("SET GLOBAL offline_mode=OFF")
+        .await?;
+    context.observe().await?;
+    warn_about_disabled_events(context).await;
+    Ok(CommandOutcome::Done)
+}
+
+/// Scheduled events created on another primary are disabled here. Their original status is not
+/// replicated (MySQL's `check_originator_id`), so the user must enable them.
+async fn warn_about_disabled_events(context: &mut CommandSession<'_>) {
+    let statement = "SELECT CONCAT(event_schema, '.', event_name) AS event \
+         FROM information_schema.events WHERE status LIKE '%SIDE_DISABLED' LIMIT 10";
+    let events = context.session.query(statement).await.unwrap_or_default();
+    let events: Vec<String> = events
+        .iter()
+        .filter_map(|row| column_text(row, "event"))
+        .collect();
+    if !events.is_empty() {
+        tracing::warn!(
+            events = events.join(", "),
+            "scheduled events from a former primary are disabled; enable them with ALTER EVENT \
+             … ENABLE"
+        );
+    }
+}
+
+/// Changes the required acknowledgements on the current primary.
+pub(crate) async fn change_required_acks(
+    context: &mut CommandSession<'_>,
+    stamp: RecordRevision,
+    k: u32,
+) -> Result<CommandOutcome, CommandError> {
+    let before = lock(&context.running.state).serving;
+    if let Some(serving) = before.filter(|serving| serving.k > k) {
+        if k == 0 {
+            // Record this first: disabling semi-sync confirms waiting and later commits without a
+            // replica copy (fact 6).
+            context.agent.try_record_ack_violation(serving)?;
+        }
+        // Lower the expected count first, so that the poll does not treat the change as a
+        // violation.
+        record_required_acks(context, stamp, k);
+    }
+    let outcome = set_semi_sync(context, k).await?;
+    record_required_acks(context, stamp, k);
+    Ok(outcome)
+}
+
+fn record_required_acks(context: &CommandSession<'_>, stamp: RecordRevision, k: u32) {
+    if let Some(serving) = lock(&context.running.state).serving.as_mut() {
+        *serving = WritablePrimary {
+            epoch: stamp.epoch,
+            k,
+        };
+    }
+}
+
+/// Disables writes and client access. If `super_read_only` times out, the server keeps serving.
+pub(crate) async fn disable_writes(
+    context: &mut CommandSession<'_>,
+    bound: Duration,
+) -> Result<CommandOutcome, CommandError> {
+    let server = context.observe().await?;
+    if !server.read_only {
+        // Under load some commits are always waiting briefly. The timeout distinguishes them from
+        // stalled ones (fact 23).
+        set_super_read_only(context, bound).await?;
+    }
+    {
+        let mut runtime = lock(&context.running.state);
+        runtime.serving = None;
+        // This drift applied to a writable server. The poll will refresh it.
+        runtime.drift.clear();
+    }
+    // Reject new connections while the Service still routes here.
+    context
+        .session
+        .execute("SET GLOBAL offline_mode=ON")
+        .await?;
+    kill_clients(&mut context.session).await?;
+    let server = context.observe().await?;
+    if server.replication.is_some() {
+        // The primary replicates from an external source, and the applier ignores read-only mode.
+        reset_replication(context, server).await?;
+        context.observe().await?;
+    }
+    Ok(CommandOutcome::Done)
+}
+
+/// Sets `super_read_only` with a server-side timeout. MySQL waits separately for `read_only` and
+/// `super_read_only`, so each gets half of the time (fact 28).
+pub(crate) async fn set_super_read_only(
+    context: &mut CommandSession<'_>,
+    bound: Duration,
+) -> Result<(), CommandError> {
+    let seconds = bound.as_millis().div_ceil(2000).max(1);
+    let set_timeout = format!("SET SESSION lock_wait_timeout={seconds}");
+    context.session.execute(&set_timeout).await?;
+    let result = context
+        .session
+        .execute_with_timeout("SET GLOBAL super_read_only=ON", bound + GRACE_PERIOD)
+        .await;
+    let restored = context
+        .session
+        .execute("SET SESSION lock_wait_timeout=5")
+        .await;
+    match result {
+        Ok(()) => {
+            lock(&context.running.state).read_only = true;
+            Ok(restored?)
+        }
+        // After any server error the primary keeps serving, and the operator may abort.
+        Err(error) if error.code().is_some() => {
+            // `read_only` stays on if only the second wait timed out.
+            if lock(&context.running.state).is_writable_primary() {
+                context.session.execute("SET GLOBAL read_only=OFF").await?;
+            }
+            Err(match error.code() == Some(LOCK_WAIT_TIMEOUT) {
+                true => blocked_error(&format!(
+                    "setting super_read_only timed out after {seconds} s, blocked by {}",
+                    describe_blocking_sessions(context).await
+                )),
+                false => blocked_error(&error.to_string()),
+            })
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
+fn blocked_error(message: &str) -> CommandError {
+    CommandError::refused(RejectionReason::Blocked, message)
+}
+
+/// Sessions that hold the global or commit locks for which `read_only` waits (MySQL's
+/// `fix_read_only`).
+const LOCK_HOLDERS_QUERY: &str = "SELECT CONCAT('session ', processlist_id, ' of ', processlist_user, \
+     ', busy with this for ', MAX(processlist_time), ' s') AS who \
+     FROM performance_schema.metadata_locks \
+     JOIN performance_schema.threads ON thread_id = owner_thread_id \
+     WHERE object_type IN ('GLOBAL', 'COMMIT') AND lock_status = 'GRANTED' \
+     AND processlist_id IS NOT NULL AND processlist_id <> CONNECTION_ID() \
+     GROUP BY processlist_id, processlist_user ORDER BY MAX(processlist_time) DESC LIMIT 3";
+/// The oldest transactions.
+const OLDEST_TRANSACTIONS_QUERY: &str = "SELECT CONCAT('session ', trx_mysql_thread_id, ' since ', trx_started) AS who \
+     FROM information_schema.innodb_trx ORDER BY trx_started LIMIT 3";
+
+/// Describes the blocking sessions for an error message.
+async fn describe_blocking_sessions(context: &mut CommandSession<'_>) -> String {
+    for statement in [LOCK_HOLDERS_QUERY, OLDEST_TRANSACTIONS_QUERY] {
+        match context.session.query(statement).await {
+            Ok(rows) if rows.is_empty() => {}
+            Ok(rows) => {
+                let sessions: Vec<String> = rows
+                    .iter()
+                    .filter_map(|row| column_text(row, "who"))
+                    .collect();
+                return sessions.join(", ");
+            }
+            Err(error) => return error.to_string(),
+        }
+    }
+    "a session that has since released its locks".to_owned()
+}
+
+/// Enables client access on a replica.
+pub(crate) async fn enable_replica_reads(
+    context: &mut CommandSession<'_>,
+) -> Result<CommandOutcome, CommandError> {
+    let server = context.observe().await?;
+    let ServerState {
+        replication,
+        read_only,
+        ..
+    } = server;
+    if !replication.is_some_and(|replication| replication.applier) || !read_only {
+        return Err(CommandError::wrong_state(
+            "the instance is not a read-only replica with a running applier",
+        ));
+    }
+    context
+        .session
+        .execute("SET GLOBAL offline_mode=OFF")
+        .await?;
+    context.observe().await?;
+    Ok(CommandOutcome::Done)
+}
+
+/// Enables client access on a primary that cannot accept writes yet (clustering.md, section 9).
+pub(crate) async fn enable_primary_reads(
+    context: &mut CommandSession<'_>,
+) -> Result<CommandOutcome, CommandError> {
+    let server = context.observe().await?;
+    if server.replication.is_some() || !server.read_only {
+        return Err(CommandError::wrong_state(
+            "the instance is still a replica or is already writable",
+        ));
+    }
+    context
+        .session
+        .execute("SET GLOBAL offline_mode=OFF")
+        .await?;
+    context.observe().await?;
+    Ok(CommandOutcome::Done)
+}
+
+/// Sets `offline_mode` and waits briefly for clients to disconnect.
+pub(crate) async fn disable_client_access(
+    context: &mut CommandSession<'_>,
+) -> Result<CommandOutcome, CommandError> {
+    context
+        .session
+        .execute("SET GLOBAL offline_mode=ON")
+        .await?;
+    let deadline = Instant::now() + GRACE_PERIOD;
+    loop {
+        let rows = context
+            .session
+            .query(&format!(
+                "SELECT COUNT(*) AS clients {FROM_CLIENT_SESSIONS}"
+            ))
+            .await?;
+        let none = rows
+            .first()
+            .and_then(|row| column_text(row, "clients"))
+            .is_some_and(|count| count == "0");
+        // Sessions with CONNECTION_ADMIN stay connected.
+        if none || Instant::now() >= deadline {
+            context.observe().await?;
+            return Ok(CommandOutcome::Done);
+        }
+        sleep(Duration::from_millis(10)).await;
+    }
+}

@@ -1,0 +1,217 @@
+//! `Discard` and `DiscardRelayLogs`: save errant transactions to a rollback archive and remove them
+//! from the instance.
+//!
+//! Each step is fsynced before the next, and the rollback marker allows resuming after a crash
+//! (clustering.md, section 1).
+
+use std::sync::Arc;
+
+use gtid::{GtidSet, Uuid};
+use katazuke_core::replication::replica_state::is_relay_log_error;
+use wire::{
+    CommandOutcome, DataDirState, JobKind, RejectionReason, RollbackArchiveReason, RollbackMarker,
+    RollbackMethod, VolumeState,
+};
+
+use super::fence::stop_receiver;
+use super::initialize::ensure_preinitialized_dir;
+use super::promote::stop_applier;
+use super::{CommandError, CommandSession, is_job_running, renew_incarnation, require_stopped};
+use crate::{
+    agent::Agent,
+    volume::{
+        archive::{LogSelection, RollbackMetadata, archive_logs},
+        durable,
+        live_binlog::LiveBinlog,
+        record,
+    },
+};
+
+/// Temporary name of a data directory that is being deleted.
+const DISCARDED_DIR: &str = "discarded";
+
+/// Saves the transactions outside `kept`, then deletes the data directory.
+pub(crate) async fn discard_data(
+    agent: &Arc<Agent>,
+    epoch: u64,
+    kept: &GtidSet,
+) -> Result<CommandOutcome, CommandError> {
+    require_stopped(agent)?;
+    if is_job_running(agent, JobKind::Discard)? {
+        return Ok(CommandOutcome::Started);
+    }
+    let on_disk = match agent.state().volume {
+        VolumeState::Data { on_disk } => on_disk,
+        VolumeState::Empty | VolumeState::Partial { .. } => return Ok(CommandOutcome::Done),
+        VolumeState::Unreadable { message } => return Err(CommandError::wrong_state(message)),
+        VolumeState::Locked => return Err(CommandError::volume_unavailable()),
+    };
+    let worker = Arc::clone(agent);
+    let kept = kept.clone();
+    let done = tokio::task::spawn_blocking(move || {
+        let done = archive_and_delete_data(&worker, &on_disk, epoch, &kept);
+        worker.refresh_volume(&LiveBinlog::default());
+        done
+    });
+    match done.await {
+        Ok(done) => done?,
+        Err(error) => return Err(CommandError::Failed(error.to_string())),
+    }
+    spawn_preinitialization(agent);
+    Ok(CommandOutcome::Done)
+}
+
+fn archive_and_delete_data(
+    agent: &Agent,
+    on_disk: &DataDirState,
+    epoch: u64,
+    kept: &GtidSet,
+) -> Result<(), CommandError> {
+    let io = |operation| move |source| CommandError::Io { operation, source };
+    let (datadir, agent_dir) = (&agent.options.datadir, &agent.options.agent_dir);
+    // Resume a rollback with its original parameters. A binlog truncation becomes a discard.
+    let undo = match (&on_disk.rollback, on_disk.uuid) {
+        (Some(undo), _) => RollbackMarker {
+            method: RollbackMethod::Discard,
+            ..undo.clone()
+        },
+        (None, Some(uuid)) => RollbackMarker {
+            uuid,
+            epoch,
+            kept: kept.clone(),
+            method: RollbackMethod::Discard,
+            fallback_reason: String::new(),
+        },
+        (None, None) => {
+            return Err(CommandError::wrong_state(
+                "the data directory has no server UUID and no rollback is in progress",
+            ));
+        }
+    };
+    record::write_rollback_marker(agent_dir, &undo)?;
+    let errant = on_disk.binlog.union(&on_disk.relay).subtract(&undo.kept);
+    // An earlier truncation has already saved and removed the transactions.
+    let is_truncated = errant.is_empty() && on_disk.rollback.is_some();
+    if !is_truncated {
+        let metadata = RollbackMetadata {
+            uuid: undo.uuid,
+            epoch: undo.epoch,
+            kept: &undo.kept,
+            reason: RollbackArchiveReason::Reclone,
+        };
+        archive_logs(
+            datadir,
+            &agent.options.archive_dir(),
+            on_disk,
+            (metadata, &errant),
+            LogSelection::All,
+        )?;
+    }
+    renew_incarnation(agent)?;
+    durable::remove_file(&datadir.join("auto.cnf")).map_err(io("remove auto.cnf"))?;
+    let discarded = agent_dir.join(DISCARDED_DIR);
+    durable::remove_directory(&discarded).map_err(io("remove previously discarded data"))?;
+    durable::rename(datadir, &discarded).map_err(io("rename the data directory for deletion"))?;
+    agent.update_record(|record| record.unlogged = GtidSet::default())?;
+    record::remove_rollback_marker(agent_dir)?;
+    durable::remove_directory(&discarded).map_err(io("remove the discarded data"))
+}
+
+/// Pre-initializes a data directory in the background if the volume is empty.
+pub(crate) fn spawn_preinitialization(agent: &Arc<Agent>) {
+    if agent.state().volume != VolumeState::Empty {
+        return;
+    }
+    let agent = Arc::clone(agent);
+    tokio::spawn(async move {
+        if let Err(error) = ensure_preinitialized_dir(&agent).await {
+            // The command that needs the directory retries and reports the error.
+            tracing::warn!(%error, "failed to pre-initialize a data directory");
+        }
+    });
+}
+
+/// Deletes relay logs that hold unapplied errant transactions, or that are corrupt and can be
+/// fetched from the source again.
+pub(crate) async fn discard_relay_logs(
+    context: &mut CommandSession<'_>,
+    kept: &GtidSet,
+) -> Result<CommandOutcome, CommandError> {
+    let server = context.observe().await?;
+    let Some(replication) = &server.replication else {
+        return Ok(CommandOutcome::Done);
+    };
+    let applied = server.executed.subtract(kept);
+    if !applied.is_empty() {
+        return Err(CommandError::refused(
+            RejectionReason::Errant,
+            format!("errant transactions are already applied: {applied}"),
+        ));
+    }
+    let error = replication.applier_error.as_deref();
+    let damaged = error.is_some_and(is_relay_log_error);
+    if replication.retrieved.subtract(kept).is_empty() && !damaged {
+        return Ok(CommandOutcome::Done);
+    }
+    stop_receiver(context).await?;
+    stop_applier(context).await?;
+    let stopped = context.observe().await?;
+    let applied = stopped.executed.subtract(kept);
+    if !applied.is_empty() {
+        return Err(CommandError::refused(
+            RejectionReason::Errant,
+            format!("errant transactions were applied while stopping replication: {applied}"),
+        ));
+    }
+    let mut errant = stopped
+        .replication
+        .map(|replication| replication.retrieved)
+        .unwrap_or_default()
+        .subtract(kept);
+    if let (true, Some(source)) = (damaged, replication.source) {
+        // The source wrote these after the command was issued and still has them.
+        errant = errant.subtract(&errant.only(source));
+    }
+    if !errant.is_empty() {
+        archive_relay_logs(context, (server.uuid, kept), &errant)?;
+    }
+    renew_incarnation(context.agent)?;
+    context.session.execute("RESET REPLICA ALL").await?;
+    let poll_start = context.agent.begin_observation(context.running);
+    crate::lock(&context.running.state)
+        .relay
+        .reset(poll_start.number);
+    context.observe().await?;
+    Ok(CommandOutcome::Done)
+}
+
+fn archive_relay_logs(
+    context: &CommandSession<'_>,
+    (uuid, kept): (Uuid, &GtidSet),
+    errant: &GtidSet,
+) -> Result<(), CommandError> {
+    let seen = context.agent.state().highest_revision;
+    let on_disk = DataDirState {
+        uuid: Some(uuid),
+        binlog: GtidSet::default(),
+        relay: errant.clone(),
+        last_binlogs: Vec::new(),
+        rollback: None,
+    };
+    let metadata = RollbackMetadata {
+        uuid,
+        epoch: seen.epoch,
+        kept,
+        reason: RollbackArchiveReason::Discard,
+    };
+    let options = &context.agent.options;
+    archive_logs(
+        &options.datadir,
+        &options.archive_dir(),
+        &on_disk,
+        (metadata, errant),
+        LogSelection::Relay,
+    )?;
+    context.agent.refresh_archives();
+    Ok(())
+}

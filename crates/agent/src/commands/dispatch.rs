@@ -1,0 +1,421 @@
+//! Validates and dispatches commands. Each must match this cluster and server, and must not be
+//! older than the highest version seen (R2). The version is persisted before execution.
+
+use std::{sync::Arc, time::Duration};
+
+use gtid::Uuid;
+use tokio::time::timeout;
+use wire::{
+    Command, CommandOutcome, CommandRequest, CommandResponse, MysqldState, RejectionReason,
+    VolumeState,
+};
+
+use crate::agent::Agent;
+use crate::commands::{
+    CommandError, CommandSession, access, app_account, catch_up, clone, delete_archive, discard,
+    durability, fence, initialize, peer_accounts, promote, replicate, require_running,
+    require_stopped, shutdown, truncate_binlog, variables,
+};
+use crate::mysqld::supervisor;
+use crate::volume::durable;
+use crate::volume::live_binlog::LiveBinlog;
+use crate::volume::record::PersistedTopology;
+
+/// How long a command waits for the previous one to finish.
+const QUEUE_TIMEOUT: Duration = Duration::from_mins(1);
+
+/// Limit for refreshing the server state after a command.
+const REFRESH_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Executes a command and returns its outcome with the resulting state.
+pub(crate) async fn handle_request(agent: &Arc<Agent>, request: CommandRequest) -> CommandResponse {
+    let stamp = request.revision;
+    let outcome = match validate_and_execute(agent, &request).await {
+        Ok(outcome) => outcome,
+        Err(error) => CommandOutcome::from(error),
+    };
+    log_outcome(&request, &outcome);
+    if matches!(outcome, CommandOutcome::Done | CommandOutcome::Started) {
+        agent.record_executed_command(stamp);
+        agent.publish_resume_blocker(None);
+        refresh_server_state(agent).await;
+    }
+    CommandResponse {
+        outcome,
+        state: agent.state(),
+    }
+}
+
+fn log_outcome(request: &CommandRequest, outcome: &CommandOutcome) {
+    let command = command_name(&request.command);
+    let (version, epoch) = (request.revision.version, request.revision.epoch);
+    match outcome {
+        CommandOutcome::Done => tracing::info!(command, version, epoch, "command completed"),
+        CommandOutcome::Started => tracing::info!(command, version, epoch, "command started"),
+        CommandOutcome::Refused { refusal, message } => {
+            tracing::warn!(command, version, epoch, %refusal, error = message, "command refused");
+        }
+        CommandOutcome::Failed { message } => {
+            tracing::warn!(command, version, epoch, error = message, "command failed");
+        }
+    }
+}
+
+/// Queries mysqld so that the reply reflects the command's effect.
+async fn refresh_server_state(agent: &Arc<Agent>) {
+    let Some(running) = agent.running() else {
+        return;
+    };
+    let result = timeout(REFRESH_TIMEOUT, async {
+        let mut context = CommandSession::acquire(agent, &running).await?;
+        context.observe().await.map_err(CommandError::from)
+    });
+    match result.await {
+        Ok(Ok(_)) => {}
+        Ok(Err(error)) => tracing::debug!(%error, "failed to query mysqld after the command"),
+        Err(_) => tracing::warn!("timed out querying mysqld after the command"),
+    }
+    running.poll_trigger.notify_one();
+}
+
+/// Runs commands one at a time. Fencing and killing bypass the queue, because the current command
+/// may be blocked in mysqld.
+async fn validate_and_execute(
+    agent: &Arc<Agent>,
+    request: &CommandRequest,
+) -> Result<CommandOutcome, CommandError> {
+    match &request.command {
+        Command::FenceSelf => {
+            validate_and_persist(agent, request)?;
+            fence::fence_self(agent, request.revision).await
+        }
+        Command::Kill => {
+            validate_and_persist(agent, request)?;
+            Ok(shutdown::kill(agent).await)
+        }
+        Command::Fence => {
+            // Fencing has its own timeout and kills a hung mysqld.
+            validate_and_persist(agent, request)?;
+            fence::fence(agent, request.revision).await
+        }
+        Command::Initialise
+        | Command::Clone { .. }
+        | Command::Boot
+        | Command::Resume
+        | Command::RenewUuid
+        | Command::Follow { .. }
+        | Command::Admit { .. }
+        | Command::CatchUp
+        | Command::Promote { .. }
+        | Command::SemiSync { .. }
+        | Command::Open { .. }
+        | Command::ServeReads
+        | Command::OpenReads
+        | Command::CloseReads
+        | Command::Freeze { .. }
+        | Command::Stop
+        | Command::Trim { .. }
+        | Command::Discard { .. }
+        | Command::DiscardRelayLogs { .. }
+        | Command::DropArchive { .. }
+        | Command::EnsureApp
+        | Command::PutBack { .. }
+        | Command::Peers => {
+            let Ok(_guard) = timeout(QUEUE_TIMEOUT, agent.command_lock.lock()).await else {
+                return Err(CommandError::wrong_state(
+                    "timed out after one minute waiting for another command to finish",
+                ));
+            };
+            validate_and_persist(agent, request)?;
+            execute_command(agent, request).await
+        }
+    }
+}
+
+/// Rejects stale or misdirected commands (R2), then persists the version and topology.
+fn validate_and_persist(agent: &Agent, request: &CommandRequest) -> Result<(), CommandError> {
+    if request.cluster_uid != agent.options.cluster_uid {
+        let message = format!(
+            "this agent belongs to cluster {}",
+            agent.options.cluster_uid
+        );
+        return Err(CommandError::refused(RejectionReason::NotMe, message));
+    }
+    let checked = agent.update_record(|record| {
+        if request.revision.version < record.seen.version {
+            let message = format!(
+                "the command was superseded by HA record version {}",
+                record.seen.version
+            );
+            return Err(CommandError::refused(RejectionReason::Stale, message));
+        }
+        check_server_uuid(agent, request.uuid)?;
+        if request.revision.version > record.seen.version {
+            record.seen = request.revision;
+            record.last_topology = None;
+            record.resumed = None;
+        }
+        if let Some(topology) = &request.topology {
+            record.last_topology = Some(PersistedTopology {
+                cluster_uid: request.cluster_uid.clone(),
+                topology: topology.clone(),
+            });
+        }
+        record.stopped = is_stopped_after(&request.command, record.stopped);
+        record.peers.clone_from(&request.peers);
+        record.acknowledge = request.acknowledge;
+        Ok(())
+    })?;
+    checked.unwrap_or_else(|| Err(CommandError::volume_unavailable()))
+}
+
+fn check_server_uuid(agent: &Agent, uuid: Option<Uuid>) -> Result<(), CommandError> {
+    let state = agent.state();
+    let own_uuid = match (state.mysqld, state.volume) {
+        (MysqldState::Running { server }, _) => Some(server.uuid),
+        (MysqldState::Gated { .. } | MysqldState::Starting, VolumeState::Data { on_disk }) => {
+            // During a rollback, auto.cnf may already be deleted.
+            on_disk.uuid.or(on_disk.rollback.map(|undo| undo.uuid))
+        }
+        (
+            MysqldState::Gated { .. } | MysqldState::Starting,
+            VolumeState::Locked
+            | VolumeState::Empty
+            | VolumeState::Partial { .. }
+            | VolumeState::Unreadable { .. },
+        ) => None,
+    };
+    if uuid == own_uuid {
+        return Ok(());
+    }
+    let show = |uuid: Option<Uuid>| uuid.map_or("none".to_owned(), |uuid| uuid.to_string());
+    let message = format!(
+        "server UUID mismatch: the command expects {}, this instance has {}",
+        show(uuid),
+        show(own_uuid)
+    );
+    Err(CommandError::refused(RejectionReason::NotMe, message))
+}
+
+/// A server stopped by a command must not restart autonomously (clustering.md, section 12).
+fn is_stopped_after(command: &Command, before: bool) -> bool {
+    match command {
+        Command::Stop | Command::Kill => true,
+        Command::Initialise
+        | Command::Clone { .. }
+        | Command::Boot
+        | Command::Resume
+        | Command::RenewUuid => false,
+        Command::Follow { .. }
+        | Command::Admit { .. }
+        | Command::Fence
+        | Command::FenceSelf
+        | Command::CatchUp
+        | Command::Promote { .. }
+        | Command::SemiSync { .. }
+        | Command::Open { .. }
+        | Command::ServeReads
+        | Command::OpenReads
+        | Command::CloseReads
+        | Command::Freeze { .. }
+        | Command::Discard { .. }
+        | Command::Trim { .. }
+        | Command::DiscardRelayLogs { .. }
+        | Command::DropArchive { .. }
+        | Command::EnsureApp
+        | Command::PutBack { .. }
+        | Command::Peers => before,
+    }
+}
+
+async fn execute_command(
+    agent: &Arc<Agent>,
+    request: &CommandRequest,
+) -> Result<CommandOutcome, CommandError> {
+    match &request.command {
+        Command::Initialise => initialize::start_initialization(agent),
+        Command::Clone { donor } => clone::start_clone(agent, donor),
+        Command::Boot => ensure_started(agent, request.revision.version),
+        Command::Resume => resume_primary(agent, request),
+        Command::RenewUuid => renew_uuid(agent, request.revision.version),
+        Command::Fence => fence::fence(agent, request.revision).await,
+        Command::FenceSelf => fence::fence_self(agent, request.revision).await,
+        Command::CatchUp => catch_up::catch_up(agent).await,
+        Command::Kill => Ok(shutdown::kill(agent).await),
+        Command::Stop => Ok(shutdown::stop(agent).await),
+        Command::Trim { epoch, kept } => {
+            truncate_binlog::truncate_and_start(agent, request.revision.version, *epoch, kept).await
+        }
+        Command::Discard { epoch, kept } => discard::discard_data(agent, *epoch, kept).await,
+        Command::DropArchive {
+            name,
+            gtids,
+            older_than_seconds,
+        } => delete_archive::delete_expired(agent, name, gtids, *older_than_seconds).await,
+        Command::Peers if agent.running().is_none() => Ok(CommandOutcome::Done),
+        Command::Follow { .. }
+        | Command::Admit { .. }
+        | Command::Promote { .. }
+        | Command::SemiSync { .. }
+        | Command::Open { .. }
+        | Command::ServeReads
+        | Command::OpenReads
+        | Command::CloseReads
+        | Command::Freeze { .. }
+        | Command::DiscardRelayLogs { .. }
+        | Command::EnsureApp
+        | Command::PutBack { .. }
+        | Command::Peers => execute_sql_command(agent, request).await,
+    }
+}
+
+/// Executes a command that needs a connection to mysqld.
+async fn execute_sql_command(
+    agent: &Arc<Agent>,
+    request: &CommandRequest,
+) -> Result<CommandOutcome, CommandError> {
+    let running = require_running(agent)?;
+    let context =
+        &mut CommandSession::acquire_for_version(request.revision, agent, &running).await?;
+    let stamp = request.revision;
+    if let Command::Freeze {
+        wait_milliseconds, ..
+    } = &request.command
+    {
+        // Skip the account updates, which could block waiting for an acknowledgement.
+        return access::disable_writes(context, Duration::from_millis(*wait_milliseconds)).await;
+    }
+    peer_accounts::apply(context).await?;
+    durability::apply(context).await?;
+    match &request.command {
+        Command::Follow { source, within } => {
+            replicate::start_replication(context, source, within).await
+        }
+        Command::Admit { source } => replicate::enable_acknowledgements(context, *source).await,
+        Command::Promote { until, k } => promote::promote(context, until, *k).await,
+        Command::SemiSync { k } => access::change_required_acks(context, stamp, *k).await,
+        Command::Open { k } => access::enable_writes(context, stamp, *k).await,
+        Command::ServeReads => access::enable_replica_reads(context).await,
+        Command::OpenReads => access::enable_primary_reads(context).await,
+        Command::CloseReads => access::disable_client_access(context).await,
+        Command::DiscardRelayLogs { kept } => discard::discard_relay_logs(context, kept).await,
+        Command::EnsureApp => app_account::ensure(context).await,
+        Command::PutBack { settings } => variables::revert_variables(context, settings).await,
+        Command::Peers => {
+            context.observe().await?;
+            Ok(CommandOutcome::Done)
+        }
+        Command::Freeze { .. }
+        | Command::Initialise
+        | Command::Clone { .. }
+        | Command::Boot
+        | Command::Resume
+        | Command::RenewUuid
+        | Command::Fence
+        | Command::FenceSelf
+        | Command::CatchUp
+        | Command::Kill
+        | Command::Stop
+        | Command::Trim { .. }
+        | Command::DropArchive { .. }
+        | Command::Discard { .. } => Err(CommandError::refused(
+            RejectionReason::Unknown,
+            "internal error: the command was dispatched to the wrong handler",
+        )),
+    }
+}
+
+fn ensure_started(agent: &Arc<Agent>, version: u64) -> Result<CommandOutcome, CommandError> {
+    if agent.running().is_some() {
+        return Ok(CommandOutcome::Done);
+    }
+    check_start_preconditions(agent)?;
+    supervisor::start_mysqld(agent, version)?;
+    Ok(CommandOutcome::Done)
+}
+
+/// Deletes auto.cnf and starts mysqld. After a crash in between, the operator repeats the command
+/// without a server UUID.
+fn renew_uuid(agent: &Arc<Agent>, version: u64) -> Result<CommandOutcome, CommandError> {
+    check_start_preconditions(agent)?;
+    let file = agent.options.datadir.join("auto.cnf");
+    durable::remove_file(&file).map_err(|source| CommandError::Io {
+        operation: "remove auto.cnf",
+        source,
+    })?;
+    agent.refresh_volume(&LiveBinlog::default());
+    supervisor::start_mysqld(agent, version)?;
+    Ok(CommandOutcome::Done)
+}
+
+/// Requires a stopped mysqld, no running job and a complete data directory.
+fn check_start_preconditions(agent: &Agent) -> Result<(), CommandError> {
+    require_stopped(agent)?;
+    let state = agent.state();
+    if let Some(job) = state.job {
+        return Err(CommandError::wrong_state(format!(
+            "a {} job is in progress: {}",
+            job.kind, job.stage
+        )));
+    }
+    if state.terminating {
+        return Err(CommandError::wrong_state("the Pod is being deleted"));
+    }
+    match state.volume {
+        VolumeState::Data { on_disk } => match on_disk.rollback {
+            None => Ok(()),
+            Some(undo) => {
+                let message = format!(
+                    "a transaction rollback on server {} is incomplete",
+                    undo.uuid
+                );
+                Err(CommandError::wrong_state(message))
+            }
+        },
+        VolumeState::Empty | VolumeState::Partial { .. } => {
+            Err(CommandError::wrong_state("the volume contains no data"))
+        }
+        VolumeState::Unreadable { message } => Err(CommandError::wrong_state(message)),
+        VolumeState::Locked => Err(CommandError::volume_unavailable()),
+    }
+}
+
+fn resume_primary(
+    agent: &Arc<Agent>,
+    request: &CommandRequest,
+) -> Result<CommandOutcome, CommandError> {
+    access::require_not_fenced(&agent.state(), request.revision)?;
+    ensure_started(agent, request.revision.version)
+}
+
+/// The command's wire name, for logging.
+fn command_name(command: &Command) -> &'static str {
+    match command {
+        Command::Initialise => "Initialise",
+        Command::Clone { .. } => "Clone",
+        Command::Boot => "Boot",
+        Command::Resume => "Resume",
+        Command::RenewUuid => "RenewUuid",
+        Command::Follow { .. } => "Follow",
+        Command::Admit { .. } => "Admit",
+        Command::Fence => "Fence",
+        Command::FenceSelf => "FenceSelf",
+        Command::CatchUp => "CatchUp",
+        Command::Promote { .. } => "Promote",
+        Command::SemiSync { .. } => "SemiSync",
+        Command::Open { .. } => "Open",
+        Command::ServeReads => "ServeReads",
+        Command::OpenReads => "OpenReads",
+        Command::CloseReads => "CloseReads",
+        Command::Freeze { .. } => "Freeze",
+        Command::Kill => "Kill",
+        Command::Stop => "Stop",
+        Command::Trim { .. } => "Trim",
+        Command::Discard { .. } => "Discard",
+        Command::DiscardRelayLogs { .. } => "DiscardRelayLogs",
+        Command::DropArchive { .. } => "DropArchive",
+        Command::EnsureApp => "EnsureApp",
+        Command::Peers => "Peers",
+        Command::PutBack { .. } => "PutBack",
+    }
+}

@@ -1,0 +1,137 @@
+//! `Fence` and `FenceSelf`: stop this instance from acknowledging transactions.
+//!
+//! A receiver in state `Connecting` is not stopped. If the receiver cannot be stopped, mysqld is
+//! killed: after a restart it keeps its relay logs and does not acknowledge.
+
+use std::{sync::Arc, time::Duration};
+
+use tokio::time::{Instant, sleep};
+use wire::{CommandOutcome, ReceiverState, RecordRevision, RejectionReason};
+
+use super::{CommandError, CommandSession};
+use crate::{
+    agent::{Agent, RunningMysqld},
+    lock,
+};
+
+/// `STOP REPLICA IO_THREAD` takes 4 to 25 ms (decision 0002), but 2.0 s if the receiver is
+/// connecting to a frozen source, because the first signal is lost.
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+/// Limit for the whole operation, after which mysqld is considered hung.
+const FENCE_TIMEOUT: Duration = Duration::from_secs(7);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// Setting `offline_mode` either takes about 1 ms or hangs (fact 10).
+const OFFLINE_MODE_TIMEOUT: Duration = Duration::from_millis(200);
+
+/// Stops the receiver and waits for `Replica_IO_Running: No`.
+pub(crate) async fn stop_receiver(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
+    context
+        .session
+        .execute_with_timeout("STOP REPLICA IO_THREAD", STOP_TIMEOUT)
+        .await?;
+    let deadline = Instant::now() + STOP_TIMEOUT;
+    loop {
+        let server = context.observe().await?;
+        match server.replication.map(|replication| replication.receiver) {
+            None | Some(ReceiverState::No) => return Ok(()),
+            Some(ReceiverState::Yes | ReceiverState::Connecting) => {}
+        }
+        if Instant::now() >= deadline {
+            return Err(CommandError::Failed(
+                "the replication receiver did not stop".to_owned(),
+            ));
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Stops acknowledgements. A stopped mysqld is already fenced.
+pub(crate) async fn fence(
+    agent: &Arc<Agent>,
+    stamp: RecordRevision,
+) -> Result<CommandOutcome, CommandError> {
+    let Some(running) = agent.running() else {
+        return Ok(CommandOutcome::Done);
+    };
+    if !lock(&running.state).startup_complete {
+        // mysqld starts with replication stopped, so it cannot acknowledge.
+        return Ok(CommandOutcome::Done);
+    }
+    let fenced = tokio::time::timeout(FENCE_TIMEOUT, fence_running(agent, &running, stamp)).await;
+    let reason = match fenced {
+        Ok(Ok(())) => return Ok(CommandOutcome::Done),
+        Ok(Err(
+            error @ CommandError::Refused {
+                refusal: RejectionReason::Stale,
+                ..
+            },
+        )) => return Err(error),
+        Ok(Err(error)) => error.to_string(),
+        Err(_) => "timed out on the command connection".to_owned(),
+    };
+    tracing::warn!(error = %reason, "failed to stop the replication receiver; killing mysqld");
+    running.child.kill().await;
+    Ok(CommandOutcome::Done)
+}
+
+async fn fence_running(
+    agent: &Arc<Agent>,
+    running: &RunningMysqld,
+    stamp: RecordRevision,
+) -> Result<(), CommandError> {
+    let mut context = CommandSession::acquire_for_version(stamp, agent, running).await?;
+    let server = context.observe().await?;
+    if server.replication.is_none() {
+        return Ok(());
+    }
+    stop_receiver(&mut context).await?;
+    context
+        .session
+        .execute("SET GLOBAL rpl_semi_sync_replica_enabled=OFF")
+        .await?;
+    // Publish the received GTID set as of after the fence.
+    context.observe().await?;
+    Ok(())
+}
+
+/// Persists the fence, then kills mysqld. Works even if mysqld is unresponsive.
+pub(crate) async fn fence_self(
+    agent: &Arc<Agent>,
+    stamp: RecordRevision,
+) -> Result<CommandOutcome, CommandError> {
+    agent.update_record(|record| {
+        record.self_fenced = record.self_fenced.max(Some(stamp));
+    })?;
+    kill_mysqld(agent).await;
+    Ok(CommandOutcome::Done)
+}
+
+/// Briefly tries to set `offline_mode`, then kills and reaps mysqld.
+pub(crate) async fn kill_mysqld(agent: &Arc<Agent>) {
+    // Wait for a concurrent start that was authorized under an older version.
+    drop(lock(&agent.start_lock));
+    let Some(running) = agent.running() else {
+        return;
+    };
+    if let Ok(mut session) = running.command_session.try_lock()
+        && let Err(error) = session
+            .execute_with_timeout("SET GLOBAL offline_mode=ON", OFFLINE_MODE_TIMEOUT)
+            .await
+    {
+        tracing::info!(%error, "failed to set offline_mode before killing mysqld");
+    }
+    running.child.kill().await;
+    wait_for_recorded_exit(agent, &running).await;
+}
+
+/// Waits until the supervisor has recorded the exit, so that the reply reflects it.
+pub(crate) async fn wait_for_recorded_exit(agent: &Arc<Agent>, exited: &Arc<RunningMysqld>) {
+    for _step in 0..1000 {
+        let running = agent.running();
+        if running.is_none_or(|running| !Arc::ptr_eq(&running, exited)) {
+            return;
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    tracing::error!("mysqld was reaped but its exit was not recorded");
+}

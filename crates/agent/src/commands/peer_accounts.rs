@@ -1,0 +1,117 @@
+//! Applies the persisted list of instances that may replicate from this server (clustering.md,
+//! section 14).
+
+use wire::{instance_of_peer, peer_name};
+
+use super::{CommandError, CommandSession};
+use crate::{agent::Agent, lock, sql::accounts};
+
+/// Updates the replication accounts to match the persisted list.
+pub(crate) async fn apply(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
+    // Stop reporting the unlocked accounts before reading the list, so that no state published
+    // under a newer version describes accounts that are being changed.
+    let unlocked = lock(&context.running.state).peers.take();
+    let record = context
+        .agent
+        .record()
+        .ok_or_else(CommandError::volume_unavailable)?;
+    if unlocked.as_ref() == Some(&record.peers) {
+        lock(&context.running.state).peers = unlocked;
+        return Ok(());
+    }
+    let accounts = context.agent.replication_accounts(&record.peers);
+    let server = context.observe().await?;
+    let variable = context
+        .session
+        .query("SELECT @@global.super_read_only AS fenced")
+        .await?;
+    let fenced = variable
+        .first()
+        .and_then(|row| crate::sql::session::column_text(row, "fenced"));
+    if fenced.as_deref() == Some("0") {
+        update_accounts(context, &accounts).await?;
+    } else {
+        update_accounts_while_read_only(context, server.offline, &accounts).await?;
+    }
+    lock(&context.running.state).peers = Some(record.peers);
+    Ok(())
+}
+
+/// `super_read_only` blocks account statements for all users. Disables it temporarily while
+/// `read_only` and `offline_mode` keep clients out.
+async fn update_accounts_while_read_only(
+    context: &mut CommandSession<'_>,
+    offline: bool,
+    accounts: &[accounts::ReplicationAccount],
+) -> Result<(), CommandError> {
+    if !offline {
+        context
+            .session
+            .execute("SET GLOBAL offline_mode=ON")
+            .await?;
+    }
+    let update = async {
+        context.session.execute("SET GLOBAL read_only=ON").await?;
+        context
+            .session
+            .execute("SET GLOBAL super_read_only=OFF")
+            .await?;
+        update_accounts(context, accounts).await
+    };
+    let done = update.await;
+    let restored = context
+        .session
+        .execute("SET GLOBAL super_read_only=ON")
+        .await;
+    if let Err(error) = restored {
+        // A restart restores `super_read_only`.
+        tracing::error!(%error, "failed to restore super_read_only; killing mysqld");
+        context.running.child.kill().await;
+        return Err(CommandError::Sql(error));
+    }
+    if !offline {
+        context
+            .session
+            .execute("SET GLOBAL offline_mode=OFF")
+            .await?;
+    }
+    Ok(done?)
+}
+
+async fn update_accounts(
+    context: &mut CommandSession<'_>,
+    peers: &[accounts::ReplicationAccount],
+) -> Result<(), crate::sql::session::SqlError> {
+    let agent = context.agent;
+    let is_obsolete = |user: &str| is_obsolete_account(agent, user);
+    accounts::reconcile_accounts(&mut context.session, peers, is_obsolete).await
+}
+
+/// Upper bound on ordinals (`spec.replicas` is at most 9).
+const MAX_ORDINALS: u32 = 64;
+/// Upper bound on the volume generations searched for obsolete accounts.
+const MAX_GENERATIONS: u32 = 64;
+
+/// Whether a replication account belongs to a scaled-down instance or a replaced volume. Other
+/// accounts with the same prefix may have been created by a user.
+fn is_obsolete_account(agent: &Agent, user: &str) -> bool {
+    let record = agent.record();
+    let cluster = agent.options.instance.rsplit_once('-');
+    let (Some(record), Some((cluster, _))) = (record, cluster) else {
+        return false;
+    };
+    let desired = record.last_topology.map(|stored| stored.topology.instances);
+    let scaled_down = desired
+        .into_iter()
+        .flat_map(|desired| desired..MAX_ORDINALS);
+    let scaled_down = scaled_down.map(|ordinal| format!("{cluster}-{ordinal}"));
+    let peers = record
+        .peers
+        .iter()
+        .map(|peer| instance_of_peer(peer).to_owned());
+    peers.chain(scaled_down).any(|instance| {
+        (0..MAX_GENERATIONS).any(|generation| {
+            accounts::replication_user_name(&peer_name(&instance, generation)) == user
+        })
+    })
+}

@@ -1,0 +1,158 @@
+//! `Promote` and `SemiSync`: turn a replica into a source.
+//!
+//! Replication from a cluster instance is reset only after all received transactions are applied.
+//! Plain `STOP REPLICA` is avoided because it takes 60 s after a partially received transaction
+//! (fact 13).
+
+use std::time::Duration;
+
+use gtid::GtidSet;
+use tokio::time::{Instant, sleep};
+use wire::{CommandOutcome, ReceiverState, RejectionReason, ServerState};
+
+use super::{CommandError, CommandSession, fence::stop_receiver, renew_incarnation};
+use crate::sql::{
+    accounts::{is_replication_user, kill_connection},
+    session::column_text,
+};
+
+const STOP_TIMEOUT: Duration = Duration::from_secs(4);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+const COORDINATOR_QUERY: &str = "SELECT processlist_id AS id FROM performance_schema.threads \
+     WHERE name='thread/sql/replica_sql' AND processlist_id IS NOT NULL";
+
+/// Resets replication and configures semi-sync. Does not enable writes or client access.
+pub(crate) async fn promote(
+    context: &mut CommandSession<'_>,
+    until: &GtidSet,
+    k: u32,
+) -> Result<CommandOutcome, CommandError> {
+    let server = context.observe().await?;
+    if !server.read_only {
+        return Err(CommandError::wrong_state(
+            "the instance is already writable",
+        ));
+    }
+    if !server.executed.contains(until) {
+        let missing = until.subtract(&server.executed);
+        return Err(CommandError::wrong_state(format!(
+            "required transactions are not applied yet: {missing}"
+        )));
+    }
+    if server.replication.is_some() {
+        reset_replication(context, server).await?;
+    }
+    set_semi_sync(context, k).await
+}
+
+/// Stops and resets replication. Unapplied transactions from an external source may be dropped:
+/// that source still has them, and the user can resume on the next primary.
+pub(super) async fn reset_replication(
+    context: &mut CommandSession<'_>,
+    mut server: ServerState,
+) -> Result<(), CommandError> {
+    let stopped = server
+        .replication
+        .as_ref()
+        .is_none_or(|replication| replication.receiver == ReceiverState::No);
+    if !stopped {
+        stop_receiver(context).await?;
+        // Read again now that the receiver is stopped.
+        server = context.observe().await?;
+    }
+    let Some(replication) = &server.replication else {
+        return Ok(());
+    };
+    let unapplied = replication.retrieved.subtract(&server.executed);
+    if !has_in_cluster_source(context).await? {
+        let source = &replication.host;
+        tracing::warn!(source, %unapplied, "resetting replication from an external source");
+        if !unapplied.is_empty() {
+            // A user may have repointed a replica that had acknowledged but unapplied transactions.
+            renew_incarnation(context.agent)?;
+        }
+    } else if !unapplied.is_empty() {
+        return Err(CommandError::wrong_state(format!(
+            "received transactions are not applied yet: {unapplied}"
+        )));
+    }
+    stop_applier(context).await?;
+    context.session.execute("RESET REPLICA ALL").await?;
+    Ok(())
+}
+
+/// Whether a channel uses an operator-managed replication account of any volume generation.
+pub(super) async fn has_in_cluster_source(
+    context: &mut CommandSession<'_>,
+) -> Result<bool, CommandError> {
+    let accounts = channel_users(context).await?;
+    Ok(accounts.iter().any(|account| is_replication_user(account)))
+}
+
+/// Returns the `Source_User` of each replication channel.
+pub(super) async fn channel_users(
+    context: &mut CommandSession<'_>,
+) -> Result<Vec<String>, CommandError> {
+    let channels = context.session.query("SHOW REPLICA STATUS").await?;
+    let accounts = channels
+        .iter()
+        .filter_map(|row| column_text(row, "Source_User"));
+    Ok(accounts.collect())
+}
+
+/// Kills the coordinator thread until `Replica_SQL_Running` is `No`.
+pub(crate) async fn stop_applier(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
+    let deadline = Instant::now() + STOP_TIMEOUT;
+    loop {
+        let server = context.observe().await?;
+        if !server
+            .replication
+            .is_some_and(|replication| replication.applier)
+        {
+            return Ok(());
+        }
+        if Instant::now() >= deadline {
+            return Err(CommandError::Failed(
+                "the replication applier did not stop".to_owned(),
+            ));
+        }
+        let threads = context.session.query(COORDINATOR_QUERY).await?;
+        for id in threads.iter().filter_map(|row| column_text(row, "id")) {
+            kill_connection(&mut context.session, &id).await?;
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Sets the required acknowledgements. Zero disables semi-sync.
+pub(crate) async fn set_semi_sync(
+    context: &mut CommandSession<'_>,
+    k: u32,
+) -> Result<CommandOutcome, CommandError> {
+    let _guard = context.running.semi_sync_lock.lock().await;
+    if k == 0 {
+        context
+            .session
+            .execute("SET GLOBAL rpl_semi_sync_source_enabled=OFF")
+            .await?;
+    } else {
+        let count = format!("SET GLOBAL rpl_semi_sync_source_wait_for_replica_count={k}");
+        context.session.execute(&count).await?;
+        context
+            .session
+            .execute("SET GLOBAL rpl_semi_sync_source_enabled=ON")
+            .await?;
+    }
+    let server = context.observe().await?;
+    let is_applied = server.semi_sync.enabled == (k > 0) && (k == 0 || server.semi_sync.k == k);
+    if is_applied {
+        return Ok(CommandOutcome::Done);
+    }
+    Err(CommandError::refused(
+        RejectionReason::WrongState,
+        format!(
+            "failed to set required semi-sync acknowledgements to {k} (enabled: {}, current: {})",
+            server.semi_sync.enabled, server.semi_sync.k
+        ),
+    ))
+}

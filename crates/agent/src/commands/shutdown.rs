@@ -1,0 +1,91 @@
+//! `Stop` and `Kill`. SIGTERM is used only if no commit can be waiting for an acknowledgement,
+//! because a clean shutdown reports success to waiting clients (fact 5).
+
+use std::{sync::Arc, time::Duration};
+
+use tokio::time::timeout;
+use wire::CommandOutcome;
+
+use super::{CommandError, CommandSession, access, fence};
+use crate::agent::{Agent, RunningMysqld};
+
+/// Time allowed for becoming read-only before a shutdown.
+const READ_ONLY_TIMEOUT: Duration = Duration::from_secs(5);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long `Stop` waits before replying. Most shutdowns finish sooner.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Kills mysqld with SIGKILL.
+pub(crate) async fn kill(agent: &Arc<Agent>) -> CommandOutcome {
+    fence::kill_mysqld(agent).await;
+    CommandOutcome::Done
+}
+
+/// Shuts mysqld down. A slow shutdown continues in the background so that it does not block the
+/// operator.
+pub(crate) async fn stop(agent: &Arc<Agent>) -> CommandOutcome {
+    let worker = Arc::clone(agent);
+    let task = tokio::spawn(async move { shut_down_mysqld(&worker).await });
+    match timeout(REPLY_TIMEOUT, task).await {
+        Ok(Ok(())) => CommandOutcome::Done,
+        Ok(Err(error)) => CommandOutcome::Failed {
+            message: error.to_string(),
+        },
+        Err(_) => CommandOutcome::Started,
+    }
+}
+
+/// Shuts mysqld down cleanly if that is safe, otherwise kills it. Returns after it exits.
+pub(crate) async fn shut_down_mysqld(agent: &Arc<Agent>) {
+    let Some(running) = agent.running() else {
+        return;
+    };
+    match timeout(
+        READ_ONLY_TIMEOUT * 3,
+        request_clean_shutdown(agent, &running),
+    )
+    .await
+    {
+        Ok(Ok(())) => {
+            if timeout(SHUTDOWN_TIMEOUT, running.child.wait())
+                .await
+                .is_err()
+            {
+                tracing::warn!("shutdown timed out; killing mysqld");
+                running.child.kill().await;
+            }
+        }
+        Ok(Err(error)) => {
+            tracing::warn!(%error, "a clean shutdown could confirm unacknowledged commits; killing mysqld");
+            running.child.kill().await;
+        }
+        Err(_) => {
+            tracing::warn!("mysqld is unresponsive; killing it");
+            running.child.kill().await;
+        }
+    }
+    fence::wait_for_recorded_exit(agent, &running).await;
+}
+
+/// Sends SIGTERM once `super_read_only` has taken effect and no commits are waiting. Holds the
+/// command connection so that writes cannot be enabled in between.
+async fn request_clean_shutdown(
+    agent: &Arc<Agent>,
+    running: &RunningMysqld,
+) -> Result<(), CommandError> {
+    let mut context = CommandSession::acquire(agent, running).await?;
+    // An earlier command has already made these checks.
+    if running.child.is_shutdown_requested() {
+        return Ok(());
+    }
+    if !context.observe().await?.read_only {
+        access::set_super_read_only(&mut context, READ_ONLY_TIMEOUT).await?;
+    }
+    if context.observe().await?.semi_sync.waiting > 0 {
+        return Err(CommandError::wrong_state(
+            "commits are waiting for semi-sync acknowledgements",
+        ));
+    }
+    running.child.request_shutdown();
+    Ok(())
+}

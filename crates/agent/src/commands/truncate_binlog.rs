@@ -1,0 +1,212 @@
+//! `Trim`: truncates provably unacknowledged transactions from the last binlog before crash
+//! recovery commits them (fact 1). This lets a former primary rejoin without a clone.
+//!
+//! The result is verified at startup (fact 2). If InnoDB had committed any of them, mysqld is
+//! killed and the data must be discarded.
+
+use std::sync::Arc;
+
+use gtid::GtidSet;
+use wire::{
+    CommandOutcome, DataDirState, RejectionReason, RollbackMarker, RollbackMethod, VolumeState,
+};
+
+use super::{CommandError, renew_incarnation, require_stopped};
+use crate::agent::{Agent, RunningMysqld};
+use crate::mysqld::supervisor;
+use crate::sql::session::{Session, SqlError};
+use crate::volume::archive::ArchiveError;
+use crate::volume::live_binlog::LiveBinlog;
+use crate::volume::record;
+use crate::volume::truncation::{
+    BinlogTruncator, TruncationError, check_truncatable, find_truncation_range,
+    required_archive_bytes,
+};
+
+/// Truncates the binlog and starts mysqld. The published state shows the result.
+pub(crate) async fn truncate_and_start(
+    agent: &Arc<Agent>,
+    version: u64,
+    epoch: u64,
+    kept: &GtidSet,
+) -> Result<CommandOutcome, CommandError> {
+    let state = agent.state();
+    let on_disk = match state.volume {
+        VolumeState::Data { on_disk } => on_disk,
+        VolumeState::Empty | VolumeState::Partial { .. } => {
+            return Err(CommandError::wrong_state("the volume contains no data"));
+        }
+        VolumeState::Unreadable { message } => return Err(CommandError::wrong_state(message)),
+        VolumeState::Locked => return Err(CommandError::volume_unavailable()),
+    };
+    if agent.running().is_some() && on_disk.rollback.is_some() {
+        // A previous attempt of this command has already started mysqld.
+        return Ok(CommandOutcome::Started);
+    }
+    require_stopped(agent)?;
+    if let Some(job) = state.job {
+        return Err(CommandError::wrong_state(format!(
+            "a {} job is in progress: {}",
+            job.kind, job.stage
+        )));
+    }
+    if state.terminating {
+        return Err(CommandError::wrong_state("the Pod is being deleted"));
+    }
+    let worker = Arc::clone(agent);
+    let kept = kept.clone();
+    let booted = tokio::task::spawn_blocking(move || {
+        let booted =
+            run_truncation(&worker, &on_disk, epoch, &kept).and_then(|truncated| match truncated {
+                true => {
+                    supervisor::start_mysqld(&worker, version).map(|()| CommandOutcome::Started)
+                }
+                false => Ok(CommandOutcome::Done),
+            });
+        if booted.is_err() {
+            // After a successful start, the volume is rescanned when mysqld exits.
+            worker.refresh_volume(&LiveBinlog::default());
+        }
+        booted
+    });
+    booted
+        .await
+        .map_err(|error| CommandError::Failed(error.to_string()))?
+}
+
+/// Runs the steps that precede startup. Returns `false` if there is nothing to roll back.
+fn run_truncation(
+    agent: &Agent,
+    on_disk: &DataDirState,
+    epoch: u64,
+    kept: &GtidSet,
+) -> Result<bool, CommandError> {
+    let Some(undo) = begin_truncation(agent, on_disk, epoch, kept)? else {
+        return Ok(false);
+    };
+    let archive = agent.options.archive_dir();
+    let trim = BinlogTruncator {
+        datadir: &agent.options.datadir,
+        archive: &archive,
+        marker: &undo,
+    };
+    renew_incarnation(agent)?;
+    for step in trim.remaining_steps().map_err(to_command_error)? {
+        tracing::info!(%step, uuid = %undo.uuid, epoch = undo.epoch, "running binlog truncation step");
+        trim.execute_step(&step).map_err(to_command_error)?;
+    }
+    agent.publish_rollback_start(&undo);
+    Ok(true)
+}
+
+/// Checks the preconditions and writes the rollback marker.
+fn begin_truncation(
+    agent: &Agent,
+    on_disk: &DataDirState,
+    epoch: u64,
+    kept: &GtidSet,
+) -> Result<Option<RollbackMarker>, CommandError> {
+    match &on_disk.rollback {
+        Some(undo) if undo.method == RollbackMethod::Trim => return Ok(Some(undo.clone())),
+        Some(undo) => {
+            return Err(CommandError::wrong_state(format!(
+                "the data of server {} is already being discarded",
+                undo.uuid
+            )));
+        }
+        None => {}
+    }
+    let errant = on_disk.binlog.union(&on_disk.relay).subtract(kept);
+    if errant.is_empty() {
+        return Ok(None);
+    }
+    check_truncatable(on_disk, &errant).map_err(CommandError::wrong_state)?;
+    let uuid = on_disk
+        .uuid
+        .ok_or_else(|| CommandError::wrong_state("the data directory has no server UUID"))?;
+    let (path, range) =
+        find_truncation_range(&agent.options.datadir, kept).map_err(to_command_error)?;
+    let Some(range) = range.filter(|range| range.gtids == errant) else {
+        return Err(CommandError::wrong_state(format!(
+            "{} no longer contains {errant}",
+            path.display()
+        )));
+    };
+    let free = agent.state().disk.free_bytes;
+    if free < required_archive_bytes(&range) {
+        return Err(CommandError::refused(
+            RejectionReason::NoSpace,
+            format!(
+                "saving transactions {errant} requires {} bytes, but only {free} are free",
+                required_archive_bytes(&range)
+            ),
+        ));
+    }
+    let undo = RollbackMarker {
+        uuid,
+        epoch,
+        kept: kept.clone(),
+        method: RollbackMethod::Trim,
+        fallback_reason: String::new(),
+    };
+    record::write_rollback_marker(&agent.options.agent_dir, &undo)?;
+    Ok(Some(undo))
+}
+
+/// Reports permanent errors as refusals, so that the operator falls back to a clone.
+fn to_command_error(error: TruncationError) -> CommandError {
+    let is_full = |source: &std::io::Error| source.kind() == std::io::ErrorKind::StorageFull;
+    if matches!(&error, TruncationError::Archive(ArchiveError::Io { source, .. }) if is_full(source))
+    {
+        return CommandError::refused(RejectionReason::NoSpace, error.to_string());
+    }
+    match error.is_permanent() {
+        true => CommandError::wrong_state(error.to_string()),
+        false => error.into(),
+    }
+}
+
+/// Checks that no truncated transaction survived recovery (fact 2), and otherwise marks the data
+/// for discarding. Runs once per start, before the server state is published.
+pub(crate) async fn verify_truncation(
+    agent: &Agent,
+    running: &RunningMysqld,
+    session: &mut Session,
+) -> Result<(), SqlError> {
+    const EXECUTED: &str = "SELECT @@global.gtid_executed AS executed";
+    let agent_dir = &agent.options.agent_dir;
+    let failed = |detail: String| SqlError::UnexpectedResult {
+        statement: EXECUTED.to_owned(),
+        detail,
+    };
+    let Some(undo) =
+        record::read_rollback_marker(agent_dir).map_err(|error| failed(error.to_string()))?
+    else {
+        return Ok(());
+    };
+    let executed = session.query_gtids(EXECUTED, "executed").await?;
+    let executed = executed.ok_or_else(|| failed("no rows returned".to_owned()))?;
+    let remaining = executed.subtract(&undo.kept);
+    if remaining.is_empty() && undo.method == RollbackMethod::Trim {
+        record::remove_rollback_marker(agent_dir).map_err(|error| failed(error.to_string()))?;
+        agent.publish(|state| {
+            if let VolumeState::Data { on_disk } = &mut state.volume {
+                on_disk.rollback = None;
+            }
+        });
+        tracing::info!(uuid = %undo.uuid, epoch = undo.epoch, "rolled back unacknowledged transactions");
+        return Ok(());
+    }
+    let reason =
+        format!("InnoDB had already committed {remaining}, which was truncated from the binlog");
+    let discard = RollbackMarker {
+        method: RollbackMethod::Discard,
+        fallback_reason: reason.clone(),
+        ..undo
+    };
+    record::write_rollback_marker(agent_dir, &discard)
+        .map_err(|error| failed(error.to_string()))?;
+    tracing::error!(reason = %reason, "rollback failed; killing mysqld to re-clone the instance");
+    running.child.kill().await;
+    Err(failed(reason))
+}

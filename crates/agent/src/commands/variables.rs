@@ -1,0 +1,139 @@
+//! `PutBack`: reverts forced variables to their required values. Other variables are refused.
+
+use wire::{CommandOutcome, DurabilityLevel};
+
+use super::{CommandError, CommandSession, promote::stop_applier};
+use crate::{
+    agent::RunningMysqld,
+    lock,
+    mysqld::settings::{forced_variables, is_dynamic},
+    sql::{observe, session::column_text},
+};
+
+/// A forced variable and its value.
+type Setting = (&'static str, String);
+
+/// Variables that block writes. `read_only` is last because it outlasts `super_read_only`.
+const READ_ONLY_VARIABLES: [&str; 2] = ["super_read_only", "read_only"];
+
+/// The variable values required now. A writable primary must also stay writable, because the
+/// operator would not treat a manual `read_only` as a failure.
+pub(crate) fn desired_variables(running: &RunningMysqld, level: DurabilityLevel) -> Vec<Setting> {
+    let mut desired = forced_variables(level);
+    if lock(&running.state).is_writable_primary() {
+        desired.extend(READ_ONLY_VARIABLES.map(|name| (name, "0".to_owned())));
+    }
+    desired
+}
+
+/// Validates all names, then reverts the variables.
+pub(crate) async fn revert_variables(
+    context: &mut CommandSession<'_>,
+    settings: &[String],
+) -> Result<CommandOutcome, CommandError> {
+    let record = context
+        .agent
+        .record()
+        .ok_or_else(CommandError::volume_unavailable)?;
+    let forced = desired_variables(context.running, record.acknowledge);
+    let mut desired = settings
+        .iter()
+        .map(|name| find_dynamic_variable(name, &forced))
+        .collect::<Result<Vec<_>, _>>()?;
+    // `gtid_mode=ON` requires `enforce_gtid_consistency`, so set it last.
+    desired.sort_by_key(|(name, _)| *name == "gtid_mode");
+    for (name, value) in &desired {
+        set_variable(context, name, value).await?;
+    }
+    let drift = observe::find_drift(&mut context.session, &forced).await?;
+    lock(&context.running.state).drift.clone_from(&drift);
+    context.observe().await?;
+    match drift.iter().find(|drift| settings.contains(&drift.name)) {
+        None => Ok(CommandOutcome::Done),
+        Some(drift) => Err(CommandError::Failed(format!(
+            "{} was changed to {} again (required: {}); another client is setting it",
+            drift.name, drift.have, drift.want
+        ))),
+    }
+}
+
+fn find_dynamic_variable(name: &str, forced: &[Setting]) -> Result<Setting, CommandError> {
+    let known = forced.iter().find(|(known, _)| *known == name);
+    let known = known.ok_or_else(|| {
+        CommandError::wrong_state(format!("{name} is not a variable enforced by the operator"))
+    })?;
+    match is_dynamic(name) {
+        true => Ok(known.clone()),
+        false => Err(CommandError::wrong_state(format!(
+            "{name} is not dynamic; changing it requires a restart"
+        ))),
+    }
+}
+
+async fn set_variable(
+    context: &mut CommandSession<'_>,
+    name: &str,
+    value: &str,
+) -> Result<(), CommandError> {
+    // `persisted_globals_load` is off, but a manually started mysqld would load the value.
+    context
+        .session
+        .execute(&format!("RESET PERSIST IF EXISTS {name}"))
+        .await?;
+    match name {
+        "gtid_mode" => enable_gtid_mode(context).await,
+        "binlog_format" | "replica_preserve_commit_order" => {
+            set_with_applier_stopped(context, name, value).await
+        }
+        "init_replica" => Ok(context
+            .session
+            .execute("SET GLOBAL init_replica=''")
+            .await?),
+        _ => Ok(context
+            .session
+            .execute(&format!("SET GLOBAL {name}={value}"))
+            .await?),
+    }
+}
+
+/// MySQL only allows `gtid_mode` to change one step at a time.
+async fn enable_gtid_mode(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
+    const STEPS: [&str; 4] = ["OFF", "OFF_PERMISSIVE", "ON_PERMISSIVE", "ON"];
+    let rows = context
+        .session
+        .query("SELECT @@global.gtid_mode AS mode")
+        .await?;
+    let mode = rows.first().and_then(|row| column_text(row, "mode"));
+    let later = STEPS
+        .iter()
+        .skip_while(|step| Some(**step) != mode.as_deref());
+    for step in later.skip(1) {
+        context
+            .session
+            .execute(&format!("SET GLOBAL gtid_mode={step}"))
+            .await?;
+    }
+    Ok(())
+}
+
+/// Sets a variable that requires a stopped applier, then restarts the applier if it was running. If
+/// this is interrupted, the next `Follow` command restarts it.
+async fn set_with_applier_stopped(
+    context: &mut CommandSession<'_>,
+    name: &str,
+    value: &str,
+) -> Result<(), CommandError> {
+    let server = context.observe().await?;
+    let was_running = server.replication.is_some_and(|r| r.applier);
+    if was_running {
+        stop_applier(context).await?;
+    }
+    let set = context
+        .session
+        .execute(&format!("SET GLOBAL {name}={value}"))
+        .await;
+    if was_running {
+        context.session.execute("START REPLICA SQL_THREAD").await?;
+    }
+    Ok(set?)
+}

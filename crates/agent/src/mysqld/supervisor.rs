@@ -1,0 +1,366 @@
+//! Starts mysqld on the data directory and monitors it until it exits. There is no automatic
+//! restart: after an exit, the instance waits at the start gate.
+
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+
+use tokio::time::{sleep, timeout};
+use wire::{MysqldExit, MysqldState};
+
+use crate::agent::{Agent, RunningMysqld};
+use crate::commands::variables::desired_variables;
+use crate::commands::{CommandError, truncate_binlog};
+use crate::lock;
+use crate::mysqld::child::ChildExitStatus;
+use crate::mysqld::{init_file, my_cnf, settings};
+use crate::options::ADMIN_PASSWORD_FILE;
+use crate::semisync::stall::CommitStallDetector;
+use crate::semisync::unblock::{
+    FormerSourceTimer, MissingAckDetector, spawn_disable_semi_sync, unblock_waiting_commits,
+};
+use crate::semisync::{external_replicas, loss_detection};
+use crate::sql::accounts::{self, AGENT_USER, generate_password};
+use crate::sql::observe::{self, QueryTimeout, observe};
+use crate::sql::session::{Login, Session, SqlError, column_text};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(150);
+const CONNECT_RETRY_INTERVAL: Duration = Duration::from_millis(20);
+/// Number of polls between checks of the forced variables.
+const POLLS_PER_DRIFT_CHECK: u64 = 32;
+
+/// Starts mysqld. The caller must have checked the preconditions under `version`.
+pub(crate) fn start_mysqld(agent: &Arc<Agent>, version: u64) -> Result<(), CommandError> {
+    let _guard = lock(&agent.start_lock);
+    let record = agent
+        .record()
+        .ok_or_else(CommandError::volume_unavailable)?;
+    if record.seen.version != version {
+        return Err(CommandError::superseded(record.seen.version));
+    }
+    let login = Login {
+        socket: agent.options.socket(),
+        user: AGENT_USER.to_owned(),
+        password: generate_password(),
+    };
+    let mut statements =
+        init_file::account_statements(&login.password, &agent.replication_accounts(&record.peers));
+    let administrator = generate_password();
+    statements.extend(init_file::admin_account_statements(&administrator));
+    let file = agent.options.run_dir.join("init.sql");
+    let written = init_file::write(&file, &statements).and_then(|()| {
+        let file = agent.options.run_dir.join(ADMIN_PASSWORD_FILE);
+        init_file::write_secret(&file, &administrator)
+    });
+    written.map_err(|source| CommandError::Io {
+        operation: "write the init file",
+        source,
+    })?;
+    let my_cnf = my_cnf::prepare_for_server(&agent.options).map_err(|source| CommandError::Io {
+        operation: "read my.cnf",
+        source,
+    })?;
+    let child = agent
+        .children
+        .spawn_server(
+            &login.socket,
+            &mut settings::server_command(
+                &agent.options,
+                my_cnf.as_deref(),
+                record.acknowledge,
+                &file,
+            ),
+        )
+        .map_err(|source| CommandError::Io {
+            operation: "start mysqld",
+            source,
+        })?;
+    tracing::info!(pid = child.pid(), version, "mysqld started");
+    let running = Arc::new(RunningMysqld::new(child, login, record.peers));
+    agent.set_running(Some(Arc::clone(&running)));
+    agent.publish(|state| state.mysqld = MysqldState::Starting);
+    tokio::spawn(supervise(Arc::clone(agent), running));
+    Ok(())
+}
+
+async fn supervise(agent: Arc<Agent>, running: Arc<RunningMysqld>) {
+    let exit_status = tokio::select! {
+        exit_status = running.child.wait() => exit_status,
+        () = poll_with_reconnect(&agent, &running) => running.child.wait().await,
+        () = watch_for_shutdown(&agent, &running) => running.child.wait().await,
+    };
+    handle_exit(&agent, &running, exit_status).await;
+}
+
+/// Marks the epoch as not strict as soon as a shutdown begins. An interrupted shutdown leaves no
+/// Stop event, but may already have confirmed waiting commits.
+async fn watch_for_shutdown(agent: &Agent, running: &RunningMysqld) {
+    running.child.log.wait_for_shutdown_start().await;
+    if let Some(serving) = lock(&running.state).serving {
+        agent.record_ack_violation(serving);
+    }
+}
+
+/// Rescans the volume and publishes the exit.
+async fn handle_exit(agent: &Arc<Agent>, running: &RunningMysqld, exit_status: ChildExitStatus) {
+    let ChildExitStatus { code, signal } = exit_status;
+    let (startup_complete, serving) = {
+        let runtime = lock(&running.state);
+        (runtime.startup_complete, runtime.serving)
+    };
+    let failed_starts = if startup_complete {
+        0
+    } else {
+        agent.failed_starts.fetch_add(1, Ordering::Relaxed) + 1
+    };
+    running.child.log.read_to_end().await;
+    // Even an interrupted shutdown confirms waiting commits (fact 5).
+    let shut_down = code == Some(0) || running.child.log.shutdown_has_begun();
+    if let Some(serving) = serving.filter(|_| shut_down) {
+        agent.record_ack_violation(serving);
+    }
+    let exit = MysqldExit {
+        code,
+        signal,
+        message: running.child.log.last_error(),
+        failed_starts,
+    };
+    tracing::info!(
+        exit_code = code,
+        signal,
+        last_error = exit.message,
+        failed_starts,
+        "mysqld exited"
+    );
+    let reader = Arc::clone(agent);
+    let known = std::mem::take(&mut *lock(&running.binlog));
+    if let Err(error) = tokio::task::spawn_blocking(move || reader.refresh_volume(&known)).await {
+        tracing::error!(%error, "failed to scan the volume after mysqld exited");
+    }
+    agent.set_running(None);
+    agent.publish(|state| {
+        state.mysqld = MysqldState::Gated {
+            last_exit: Some(exit),
+        }
+    });
+}
+
+/// Polls mysqld indefinitely, reconnecting as needed.
+async fn poll_with_reconnect(agent: &Arc<Agent>, running: &Arc<RunningMysqld>) {
+    loop {
+        let mut session = connect_with_retry(running).await;
+        if let Err(error) = complete_startup(agent, running).await {
+            tracing::warn!(%error, "mysqld startup checks failed; retrying");
+            sleep(CONNECT_RETRY_INTERVAL).await;
+            continue;
+        }
+        if let Err(error) = poll_until_error(agent, running, &mut session).await {
+            tracing::warn!(%error, "failed to poll mysqld; reconnecting");
+        }
+    }
+}
+
+async fn connect_with_retry(running: &RunningMysqld) -> Session {
+    loop {
+        match Session::open(running.login.clone()).await {
+            Ok(session) => return session,
+            Err(error) => tracing::debug!(%error, "mysqld is not accepting connections yet"),
+        }
+        sleep(CONNECT_RETRY_INTERVAL).await;
+    }
+}
+
+/// Enough for eight replicas, their clones and the agent.
+const RESERVED_CONNECTIONS: u64 = 16;
+
+/// Computes a `max_user_connections` that leaves connections for replicas and the agent.
+///
+/// A client that times out on a commit leaves its session waiting. Retries could use up all
+/// connections and lock out the semi-sync replicas that would end the wait; mysqld itself reserves
+/// only one. A `limit` of zero means unlimited. A lower user-defined limit is kept.
+fn max_user_connections(connections: u64, limit: u64) -> u64 {
+    let max = connections - RESERVED_CONNECTIONS.min(connections / 2);
+    match limit {
+        0 => max.max(1),
+        limit => limit.min(max.max(1)),
+    }
+}
+
+async fn reserve_connections(session: &mut Session) -> Result<(), SqlError> {
+    let statement = "SELECT @@GLOBAL.max_connections AS most, @@GLOBAL.max_user_connections AS one";
+    let rows = session.query(statement).await?;
+    let number = |name| {
+        rows.first()
+            .and_then(|row| column_text(row, name)?.parse().ok())
+    };
+    let (Some(max), Some(limit)) = (number("most"), number("one")) else {
+        return Err(SqlError::UnexpectedResult {
+            statement: statement.to_owned(),
+            detail: "the connection limits are not numeric".to_owned(),
+        });
+    };
+    let limit = max_user_connections(max, limit);
+    session
+        .execute(&format!("SET GLOBAL max_user_connections={limit}"))
+        .await
+}
+
+/// Runs once per start, before the server state is published.
+async fn complete_startup(agent: &Arc<Agent>, running: &RunningMysqld) -> Result<(), SqlError> {
+    if lock(&running.state).startup_complete {
+        return Ok(());
+    }
+    let mut session = running.command_session.lock().await;
+    session.execute("DO 1").await?;
+    // Detect lost transactions before recording or publishing anything.
+    loss_detection::check_loss_at_startup(agent, &mut session).await?;
+    truncate_binlog::verify_truncation(agent, running, &mut session).await?;
+    if agent.record().is_some_and(|record| record.cloned) {
+        // A clone copies the donor's replication settings but not its relay logs.
+        session.execute("RESET REPLICA ALL").await?;
+        // This must be persisted before continuing. Otherwise the next start would reset relay logs
+        // that hold acknowledged transactions.
+        let amended = agent.update_record(|record| record.cloned = false);
+        amended.map_err(|error| SqlError::UnexpectedResult {
+            statement: "RESET REPLICA ALL".to_owned(),
+            detail: error.to_string(),
+        })?;
+    }
+    persist_purged_gtids(agent, &mut session).await?;
+    lock(&running.state).locked_external_accounts =
+        external_replicas::locked_accounts(&mut session).await?;
+    reserve_connections(&mut session).await?;
+    // Verify the accounts, because mysqld starts even if an init file statement fails.
+    let accounts = agent.replication_accounts(&running.initial_peers);
+    if accounts::unlocked_accounts_match(&mut session, &accounts).await? {
+        lock(&running.state).peers = Some(running.initial_peers.clone());
+    } else {
+        tracing::warn!("unlocked replication accounts do not match the init file");
+    }
+    drop(session);
+    let file = agent.options.run_dir.join("init.sql");
+    if let Err(error) = std::fs::remove_file(&file) {
+        tracing::debug!(%error, "failed to remove the init file");
+    }
+    if let Err(error) = my_cnf::save_known_good(&agent.options) {
+        tracing::warn!(%error, "failed to save the working my.cnf; the next start will use the mounted file");
+    }
+    lock(&running.state).startup_complete = true;
+    agent.reset_failed_starts();
+    Ok(())
+}
+
+/// Persists `gtid_purged`, which cannot always be derived from the binlogs once mysqld stops.
+async fn persist_purged_gtids(agent: &Agent, session: &mut Session) -> Result<(), SqlError> {
+    let statement = "SELECT @@global.gtid_purged AS purged";
+    let purged = session
+        .query_gtids(statement, "purged")
+        .await?
+        .unwrap_or_default();
+    let known = agent
+        .record()
+        .is_some_and(|record| record.unlogged.contains(&purged));
+    if known {
+        return Ok(());
+    }
+    let remembered = agent.update_record(|record| record.unlogged = record.unlogged.union(&purged));
+    remembered
+        .map(drop)
+        .map_err(|error| SqlError::UnexpectedResult {
+            statement: statement.to_owned(),
+            detail: error.to_string(),
+        })
+}
+
+async fn poll_until_error(
+    agent: &Agent,
+    running: &Arc<RunningMysqld>,
+    session: &mut Session,
+) -> Result<(), SqlError> {
+    let mut wait = MissingAckDetector::default();
+    let mut stall = CommitStallDetector::default();
+    let mut former_source = FormerSourceTimer::default();
+    for round in 0_u64.. {
+        let poll_start = agent.begin_observation(running);
+        let datadir = &agent.options.datadir;
+        let observed = observe(
+            session,
+            QueryTimeout::Unlimited,
+            poll_start,
+            datadir,
+            &running.binlog,
+        )
+        .await;
+        let mut observation = match observed {
+            Ok(observation) => observation,
+            Err(error @ SqlError::Binlog(_)) => {
+                // Keep the connection. The published state is stale until a read succeeds.
+                tracing::warn!(%error, "failed to read the current binlog");
+                sleep(POLL_INTERVAL).await;
+                continue;
+            }
+            Err(error) => return Err(error),
+        };
+        observation.server.semi_sync.stalled = stall.is_stalled(&observation.server);
+        let (serving, is_writable) = {
+            let runtime = lock(&running.state);
+            // The variable reads as ON before the SET has taken effect (fact 9).
+            observation.server.read_only &= runtime.read_only;
+            (runtime.serving, runtime.is_writable_primary())
+        };
+        let check_now =
+            !observation.commits_are_synced || (is_writable && observation.refuses_writes);
+        if wait.is_stuck(&observation.server, serving, observation.ackers) {
+            unblock_waiting_commits(running, session).await?;
+        }
+        if former_source.is_due(&observation.server) {
+            spawn_disable_semi_sync(running);
+        }
+        let (query_timeout, server) = (QueryTimeout::Unlimited, &observation.server);
+        loss_detection::check_loss_since_last_poll(agent, session, query_timeout, server).await?;
+        agent.publish_observation(running, observation);
+        if let Some(serving) = serving.filter(|serving| serving.k > 0) {
+            external_replicas::disconnect_semi_sync_replicas(agent, running, session, serving)
+                .await?;
+        }
+        if check_now || round % POLLS_PER_DRIFT_CHECK == 0 {
+            check_drift(agent, running).await;
+        }
+        // Poll again after the interval or a notification, whichever is first.
+        let _triggered = timeout(POLL_INTERVAL, running.poll_trigger.notified()).await;
+    }
+    Ok(())
+}
+
+/// Checks the forced variables on the command connection, unless it is in use.
+async fn check_drift(agent: &Agent, running: &Arc<RunningMysqld>) {
+    let Ok(mut session) = running.command_session.try_lock() else {
+        return;
+    };
+    let Some(level) = agent.record().map(|record| record.acknowledge) else {
+        return;
+    };
+    match observe::find_drift(&mut session, &desired_variables(running, level)).await {
+        Ok(drift) => lock(&running.state).drift = drift,
+        Err(error) => tracing::warn!(%error, "failed to check MySQL variables for drift"),
+    }
+    drop(session);
+    if !lock(&running.state).locked_external_accounts.is_empty() {
+        external_replicas::spawn_account_lock(agent, running, Vec::new());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reserves_connections_and_keeps_lower_limit() {
+        assert_eq!(max_user_connections(151, 0), 135);
+        assert_eq!(max_user_connections(151, 20), 20);
+        assert_eq!(max_user_connections(151, 151), 135);
+        assert_eq!(max_user_connections(10, 0), 5);
+        assert_eq!(max_user_connections(1, 0), 1);
+    }
+}

@@ -1,0 +1,426 @@
+//! A former primary rolls back unacknowledged transactions by truncating its binlog, and rejoins
+//! without a clone.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::{Command, Output},
+    time::{Instant, SystemTime, UNIX_EPOCH},
+};
+
+use crate::tier::failed_primary::FailedPrimary;
+use crate::tier::writers::row_ids;
+use crate::tier::{Cluster, uuid_of};
+use gtid::GtidSet;
+use mysql_async::{Conn, prelude::Queryable};
+use nix::sys::signal::Signal;
+use wire::{
+    AgentState, Command, CommandOutcome, DataDirState, MysqldState, RejectionReason,
+    RollbackArchiveListing, RollbackArchiveReason, RollbackMarker, RollbackMethod, VolumeState,
+    archive_exit,
+};
+
+fn on_disk(state: &AgentState) -> DataDirState {
+    let VolumeState::Data { on_disk } = &state.volume else {
+        panic!("{:?}", state.volume)
+    };
+    on_disk.clone()
+}
+
+fn rejection_message(outcome: &CommandOutcome) -> &str {
+    let CommandOutcome::Refused {
+        refusal: RejectionReason::WrongState,
+        message,
+    } = outcome
+    else {
+        panic!("not refused: {outcome:?}")
+    };
+    message
+}
+
+/// What mysqlbinlog reads out of an archive.
+fn mysqlbinlog(file: &Path) -> String {
+    let root = PathBuf::from(std::env::var("KATAZUKE_MYSQL_ROOT").unwrap());
+    let output = Command::new(root.join("lib64/ld-linux-x86-64.so.2"))
+        .arg("--library-path")
+        .arg(format!(
+            "{0}/usr/lib/x86_64-linux-gnu:{0}/usr/lib/mysql/private",
+            root.display()
+        ))
+        .arg(root.join("usr/bin/mysqlbinlog"))
+        .args([
+            "--base64-output=decode-rows",
+            "-vv",
+            "--verify-binlog-checksum",
+        ])
+        .arg(file)
+        .output()
+        .unwrap();
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+fn archive_contents(cluster: &Cluster, state: &AgentState) -> (GtidSet, Vec<PathBuf>) {
+    let [archive] = state.archives.as_slice() else {
+        panic!("{:?}", state.archives)
+    };
+    let directory = cluster.instances[0]
+        .path("volume/katazuke/archive")
+        .join(&archive.name);
+    let files = fs::read_dir(directory).unwrap();
+    let mut files: Vec<PathBuf> = files.map(|entry| entry.unwrap().path()).collect();
+    files.retain(|path| {
+        path.extension()
+            .is_some_and(|extension| extension != "json")
+    });
+    (archive.gtids.clone(), files)
+}
+
+async fn checksum(client: &mut Conn) -> Option<(String, Option<u64>)> {
+    client.query_first("CHECKSUM TABLE w").await.unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn killed_primary_rejoins_with_its_data_and_new_uuid() {
+    let stuck = FailedPrimary::killed(120).await;
+    let cluster = &stuck.cluster;
+    let tail = stuck.unacknowledged.clone();
+    assert!(tail.count() >= 100, "{tail}");
+    let old = stuck.former_uuid;
+    let before = cluster.state(0).await;
+    let begun = Instant::now();
+    let reply = stuck.truncate_binlog().await;
+    assert_eq!(reply.outcome, CommandOutcome::Started);
+    let again = stuck.truncate_binlog().await;
+    assert_eq!(again.outcome, CommandOutcome::Started, "while it boots");
+    let state = stuck.wait_until_running().await;
+    eprintln!(
+        "{} transactions trimmed and booted in {:?}",
+        tail.count(),
+        begun.elapsed()
+    );
+    cluster.attach(0, 1).await;
+    let server = cluster.server(0).await;
+    assert_ne!(
+        server.uuid, old,
+        "its next GTIDs are another server's (fact 21)"
+    );
+    assert_ne!(state.incarnation, before.incarnation);
+    assert!(server.executed.intersect(&tail).is_empty());
+    assert_eq!(on_disk(&state).rollback, None);
+
+    // What the new primary writes reaches it, and the two are equal.
+    let mut client = cluster.instances[1].client().await.unwrap();
+    client
+        .query_drop("INSERT INTO w VALUES (1000000)")
+        .await
+        .unwrap();
+    let written = cluster.query_server(1).await.executed;
+    cluster
+        .wait_for_server(0, "what the new primary wrote", |server| {
+            server.executed.contains(&written)
+        })
+        .await;
+    cluster.execute(0, Command::ServeReads).await;
+    let mut replica = cluster.instances[0].client().await.unwrap();
+    assert_eq!(row_ids(&mut replica).await, row_ids(&mut client).await);
+    assert_eq!(checksum(&mut replica).await, checksum(&mut client).await);
+
+    // The archive holds every transaction that is gone, row and GTID.
+    let (gtids, files) = archive_contents(cluster, &cluster.state(0).await);
+    assert_eq!(gtids, tail);
+    let text = mysqlbinlog(&files[0]);
+    for (uuid, _, numbers) in tail.intervals() {
+        for number in numbers.first()..=numbers.last() {
+            let statement = format!("GTID_NEXT= '{uuid}:{number}'");
+            assert!(
+                text.contains(&statement),
+                "{statement} is not in the archive"
+            );
+        }
+    }
+    let inserted = text.matches("### INSERT INTO `shop`.`w`").count();
+    assert_eq!(inserted as u128, tail.count());
+    check_archive_cli(&stuck, &files[0]).await;
+    check_archive_expiry(&stuck).await;
+}
+
+/// The command that `kubectl exec` runs in the Pod.
+fn run_archive_command(cluster: &Cluster, asked: &[&str]) -> Output {
+    Command::new(env!("CARGO_BIN_EXE_katazuke-agent"))
+        .arg("archive")
+        .args(asked)
+        .arg("--agent-dir")
+        .arg(cluster.instances[0].path("volume/katazuke"))
+        .env("PATH", "")
+        .output()
+        .unwrap()
+}
+
+async fn check_archive_cli(stuck: &FailedPrimary, file: &Path) {
+    let cluster = &stuck.cluster;
+    let state = cluster.state(0).await;
+    let archive = &state.archives[0];
+    assert_eq!(archive.kept, stuck.kept);
+    assert_eq!(archive.reason, RollbackArchiveReason::Trim);
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
+    let age = now.as_secs() - archive.at_seconds.unwrap();
+    assert!(age < 600, "archived {age} s ago");
+
+    let listed = run_archive_command(cluster, &["list"]);
+    let listed: Vec<RollbackArchiveListing> = serde_json::from_slice(&listed.stdout).unwrap();
+    let name = file.file_name().unwrap().to_string_lossy().into_owned();
+    let wanted = RollbackArchiveListing {
+        archive: archive.clone(),
+        files: vec![name],
+    };
+    assert_eq!(listed, [wanted]);
+    let raw = run_archive_command(cluster, &["raw", &archive.name]);
+    assert_eq!(raw.stdout, fs::read(file).unwrap());
+    let code = |asked: &[&str]| run_archive_command(cluster, asked).status.code();
+    let exit = |code: u8| Some(i32::from(code));
+    assert_eq!(
+        code(&["show", &archive.name]),
+        exit(archive_exit::NO_MYSQLBINLOG)
+    );
+    assert_eq!(code(&["raw", "../record"]), exit(archive_exit::NOT_FOUND));
+    let other = format!("{}:1", stuck.former_uuid);
+    let drop = ["drop", &archive.name, "--gtids", &other];
+    assert_eq!(code(&drop), exit(archive_exit::FAILED), "another set");
+}
+
+async fn check_archive_expiry(stuck: &FailedPrimary) {
+    let cluster = &stuck.cluster;
+    let archive = cluster.state(0).await.archives[0].clone();
+    let drop = |name: &str, gtids: &GtidSet, older_than_seconds| Command::DropArchive {
+        name: name.to_owned(),
+        gtids: gtids.clone(),
+        older_than_seconds,
+    };
+    for (act, why) in [
+        (
+            drop(&archive.name, &archive.gtids, 86_400),
+            "old according to the agent's clock",
+        ),
+        (drop(&archive.name, &stuck.kept, 0), "holds"),
+    ] {
+        let reply = cluster.send(0, act).await;
+        assert!(
+            rejection_message(&reply.outcome).contains(why),
+            "{:?}",
+            reply.outcome
+        );
+        assert_eq!(reply.state.archives.len(), 1);
+    }
+    let act = drop(&archive.name, &archive.gtids, 0);
+    assert_eq!(cluster.execute(0, act.clone()).await.archives, []);
+    assert_eq!(cluster.execute(0, act).await.archives, [], "done already");
+    let left = cluster.instances[0].path("volume/katazuke/archive");
+    assert_eq!(fs::read_dir(left).unwrap().count(), 0);
+    assert!(cluster.server(0).await.replication.is_some());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rejects_truncation_after_recovery_or_clean_shutdown() {
+    let stuck = FailedPrimary::killed(3).await;
+    let cluster = &stuck.cluster;
+    cluster.boot(0).await;
+    cluster.execute(0, Command::Kill).await;
+    let state = cluster.state(0).await;
+    let recovered = on_disk(&state);
+    let [former, last] = recovered.last_binlogs.as_slice() else {
+        panic!("{recovered:?}")
+    };
+    assert!(!former.in_use && last.in_use && former.gtids.contains(&stuck.unacknowledged));
+    let reply = stuck.truncate_binlog().await;
+    assert!(rejection_message(&reply.outcome).contains("is not confined to the last binlog"));
+    assert_eq!(on_disk(&reply.state).rollback, None, "nothing was begun");
+    assert_eq!(reply.state.archives, []);
+    assert!(on_disk(&reply.state).binlog.contains(&stuck.unacknowledged));
+
+    // With an OK that was given without any acknowledgement (fact 5).
+    let stuck = FailedPrimary::terminated_by(3, Signal::SIGTERM).await;
+    let reply = stuck.truncate_binlog().await;
+    assert!(
+        rejection_message(&reply.outcome).contains("in-use flag"),
+        "{:?}",
+        reply.outcome
+    );
+    assert!(on_disk(&reply.state).last_binlogs.last().unwrap().stopped);
+    assert_eq!(on_disk(&reply.state).rollback, None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn detects_truncated_transactions_already_committed_in_innodb() {
+    let cluster = Cluster::start_writable(1).await;
+    let mut client = cluster.instances[0].client().await.unwrap();
+    client
+        .query_drop("CREATE TABLE w (id BIGINT PRIMARY KEY)")
+        .await
+        .unwrap();
+    let server = cluster.query_server(0).await;
+    for id in 0..5 {
+        client
+            .query_drop(format!("INSERT INTO w VALUES ({id})"))
+            .await
+            .unwrap();
+    }
+    cluster.kill_mysqld(0).await;
+    cluster.increment_epoch();
+    let act = Command::Trim {
+        epoch: 1,
+        kept: server.executed.clone(),
+    };
+    assert_eq!(
+        cluster.send(0, act.clone()).await.outcome,
+        CommandOutcome::Started
+    );
+    let state = cluster
+        .wait_for_state(0, "the look after the boot", |state| {
+            let given_up = |undo: &RollbackMarker| undo.method == RollbackMethod::Discard;
+            matches!(state.mysqld, MysqldState::Gated { .. })
+                && on_disk(state).rollback.as_ref().is_some_and(given_up)
+        })
+        .await;
+    let undo = on_disk(&state).rollback.unwrap();
+    assert!(
+        undo.fallback_reason
+            .contains("InnoDB had already committed"),
+        "{}",
+        undo.fallback_reason
+    );
+    assert_eq!(state.archives[0].gtids.count(), 5);
+    // The volume has another uuid by now; an order is for the server that is undone or that one.
+    let uuid = uuid_of(&state);
+    for (act, expected) in [
+        (act, "already being discarded"),
+        (Command::Boot, "a transaction rollback"),
+        (Command::Resume, "a transaction rollback"),
+    ] {
+        let reply = cluster
+            .send_with_preconditions(0, uuid, cluster.record_version(), act)
+            .await;
+        assert!(
+            rejection_message(&reply.outcome).contains(expected),
+            "{:?}",
+            reply.outcome
+        );
+    }
+    let kept = server.executed.clone();
+    let state = cluster
+        .execute(0, Command::Discard { epoch: 1, kept })
+        .await;
+    assert_eq!(state.volume, VolumeState::Empty);
+    assert_eq!(
+        state.archives.len(),
+        1,
+        "what was archived is archived once"
+    );
+}
+
+/// The volume of a stuck primary, to begin with again and again.
+struct VolumeBackup {
+    backup_path: PathBuf,
+    volume_path: PathBuf,
+}
+
+impl VolumeBackup {
+    fn copy(from: &Path, to: &Path) {
+        let copied = Command::new("cp").arg("-a").arg(from).arg(to).status();
+        assert!(copied.unwrap().success());
+    }
+
+    fn create(volume: &Path) -> Self {
+        let backup_path = volume.with_extension("kept");
+        Self::copy(volume, &backup_path);
+        Self {
+            backup_path,
+            volume_path: volume.to_owned(),
+        }
+    }
+
+    fn restore(&self) {
+        fs::remove_dir_all(&self.volume_path).unwrap();
+        Self::copy(&self.backup_path, &self.volume_path);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn truncation_resumes_after_agent_crash_at_any_step() {
+    let mut stuck = FailedPrimary::killed(5).await;
+    let volume = stuck.cluster.instances[0].path("volume");
+    stuck.cluster.instances[0].kill_agent();
+    let copies = VolumeBackup::create(&volume);
+    let data = volume.join("data");
+    let last = fs::read_to_string(data.join("binlog.index")).unwrap();
+    let last = data.join(last.lines().last().unwrap());
+    let marker = serde_json::to_vec(&RollbackMarker {
+        uuid: stuck.former_uuid,
+        epoch: 1,
+        kept: stuck.kept.clone(),
+        method: RollbackMethod::Trim,
+        fallback_reason: String::new(),
+    })
+    .unwrap();
+    let mark = || fs::write(volume.join("katazuke/undo.json"), &marker).unwrap();
+    let auto_cnf = data.join("auto.cnf");
+
+    // The whole way, to know where it is cut.
+    stuck.cluster.instances[0].start();
+    stuck.truncate_and_attach().await;
+    stuck.cluster.execute(0, Command::Kill).await;
+    stuck.cluster.instances[0].kill_agent();
+    let cut_at = fs::metadata(&last).unwrap().len();
+    let archive = volume.with_extension("archive");
+    VolumeBackup::copy(&volume.join("katazuke/archive"), &archive);
+
+    for died in ["marked", "archived", "nameless", "cut", "booted"] {
+        if died == "booted" {
+            // As it was left: booted and looked at, but with the marker again.
+            mark();
+        } else {
+            copies.restore();
+            mark();
+        }
+        if matches!(died, "archived" | "nameless" | "cut") {
+            VolumeBackup::copy(&archive, &volume.join("katazuke/archive"));
+        }
+        if matches!(died, "nameless" | "cut") {
+            fs::remove_file(&auto_cnf).unwrap();
+        }
+        if died == "cut" {
+            let file = fs::File::options().write(true).open(&last).unwrap();
+            assert!(file.metadata().unwrap().len() > cut_at);
+            file.set_len(cut_at).unwrap();
+        }
+        stuck.cluster.instances[0].start();
+        let state = stuck
+            .cluster
+            .wait_for_state(0, "its volume", |state| {
+                matches!(state.volume, VolumeState::Data { .. })
+            })
+            .await;
+        let under_way = on_disk(&state).rollback.unwrap();
+        assert_eq!(under_way.method, RollbackMethod::Trim, "{died}");
+        stuck.truncate_and_attach().await;
+        let server = stuck.cluster.server(0).await;
+        assert_ne!(server.uuid, stuck.former_uuid, "{died}");
+        assert!(
+            server.executed.intersect(&stuck.unacknowledged).is_empty(),
+            "{died}"
+        );
+        let state = stuck.cluster.execute(0, Command::Kill).await;
+        assert_eq!(on_disk(&state).rollback, None, "{died}");
+        assert_eq!(state.archives.len(), 1, "{died}: archived once");
+        assert_eq!(state.archives[0].gtids, stuck.unacknowledged, "{died}");
+        assert_eq!(fs::metadata(&last).unwrap().len(), cut_at, "{died}");
+        eprintln!("{died}: gone on with");
+        if died != "booted" {
+            stuck.cluster.instances[0].kill_agent();
+        }
+    }
+}

@@ -1,0 +1,330 @@
+//! mysqld startup, volume scanning and account security.
+
+use crate::tier::{Cluster, uuid_of};
+use mysql_async::prelude::Queryable;
+use nix::sys::signal::Signal;
+use wire::{Command, CommandOutcome, MysqldState, ReceiverState, VolumeState};
+
+/// As a killed mysqld leaves it, and its number is somebody else's in the next
+/// container of the Pod: the server's own, and that of one that receives a clone.
+#[tokio::test(flavor = "multi_thread")]
+async fn stale_socket_lock_does_not_block_startup() {
+    let cluster = Cluster::start_empty(2).await;
+    cluster.bootstrap().await;
+    cluster.kill_mysqld(0).await;
+    let lock = cluster.instances[0].path("run/mysqld.sock.lock");
+    assert!(lock.exists(), "it was killed");
+    let somebody = format!("{}\n", std::process::id());
+    std::fs::write(&lock, &somebody).unwrap();
+    cluster.boot(0).await;
+    cluster.execute(0, Command::SemiSync { k: 0 }).await;
+    let lock = cluster.instances[1].path("run/recipient.sock.lock");
+    std::fs::write(&lock, &somebody).unwrap();
+    let donor = cluster.endpoint(0).await;
+    let begun = cluster.send(1, Command::Clone { donor }).await;
+    assert_eq!(begun.outcome, CommandOutcome::Started);
+    cluster.join(1, 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn invalid_config_counts_failed_starts_without_looping() {
+    let cluster = Cluster::start_empty(1).await;
+    cluster.initialize().await;
+    cluster.instances[0].append_to_my_cnf("no_such_variable=1");
+    for attempt in 1..=2 {
+        cluster.execute(0, Command::Boot).await;
+        let state = cluster
+            .wait_for_state(0, "failed start", |state| match &state.mysqld {
+                MysqldState::Gated {
+                    last_exit: Some(exit),
+                } => exit.failed_starts == attempt,
+                MysqldState::Gated { last_exit: None }
+                | MysqldState::Starting
+                | MysqldState::Running { .. } => false,
+            })
+            .await;
+        let MysqldState::Gated {
+            last_exit: Some(exit),
+        } = state.mysqld
+        else {
+            panic!("just seen")
+        };
+        assert!(
+            exit.message
+                .as_ref()
+                .is_some_and(|m| m.contains("no_such_variable")),
+            "{exit:?}"
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restarts_with_last_working_config() {
+    let mut cluster = Cluster::start_writable(1).await;
+    cluster.instances[0].append_to_my_cnf("no_such_variable=1");
+    cluster.kill_mysqld(0).await;
+    cluster.boot(0).await;
+    // The container may be another one: the Pod is the same.
+    cluster.kill_mysqld(0).await;
+    cluster.instances[0].signal_agent(Signal::SIGKILL);
+    cluster.instances[0].wait_for_agent_exit().await;
+    cluster.instances[0].start();
+    cluster
+        .wait_for_state(0, "data", |state| {
+            matches!(state.volume, VolumeState::Data { .. })
+        })
+        .await;
+    cluster.boot(0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unlisted_peer_stays_locked_out_after_restart() {
+    let cluster = Cluster::start_writable(2).await;
+    cluster.increment_version();
+    cluster.execute_without_peers(0, Command::Peers).await;
+    let cut = |server: &wire::ServerState| {
+        server
+            .replication
+            .as_ref()
+            .is_some_and(|r| r.receiver == ReceiverState::Connecting)
+    };
+    let replica = cluster.wait_for_server(1, "receiver cut off", cut).await;
+    assert!(replica.executed.contains(&cluster.server(0).await.executed));
+    cluster.increment_version();
+    cluster.execute(0, Command::Peers).await;
+    let attached = |server: &wire::ServerState| {
+        server
+            .replication
+            .as_ref()
+            .is_some_and(|r| r.receiver == ReceiverState::Yes)
+    };
+    cluster
+        .wait_for_server(1, "receiver attached", attached)
+        .await;
+    // The list changes while the server cannot be told: its init file tells it.
+    cluster.increment_version();
+    cluster.execute_without_peers(0, Command::Kill).await;
+    cluster.execute_without_peers(0, Command::Boot).await;
+    cluster
+        .wait_for_state(0, "answer", |state| {
+            matches!(state.mysqld, MysqldState::Running { .. })
+        })
+        .await;
+    let replica = cluster
+        .wait_for_server(1, "locked out", |server| {
+            let error = server
+                .replication
+                .as_ref()
+                .and_then(|r| r.receiver_error.clone());
+            error.is_some_and(|error| error.contains("locked"))
+        })
+        .await;
+    assert!(cut(&replica));
+    // Opened again on a running, read-only server: section 14.
+    cluster.increment_version();
+    let before = cluster.server(0).await;
+    let state = cluster.execute(0, Command::Peers).await;
+    let MysqldState::Running { server } = state.mysqld else {
+        panic!("runs")
+    };
+    assert_eq!(
+        server.executed, before.executed,
+        "account statements are not binlogged"
+    );
+    assert!(server.read_only && server.offline);
+    cluster
+        .wait_for_server(1, "receiver attached", attached)
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_clone_of_a_replica_does_not_inherit_its_source() {
+    let cluster = Cluster::start_empty(3).await;
+    cluster.bootstrap().await;
+    let clone = |donor| Command::Clone { donor };
+    assert_eq!(
+        cluster
+            .send(1, clone(cluster.endpoint(0).await))
+            .await
+            .outcome,
+        CommandOutcome::Started
+    );
+    cluster.join(1, 0).await;
+    assert_eq!(
+        cluster
+            .send(2, clone(cluster.endpoint(1).await))
+            .await
+            .outcome,
+        CommandOutcome::Started
+    );
+    cluster
+        .wait_for_state(2, "cloned data", |state| {
+            matches!(state.volume, VolumeState::Data { .. }) && state.job.is_none()
+        })
+        .await;
+    let state = cluster.boot(2).await;
+    let MysqldState::Running { server } = state.mysqld else {
+        panic!("runs")
+    };
+    assert_eq!(server.replication, None);
+    assert!(
+        server.executed.is_empty(),
+        "a boot writes nothing: {}",
+        server.executed
+    );
+    cluster.join(2, 0).await;
+    let state = cluster.state(2).await;
+    assert_eq!(uuid_of(&state), Some(server.uuid));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn login_requires_password_or_peer_certificate() {
+    let cluster = Cluster::start_writable(1).await;
+    let instance = &cluster.instances[0];
+    for user in ["root", "katazuke_agent", "kz_shop-1"] {
+        let options = mysql_async::OptsBuilder::default()
+            .socket(Some(instance.path("run/mysqld.sock").to_string_lossy()))
+            .user(Some(user))
+            .prefer_socket(false);
+        let login = mysql_async::Conn::new(options).await;
+        assert!(login.is_err(), "{user} logged in without anything");
+    }
+    let mut client = instance.client().await.unwrap();
+    let grants: Vec<String> = client.query("SHOW GRANTS").await.unwrap();
+    assert_eq!(grants.len(), 2, "{grants:?}");
+    assert!(
+        grants
+            .iter()
+            .all(|grant| !grant.contains("SUPER") && !grant.contains("ADMIN")),
+        "{grants:?}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn on_disk_gtids_match_executed_gtids() {
+    let cluster = Cluster::start_writable(2).await;
+    let mut client = cluster.instances[0].client().await.unwrap();
+    client
+        .query_drop("CREATE TABLE w (id INT PRIMARY KEY, t MEDIUMTEXT)")
+        .await
+        .unwrap();
+    for id in 0..5 {
+        client
+            .query_drop(format!("INSERT INTO w VALUES ({id}, REPEAT('x', 200000))"))
+            .await
+            .unwrap();
+    }
+    client.query_drop("XA START 'a'").await.unwrap();
+    client
+        .query_drop("INSERT INTO w VALUES (100, '')")
+        .await
+        .unwrap();
+    client.query_drop("XA END 'a'").await.unwrap();
+    client.query_drop("XA PREPARE 'a'").await.unwrap();
+    client.query_drop("XA COMMIT 'a'").await.unwrap();
+    client.query_drop("TRUNCATE TABLE w").await.unwrap();
+    // Any order is followed by a look at the server.
+    cluster.execute(0, Command::Peers).await;
+    let executed = cluster.server(0).await.executed;
+    let replica = cluster
+        .wait_for_server(1, "everything", |server| {
+            server.executed.contains(&executed)
+        })
+        .await;
+    for ordinal in [0, 1] {
+        let server = cluster.server(ordinal).await;
+        let state = cluster.execute(ordinal, Command::Kill).await;
+        let VolumeState::Data { on_disk } = state.volume else {
+            panic!("{:?}", state.volume)
+        };
+        // Also of the clone, whose binlogs lack what came by clone.
+        let held = on_disk.binlog.union(&on_disk.relay);
+        assert_eq!(held, server.executed);
+    }
+    let retrieved = replica.replication.unwrap().retrieved;
+    assert!(executed.contains(&retrieved));
+    // Again after a clean end: a second file, and a Stop event.
+    cluster.boot(0).await;
+    let state = cluster.stop(0).await;
+    let VolumeState::Data { on_disk } = state.volume else {
+        panic!("{:?}", state.volume)
+    };
+    assert_eq!(on_disk.binlog, executed);
+    assert_eq!(on_disk.last_binlogs.len(), 2);
+    assert!(on_disk.last_binlogs[1].stopped);
+}
+
+/// Fact 21: for a server that lacks what was given its old uuid.
+#[tokio::test(flavor = "multi_thread")]
+async fn renewing_uuid_keeps_data() {
+    let cluster = Cluster::start_writable(2).await;
+    let before = cluster.state(1).await;
+    let (old, executed) = match &before.mysqld {
+        MysqldState::Running { server } => (server.uuid, server.executed.clone()),
+        MysqldState::Gated { .. } | MysqldState::Starting => panic!("{before:?}"),
+    };
+    let reply = cluster.send(1, Command::RenewUuid).await;
+    assert!(
+        matches!(reply.outcome, CommandOutcome::Refused { .. }),
+        "while mysqld runs: {:?}",
+        reply.outcome
+    );
+    cluster.stop(1).await;
+    cluster.execute(1, Command::RenewUuid).await;
+    let after = cluster
+        .wait_for_state(1, "another server", |state| {
+            matches!(&state.mysqld, MysqldState::Running { .. })
+        })
+        .await;
+    let MysqldState::Running { server } = &after.mysqld else {
+        panic!("just seen")
+    };
+    assert_ne!(server.uuid, old);
+    assert!(server.executed.contains(&executed), "{server:?}");
+    assert!(server.read_only && server.offline);
+}
+
+/// Storage that fails for a while: without its index nobody can tell which binlogs count.
+#[tokio::test(flavor = "multi_thread")]
+async fn retries_unreadable_volume() {
+    let cluster = Cluster::start_writable(1).await;
+    let index = cluster.instances[0].path("volume/data/binlog.index");
+    let away = index.with_extension("away");
+    std::fs::rename(&index, &away).unwrap();
+    cluster.instances[0].signal_mysqld(Signal::SIGKILL);
+    cluster
+        .wait_for_state(0, "a volume that cannot be read", |state| {
+            matches!(state.volume, VolumeState::Unreadable { .. })
+        })
+        .await;
+    std::fs::rename(&away, &index).unwrap();
+    cluster
+        .wait_for_state(0, "its data", |state| {
+            matches!(state.volume, VolumeState::Data { .. })
+        })
+        .await;
+    cluster.boot(0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn retries_unreadable_record() {
+    let mut cluster = Cluster::start_writable(1).await;
+    let record = cluster.instances[0].path("volume/katazuke/record.json");
+    // The whole container: mysqld holds the volume's lock, too.
+    cluster.instances[0].signal_mysqld(Signal::SIGKILL);
+    cluster.instances[0].kill_agent();
+    let whole = std::fs::read(&record).unwrap();
+    std::fs::write(&record, "{").unwrap();
+    cluster.instances[0].start();
+    cluster
+        .wait_for_state(0, "a record that cannot be read", |state| {
+            matches!(state.volume, VolumeState::Unreadable { .. })
+        })
+        .await;
+    std::fs::write(&record, whole).unwrap();
+    cluster
+        .wait_for_state(0, "its data", |state| {
+            matches!(state.volume, VolumeState::Data { .. })
+        })
+        .await;
+}

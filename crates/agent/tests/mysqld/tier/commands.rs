@@ -1,0 +1,89 @@
+//! Sends commands to agents in place of the operator.
+
+use gtid::Uuid;
+use wire::{AgentState, Command, CommandOutcome, CommandRequest, CommandResponse, RecordRevision};
+
+use super::{CLUSTER_UID, Cluster, uuid_of};
+
+impl Cluster {
+    /// Sends a command with the current version and server UUID, and all other instances as peers.
+    pub async fn send(&self, ordinal: usize, act: Command) -> CommandResponse {
+        let uuid = uuid_of(&self.state(ordinal).await);
+        self.send_with_preconditions(ordinal, uuid, self.record_version(), act)
+            .await
+    }
+
+    pub async fn send_with_preconditions(
+        &self,
+        ordinal: usize,
+        uuid: Option<Uuid>,
+        stamp: RecordRevision,
+        act: Command,
+    ) -> CommandResponse {
+        let others = self.instances.iter().map(|instance| instance.ordinal);
+        let others: Vec<usize> = others.filter(|other| *other != ordinal).collect();
+        self.send_request(ordinal, &others, (uuid, stamp), act)
+            .await
+    }
+
+    async fn send_request(
+        &self,
+        ordinal: usize,
+        peers: &[usize],
+        (uuid, revision): (Option<Uuid>, RecordRevision),
+        command: Command,
+    ) -> CommandResponse {
+        let order = CommandRequest {
+            cluster_uid: CLUSTER_UID.to_owned(),
+            uuid,
+            revision,
+            peers: self.peer_names(peers),
+            topology: self.topology(),
+            acknowledge: self.instances[ordinal].acknowledge,
+            command,
+        };
+        self.instances[ordinal].send_command(&order).await
+    }
+
+    /// Sends a command and asserts that it completes.
+    pub async fn execute(&self, ordinal: usize, act: Command) -> AgentState {
+        let what = format!("{act:?}");
+        let reply = self.send(ordinal, act).await;
+        assert_eq!(
+            reply.outcome,
+            CommandOutcome::Done,
+            "{what} to {ordinal}: {:#?}",
+            reply.state
+        );
+        reply.state
+    }
+
+    /// Executes a command, allowing no peers to replicate from the instance.
+    pub async fn execute_without_peers(&self, ordinal: usize, act: Command) {
+        self.execute_with_peers(ordinal, &[], act).await;
+    }
+
+    /// Executes a command, allowing only `peers` to replicate from the instance.
+    pub async fn execute_with_peers(
+        &self,
+        ordinal: usize,
+        peers: &[usize],
+        act: Command,
+    ) -> AgentState {
+        let reply = self.send_with_peers(ordinal, peers, act).await;
+        assert_eq!(reply.outcome, CommandOutcome::Done);
+        reply.state
+    }
+
+    /// Sends a command, allowing only `peers` to replicate from the instance.
+    pub async fn send_with_peers(
+        &self,
+        ordinal: usize,
+        peers: &[usize],
+        act: Command,
+    ) -> CommandResponse {
+        let uuid = uuid_of(&self.state(ordinal).await);
+        self.send_request(ordinal, peers, (uuid, self.record_version()), act)
+            .await
+    }
+}

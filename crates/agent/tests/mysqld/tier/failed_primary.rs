@@ -1,0 +1,147 @@
+//! Fixture in which instance 0 exited with unacknowledged transactions and instance 1 was promoted
+//! without them.
+
+use std::time::Duration;
+
+use gtid::{GtidSet, Uuid};
+use mysql_async::prelude::Queryable;
+use nix::sys::signal::Signal;
+use tokio::task::JoinSet;
+use wire::{AgentState, Command, CommandOutcome, CommandResponse, MysqldState, VolumeState};
+
+use super::{Cluster, WAIT_TIMEOUT, uuid_of};
+
+pub struct FailedPrimary {
+    pub cluster: Cluster,
+    /// The server UUID of instance 0 before the failover.
+    pub former_uuid: Uuid,
+    /// The unacknowledged transactions.
+    pub unacknowledged: GtidSet,
+    /// The executed GTID set of the new primary.
+    pub kept: GtidSet,
+}
+
+impl FailedPrimary {
+    /// Kills the primary with SIGKILL while `waiters` commits are blocked.
+    pub async fn killed(waiters: u64) -> Self {
+        Self::terminated_by(waiters, Signal::SIGKILL).await
+    }
+
+    pub async fn terminated_by(waiters: u64, signal: Signal) -> Self {
+        let cluster = Cluster::start_writable(2).await;
+        Self::from_cluster(cluster, waiters, signal).await
+    }
+
+    /// Builds the fixture from an existing two-instance cluster.
+    pub async fn from_cluster(cluster: Cluster, waiters: u64, signal: Signal) -> Self {
+        let former_uuid = cluster.uuid(0).await;
+        let mut client = cluster.instances[0].client().await.unwrap();
+        client
+            .query_drop("CREATE TABLE IF NOT EXISTS w (id BIGINT PRIMARY KEY)")
+            .await
+            .unwrap();
+        client.query_drop("INSERT INTO w VALUES (0)").await.unwrap();
+        cluster.increment_epoch();
+        cluster.execute(1, Command::Fence).await;
+        let before = cluster.query_server(0).await.last_binlog_gtids;
+        let waiting = start_blocked_commits(&cluster, waiters).await;
+        cluster
+            .wait_for_server(0, "all waiters in the binlog", |server| {
+                server.last_binlog_gtids.subtract(&before).count() >= u128::from(waiters)
+            })
+            .await;
+        cluster.instances[0].signal_mysqld(signal);
+        let state = cluster
+            .wait_for_state(0, "gate", |state| {
+                matches!(state.mysqld, MysqldState::Gated { .. })
+            })
+            .await;
+        let told = waiting.join_all().await;
+        let lied = told.iter().filter(|told| told.is_ok()).count();
+        let lies = signal != Signal::SIGKILL;
+        assert_eq!(lied > 0, lies, "OKs without a copy: {lied}");
+        cluster.promote(1, 0).await;
+        cluster.enable_writes(1, 0).await;
+        let kept = cluster.query_server(1).await.executed;
+        let VolumeState::Data { on_disk } = state.volume else {
+            panic!("{:?}", state.volume)
+        };
+        let unacknowledged = on_disk.binlog.subtract(&kept);
+        assert_eq!(
+            unacknowledged.count(),
+            u128::from(waiters),
+            "{unacknowledged}"
+        );
+        cluster.execute(0, Command::FenceSelf).await;
+        Self {
+            cluster,
+            former_uuid,
+            unacknowledged,
+            kept,
+        }
+    }
+
+    /// Sends the binlog truncation command to instance 0.
+    pub async fn truncate_binlog(&self) -> CommandResponse {
+        let state = self.cluster.state(0).await;
+        let undone = match &state.volume {
+            VolumeState::Data { on_disk } => on_disk.rollback.as_ref().map(|undo| undo.uuid),
+            VolumeState::Locked
+            | VolumeState::Empty
+            | VolumeState::Partial { .. }
+            | VolumeState::Unreadable { .. } => None,
+        };
+        let uuid = uuid_of(&state).or(undone);
+        let act = Command::Trim {
+            epoch: 1,
+            kept: self.kept.clone(),
+        };
+        self.cluster
+            .send_with_preconditions(0, uuid, self.cluster.record_version(), act)
+            .await
+    }
+
+    /// Waits until mysqld has started and the agent has verified the rollback.
+    pub async fn wait_until_running(&self) -> AgentState {
+        self.cluster
+            .wait_for_state(0, "what was booted", |state| {
+                matches!(state.mysqld, MysqldState::Running { .. })
+            })
+            .await
+    }
+
+    /// Repeats the truncation command until mysqld runs, as the operator does, then starts
+    /// replication.
+    pub async fn truncate_and_attach(&self) {
+        let deadline = tokio::time::Instant::now() + WAIT_TIMEOUT;
+        loop {
+            let state = self.cluster.state(0).await;
+            match state.mysqld {
+                MysqldState::Running { .. } => break,
+                MysqldState::Starting => {}
+                MysqldState::Gated { .. } => {
+                    let outcome = self.truncate_binlog().await.outcome;
+                    assert_eq!(outcome, CommandOutcome::Started, "{state:#?}");
+                }
+            }
+            assert!(tokio::time::Instant::now() < deadline, "{state:#?}");
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+        self.cluster.attach(0, 1).await;
+    }
+}
+
+type CommitResult = Result<(), mysql_async::Error>;
+
+async fn start_blocked_commits(cluster: &Cluster, waiters: u64) -> JoinSet<CommitResult> {
+    let mut waiting = JoinSet::new();
+    for id in 1..=waiters {
+        let mut client = cluster.instances[0].client().await.unwrap();
+        waiting.spawn(async move {
+            client
+                .query_drop(format!("INSERT INTO w VALUES ({id})"))
+                .await
+        });
+    }
+    waiting
+}

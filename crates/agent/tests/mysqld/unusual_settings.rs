@@ -1,0 +1,75 @@
+//! The agent's SQL works under user settings that change the semantics of statements.
+
+use crate::fence_at_source::is_locked_out;
+use crate::tier::Cluster;
+use mysql_async::prelude::Queryable;
+use wire::Command;
+
+/// Each is the default of every new session.
+const UNUSUAL_SETTINGS: [&str; 10] = [
+    "sql_mode=ANSI_QUOTES,PIPES_AS_CONCAT,NO_BACKSLASH_ESCAPES",
+    "autocommit=OFF",
+    "completion_type=CHAIN",
+    "transaction_isolation=READ-UNCOMMITTED",
+    "max_execution_time=1",
+    "max_join_size=1",
+    "sql_require_primary_key=ON",
+    "default_password_lifetime=1",
+    "password_history=5",
+    "partial_revokes=ON",
+];
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fencing_and_switchover_work_with_unusual_settings() {
+    let cluster = Cluster::start_writable_with(3, &UNUSUAL_SETTINGS).await;
+    cluster.increment_version();
+    cluster
+        .execute_with_peers(0, &[1], Command::SemiSync { k: 1 })
+        .await;
+    assert_eq!(
+        cluster.server(0).await.unlocked_peers,
+        Some(cluster.peer_names(&[1]))
+    );
+    cluster
+        .wait_for_server(2, "locked out", is_locked_out)
+        .await;
+    cluster.increment_epoch();
+    let freeze = Command::Freeze {
+        id: "s1".to_owned(),
+        wait_milliseconds: 3000,
+    };
+    cluster.execute(0, freeze).await;
+    cluster.increment_epoch();
+    cluster.promote(1, 1).await;
+    cluster.attach(0, 1).await;
+    cluster.enable_writes(1, 1).await;
+}
+
+/// A server that shows no connections proves of nobody that he is gone.
+#[tokio::test(flavor = "multi_thread")]
+async fn source_fencing_fails_without_performance_schema() {
+    let cluster = Cluster::start_writable_with(2, &["performance_schema=OFF"]).await;
+    cluster.increment_version();
+    let reply = cluster.send_with_peers(0, &[], Command::Peers).await;
+    let answer = format!("{:?}", reply.outcome);
+    assert!(
+        answer.contains("performance_schema does not list all connections"),
+        "{answer}"
+    );
+}
+
+/// Whoever has rules for passwords has them for people; our accounts have certificates.
+#[tokio::test(flavor = "multi_thread")]
+async fn password_validation_does_not_block_replication_accounts() {
+    let cluster = Cluster::start_writable(2).await;
+    let mut hand = cluster.instances[0].admin_client().await.unwrap();
+    let install = "INSTALL COMPONENT 'file://component_validate_password'";
+    hand.query_drop(install).await.unwrap();
+    cluster.increment_version();
+    cluster.execute_with_peers(0, &[], Command::Peers).await;
+    cluster.execute_with_peers(0, &[1], Command::Peers).await;
+    cluster.kill_mysqld(0).await;
+    cluster.execute(0, Command::Resume).await;
+    let is_open = |server: &wire::ServerState| server.unlocked_peers.is_some();
+    cluster.wait_for_server(0, "its accounts", is_open).await;
+}

@@ -1,0 +1,161 @@
+//! Parses the cluster-level lines `spec:`, `request:`, `consent:`, `waits:` and `left:`.
+
+use super::parse::{parse_generation, parse_gtids, parse_ordinal, parse_uuid, pvc_uid};
+use super::tokens::{Result, Tokens};
+use crate::observed::{
+    ObservationFailure, OperatingMode, ReadPolicy, RebuildPolicy, ReplicaShortagePolicy,
+    RetentionMark, RetentionReason, ScaleDownPolicy, Seen, Spec, SwitchoverRequest, UnusedPvc,
+    WaitDurations,
+};
+use crate::record::{DurabilityLevel, PendingPvcDeletion, VolumeGeneration};
+use crate::requests::approval::{Approval, ApprovalKind, parse};
+
+pub(super) fn parse_spec(tokens: &Tokens) -> Result<Spec> {
+    let mode = match tokens.get("mode") {
+        None | Some("run") => OperatingMode::Run,
+        Some("paused") => OperatingMode::Paused,
+        Some("offline") => OperatingMode::Offline,
+        Some("deleting") => OperatingMode::Deleting,
+        Some(other) => return Err(format!("unknown mode `{other}`")),
+    };
+    Ok(Spec {
+        replicas: tokens.number("replicas", 3)?,
+        acknowledge: if tokens.has("fsynced") {
+            DurabilityLevel::Fsynced
+        } else {
+            DurabilityLevel::Received
+        },
+        when_short: if tokens.has("continue") {
+            ReplicaShortagePolicy::Continue
+        } else {
+            ReplicaShortagePolicy::Block
+        },
+        reads: if tokens.has("strict-reads") {
+            ReadPolicy::Strict
+        } else {
+            ReadPolicy::Available
+        },
+        silence_milliseconds: tokens.milliseconds("silence")?.unwrap_or(5_000),
+        rebuild: if tokens.has("manual-rebuild") {
+            RebuildPolicy::Manual
+        } else {
+            RebuildPolicy::Auto
+        },
+        on_scale_down: if tokens.has("delete-volumes") {
+            ScaleDownPolicy::Delete
+        } else {
+            ScaleDownPolicy::Retain
+        },
+        keep_old_volume_seconds: tokens.milliseconds("keep-old-volume")?.unwrap_or(0) / 1000,
+        keep_archive_seconds: tokens.milliseconds("keep-archive")?.unwrap_or(0) / 1000,
+        adopts: tokens.has("adopts"),
+        mode,
+    })
+}
+
+pub(super) fn parse_waits(tokens: &Tokens) -> Result<WaitDurations> {
+    Ok(WaitDurations {
+        too_few_ackers_milliseconds: tokens.milliseconds("short")?.unwrap_or(0),
+        unwritable_milliseconds: tokens.milliseconds("closed")?.unwrap_or(0),
+        disk_full_milliseconds: tokens.milliseconds("full")?.unwrap_or(0),
+        misrouted_milliseconds: tokens.milliseconds("astray")?.unwrap_or(0),
+        lagging_milliseconds: tokens.instance_durations("lagging")?,
+        slow_milliseconds: tokens.instance_durations("slow")?,
+        applier_stopped_milliseconds: tokens.instance_durations("halted")?,
+        frozen_milliseconds: tokens.milliseconds("frozen")?.unwrap_or(0),
+        freeze_failed_milliseconds: tokens.instance_durations("unfrozen")?,
+        stale_endpoint_milliseconds: tokens.instance_durations("left")?,
+    })
+}
+
+/// Parses an unused PVC: `left: volume=2 generation=1 kept`, optionally with `replaced-by=2` and
+/// `kept-for=60s`. `left: unknown` means that the PVCs were not observed.
+pub(super) fn parse_unused_pvc(unused: &mut Seen<Vec<UnusedPvc>>, tokens: &Tokens) -> Result<()> {
+    if tokens.has("unknown") {
+        *unused = Seen::Unknown(ObservationFailure {
+            milliseconds: 0,
+            reason: "not seen yet".to_owned(),
+        });
+        return Ok(());
+    }
+    let ordinal = parse_ordinal(
+        tokens
+            .get("volume")
+            .ok_or("missing volume= in `left:` line")?,
+    )?;
+    let age = tokens.milliseconds("kept-for")?;
+    let by: u32 = tokens.number("replaced-by", 0)?;
+    let retention = tokens.has("kept").then(|| RetentionMark {
+        since: "2026-01-01T00:00:00Z".to_owned(),
+        age_seconds: age.map(|milliseconds| milliseconds / 1000),
+        reason: match by {
+            0 => RetentionReason::Other("it is kept in this scenario".to_owned()),
+            by => RetentionReason::Replaced(by),
+        },
+    });
+    let generation = tokens.number("generation", 0)?;
+    let mut volumes = unused.present().cloned().unwrap_or_default();
+    volumes.push(UnusedPvc {
+        ordinal,
+        generation,
+        uid: pvc_uid(ordinal, generation),
+        retention,
+    });
+    *unused = Seen::Present(volumes);
+    Ok(())
+}
+
+/// Parses each `given-up=ordinal/generation`.
+pub(super) fn parse_pending_deletions(tokens: &Tokens) -> Result<Vec<PendingPvcDeletion>> {
+    let all = tokens.all("given-up").into_iter();
+    all.map(|text| {
+        let VolumeGeneration {
+            ordinal,
+            generation: number,
+        } = parse_generation(text)?;
+        Ok(PendingPvcDeletion {
+            instance: ordinal,
+            generation: number,
+            volume: pvc_uid(ordinal, number),
+        })
+    })
+    .collect()
+}
+
+pub(super) fn parse_request(tokens: &Tokens) -> Result<SwitchoverRequest> {
+    let id = tokens.get("id").ok_or("missing id= in request")?.to_owned();
+    Ok(SwitchoverRequest {
+        id,
+        to: tokens.get("to").map(parse_ordinal).transpose()?,
+    })
+}
+
+/// Parses an annotation key and value, such as `accept-loss epoch=2 instance=shop-1 gtids=a:1-9`.
+pub(super) fn parse_approval(text: &str) -> Result<Approval> {
+    let text = expand_uuids(text.trim());
+    let (token, value) = text.split_once(' ').unwrap_or((&text, ""));
+    let kind = ApprovalKind::ALL
+        .into_iter()
+        .find(|kind| kind.as_str() == token);
+    let kind = kind.ok_or_else(|| format!("unknown approval annotation `{token}`"))?;
+    Ok(parse("shop", kind, value))
+}
+
+/// Expands abbreviated UUIDs, leaving invalid values unchanged.
+pub(super) fn expand_uuids(text: &str) -> String {
+    let token = |token: &str| match token.split_once('=') {
+        Some(("gtids", set)) => parse_gtids(set).map_or_else(
+            |_| token.to_owned(),
+            |set| {
+                let compact: String = set.to_string().split_whitespace().collect();
+                format!("gtids={compact}")
+            },
+        ),
+        Some(("uuid", server)) => {
+            parse_uuid(server).map_or_else(|_| token.to_owned(), |server| format!("uuid={server}"))
+        }
+        Some(_) | None => token.to_owned(),
+    };
+    let tokens: Vec<String> = text.split_whitespace().map(token).collect();
+    tokens.join(" ")
+}

@@ -1,0 +1,155 @@
+//! Formats an agent's report: its server, data directory and stored HA record.
+
+use std::collections::BTreeSet;
+
+use super::print::{format_gtids, format_member, format_uuid};
+use super::print_snapshot::LineBuilder;
+use crate::observed::{
+    BinlogCoordinates, BinlogSummary, ClientAccess, DataDirState, ReceiverState,
+    RelayLogDurability, Replication, RollbackMethod, Server, StoredRecord,
+};
+use crate::record::{DurabilityLevel, Ordinal};
+
+pub(super) fn write_server(
+    line: &mut LineBuilder,
+    server: &Server,
+    (seen, enforce): (u64, DurabilityLevel),
+    ordinals: &BTreeSet<Ordinal>,
+) {
+    line.value("running", format_uuid(server.uuid));
+    line.gtids("executed", &server.executed);
+    line.gtids("last-binlog", &server.last_binlog);
+    match server.access {
+        ClientAccess::Closed => {}
+        ClientAccess::Reads => line.flag("reads"),
+        ClientAccess::Writes => line.flag("writes"),
+        ClientAccess::Opening => line.flag("opening"),
+    }
+    line.value_if("k", server.semi_sync);
+    line.value_if("end", format_position(server.binlog_end));
+    line.flag_if(server.has_waiting_commits, "waiters");
+    line.flag_if(server.stalled, "stalled");
+    if let Some(status) = &server.replication {
+        write_replication(line, status);
+    }
+    line.value_unless_default("as-of", server.as_of_version, &seen);
+    line.value_unless_default("patch", server.version.2, &4);
+    let default = match enforce {
+        DurabilityLevel::Received => RelayLogDurability::Written,
+        DurabilityLevel::Fsynced => RelayLogDurability::Fsynced,
+    };
+    if server.relay_log != default {
+        line.value("relay-log", relay_log_keyword(server.relay_log));
+    }
+    for drift in &server.drift {
+        let key = if drift.dynamic { "drift" } else { "fixed" };
+        line.value(
+            key,
+            format!("{}/{}/{}", drift.name, drift.actual, drift.required),
+        );
+    }
+    line.value_if("filtered", server.filtered.as_ref());
+    for account in &server.external_replica_accounts {
+        line.value("outsider", account);
+    }
+    line.flag_if(!server.app_ready, "no-app");
+    match &server.unlocked_accounts {
+        None => line.value("open-to", "unknown"),
+        Some(unlocked) if unlocked == ordinals => {}
+        Some(unlocked) if unlocked.is_empty() => line.value("open-to", "-"),
+        Some(unlocked) => {
+            let unlocked: Vec<String> = unlocked.iter().map(ToString::to_string).collect();
+            line.value("open-to", unlocked.join(","));
+        }
+    }
+}
+
+fn relay_log_keyword(relay_log: RelayLogDurability) -> &'static str {
+    match relay_log {
+        RelayLogDurability::Written => "written",
+        RelayLogDurability::Settling => "settling",
+        RelayLogDurability::Fsynced => "fsynced",
+    }
+}
+
+fn write_replication(line: &mut LineBuilder, replication: &Replication) {
+    line.value_if("from", replication.source.map(format_uuid));
+    line.gtids("retrieved", &replication.retrieved);
+    match replication.receiver {
+        ReceiverState::Yes => {}
+        ReceiverState::Connecting => line.value("receiver", "connecting"),
+        ReceiverState::No => line.value("receiver", "no"),
+    }
+    line.flag_if(replication.semi_sync_enabled, "acks");
+    line.flag_if(!replication.applier, "applier-off");
+    line.value_if("pos", format_position(replication.position));
+    line.value_if("lag", replication.lag_seconds);
+    line.quoted("applier-waits", replication.applier_lock_wait.as_deref());
+    line.quoted("receiver-error", replication.receiver_error.as_deref());
+    line.quoted("applier-error", replication.applier_error.as_deref());
+}
+
+fn format_position(position: BinlogCoordinates) -> Option<String> {
+    let known = position != BinlogCoordinates::default();
+    known.then(|| format!("{}:{}", position.file, position.offset))
+}
+
+pub(super) fn write_data_dir(line: &mut LineBuilder, data: &DataDirState) {
+    let server = data.uuid.map(format_uuid);
+    line.value("gated", server.as_deref().unwrap_or("-"));
+    line.gtids("binlog", &data.binlog);
+    line.gtids("relay", &data.relay);
+    let (last, older) = match data.last_binlogs.as_slice() {
+        [] => (None, None),
+        [last] => (Some(last), None),
+        [.., older, last] => (Some(last), Some(older)),
+    };
+    line.value_if("older", older.map(|older| format_gtids(&older.gtids)));
+    if let Some(BinlogSummary {
+        gtids,
+        order,
+        in_use,
+        stopped,
+    }) = last
+    {
+        if order.is_empty() {
+            line.gtids("tail", gtids);
+            line.flag_if(!gtids.is_empty(), "unordered");
+        } else {
+            let order: Vec<String> = order.iter().map(format_gtids).collect();
+            line.value("tail", order.join(","));
+        }
+        line.flag_if(*in_use, "crashed");
+        line.flag_if(*stopped, "stopped");
+    }
+    if let Some(rollback) = &data.rollback {
+        let method = match rollback.method {
+            RollbackMethod::Truncate => "trim",
+            RollbackMethod::Reclone => "discard",
+        };
+        let (server_uuid, kept) = (format_uuid(rollback.uuid), format_gtids(&rollback.kept));
+        line.value(
+            "undo",
+            format!("{method}/{server_uuid}/{}/{kept}", rollback.epoch),
+        );
+    }
+}
+
+pub(super) fn format_stored_record(stored: &StoredRecord) -> Option<String> {
+    let (topology, enforce) = match stored {
+        StoredRecord::NotReported => return None,
+        StoredRecord::OtherCluster => return Some("other".to_owned()),
+        StoredRecord::Record { topology, enforce } => (topology, enforce),
+    };
+    let mut line = LineBuilder::default();
+    line.value("e", topology.epoch);
+    line.value_unless_default("instances", topology.instances, &3);
+    line.value_if("primary", topology.primary.as_ref().map(format_member));
+    line.value("k", topology.k);
+    let ackers: Vec<String> = topology.ackers.iter().map(format_member).collect();
+    line.value("ackers", ackers.join(","));
+    line.gtids("watermark", &topology.watermark);
+    line.value_if("transition", topology.transition.as_ref());
+    line.flag_if(*enforce == DurabilityLevel::Fsynced, "fsynced");
+    Some(line.to_string())
+}

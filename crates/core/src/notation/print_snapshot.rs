@@ -1,0 +1,397 @@
+//! Formats [`Observed`] as text, omitting default values. UIDs, some messages and observation
+//! errors have no keyword, so they are omitted or printed as `#` comments.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+
+use super::print::{format_gtids, format_record, role_keyword};
+use super::print_agent::{format_stored_record, write_data_dir, write_server};
+use crate::observed::{
+    Agent, Instance, ManualFences, Mysqld, Observed, OperatingMode, Pod, Pvc, ReadPolicy,
+    RebuildPolicy, ReplicaShortagePolicy, RetentionMark, RetentionReason, ScaleDownPolicy, Seen,
+    Spec, Volume, WaitDurations,
+};
+use crate::record::{DurabilityLevel, Ordinal};
+use crate::storage::disk_space::DiskSpace;
+use crate::storage::terminating_pvc::requested_spec;
+
+/// Formats a cluster snapshot, with one line per object.
+pub fn format_snapshot(observed: &Observed) -> String {
+    let mut lines = vec![
+        format!("spec: {}", spec_line(&requested_spec(observed))),
+        format!("record: {}", format_record(&observed.record)),
+    ];
+    if let Some(request) = &observed.request {
+        let mut line = LineBuilder::default();
+        line.value("id", &request.id);
+        line.value_if("to", request.to);
+        lines.push(format!("request: {line}"));
+    }
+    if let Some(text) = &observed.invalid_request {
+        lines.push(format!("switchover: {text}"));
+    }
+    if observed.is_rolling_out {
+        lines.push("status: rolling-out".to_owned());
+    }
+    if observed.waits != WaitDurations::default() {
+        lines.push(format!("waits: {}", waits_line(&observed.waits)));
+    }
+    for approval in &observed.approvals {
+        lines.push(format!(
+            "consent: {} {}",
+            approval.kind.as_str(),
+            approval.text
+        ));
+    }
+    if observed.manual_fences != ManualFences::default() {
+        lines.push(format!("fenced: {}", format_fences(observed)));
+    }
+    if let Some(endpoints) = &observed.primary_endpoints {
+        let managed = endpoints.managed.iter().map(ToString::to_string);
+        let fallback = endpoints.fallback.map(|fallback| format!("+{fallback}"));
+        let all: Vec<String> = managed.chain(fallback).collect();
+        lines.push(format!("writers: {}", all.join(",")));
+    }
+    for key in &observed.unknown_annotations {
+        lines.push(format!("unknown: {key}"));
+    }
+    for (ordinal, instance) in &observed.instances {
+        let line = instance_line(observed, *ordinal, instance);
+        lines.push(format!("{}: {line}", observed.name(*ordinal)));
+    }
+    lines.extend(unused_pvc_lines(observed));
+    lines.join("\n") + "\n"
+}
+
+/// Builds one output line.
+#[derive(Debug, Default)]
+pub(super) struct LineBuilder {
+    tokens: Vec<String>,
+    comments: Vec<String>,
+}
+
+impl LineBuilder {
+    pub(super) fn flag(&mut self, key: &str) {
+        self.tokens.push(key.to_owned());
+    }
+
+    pub(super) fn flag_if(&mut self, condition: bool, key: &str) {
+        if condition {
+            self.flag(key);
+        }
+    }
+
+    pub(super) fn value(&mut self, key: &str, value: impl Display) {
+        self.tokens.push(format!("{key}={value}"));
+    }
+
+    pub(super) fn value_if(&mut self, key: &str, value: Option<impl Display>) {
+        if let Some(value) = value {
+            self.value(key, value);
+        }
+    }
+
+    /// Adds the value unless it equals the default.
+    pub(super) fn value_unless_default<T: Display + PartialEq>(
+        &mut self,
+        key: &str,
+        value: T,
+        default: &T,
+    ) {
+        if value != *default {
+            self.value(key, value);
+        }
+    }
+
+    /// Adds free text in quotes, replacing characters that would break parsing.
+    pub(super) fn quoted(&mut self, key: &str, text: Option<&str>) {
+        if let Some(text) = text {
+            let text = text
+                .replace('"', "'")
+                .replace('#', "no. ")
+                .replace('\n', " ");
+            self.tokens.push(format!("{key}=\"{text}\""));
+        }
+    }
+
+    pub(super) fn gtids(&mut self, key: &str, gtids: &gtid::GtidSet) {
+        if !gtids.is_empty() {
+            self.value(key, format_gtids(gtids));
+        }
+    }
+
+    fn milliseconds(&mut self, key: &str, value: Option<u64>, default: Option<u64>) {
+        if let Some(value) = value.filter(|_| value != default) {
+            self.value(key, format_duration(value));
+        }
+    }
+
+    fn instance_durations(&mut self, key: &str, values: &BTreeMap<Ordinal, u64>) {
+        for (ordinal, value) in values {
+            self.value(key, format!("{ordinal}/{}", format_duration(*value)));
+        }
+    }
+
+    fn comment(&mut self, text: String) {
+        self.comments.push(text);
+    }
+}
+
+fn format_duration(milliseconds: u64) -> String {
+    match milliseconds % 1000 {
+        0 => format!("{}s", milliseconds / 1000),
+        _ => format!("{milliseconds}ms"),
+    }
+}
+
+impl Display for LineBuilder {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.tokens.join(" "))?;
+        match self.comments.is_empty() {
+            true => Ok(()),
+            false => write!(f, " # {}", self.comments.join("; ")),
+        }
+    }
+}
+
+fn spec_line(spec: &Spec) -> LineBuilder {
+    let Spec {
+        replicas,
+        acknowledge,
+        when_short,
+        reads,
+        silence_milliseconds,
+        rebuild,
+        on_scale_down,
+        keep_old_volume_seconds,
+        keep_archive_seconds,
+        adopts,
+        mode,
+    } = spec;
+    let mut line = LineBuilder::default();
+    line.value("replicas", replicas);
+    line.flag_if(*acknowledge == DurabilityLevel::Fsynced, "fsynced");
+    line.flag_if(*when_short == ReplicaShortagePolicy::Continue, "continue");
+    line.flag_if(*reads == ReadPolicy::Strict, "strict-reads");
+    line.milliseconds("silence", Some(*silence_milliseconds), Some(5_000));
+    line.flag_if(*rebuild == RebuildPolicy::Manual, "manual-rebuild");
+    line.flag_if(*on_scale_down == ScaleDownPolicy::Delete, "delete-volumes");
+    for (key, seconds) in [
+        ("keep-old-volume", keep_old_volume_seconds),
+        ("keep-archive", keep_archive_seconds),
+    ] {
+        line.milliseconds(key, Some(seconds.saturating_mul(1000)), Some(0));
+    }
+    line.flag_if(*adopts, "adopts");
+    match mode {
+        OperatingMode::Run => {}
+        OperatingMode::Paused => line.value("mode", "paused"),
+        OperatingMode::Offline => line.value("mode", "offline"),
+        OperatingMode::Deleting => line.value("mode", "deleting"),
+    }
+    line
+}
+
+/// The value of the `fenced` annotation, with `/out` after fences that are in effect.
+fn format_fences(observed: &Observed) -> String {
+    let ManualFences {
+        requested,
+        active,
+        invalid,
+    } = &observed.manual_fences;
+    let names = requested
+        .iter()
+        .map(|ordinal| match active.contains(ordinal) {
+            true => format!("{}/out", observed.name(*ordinal)),
+            false => observed.name(*ordinal),
+        });
+    let tokens: Vec<String> = names.chain(invalid.iter().cloned()).collect();
+    tokens.join(",")
+}
+
+fn waits_line(waits: &WaitDurations) -> LineBuilder {
+    let WaitDurations {
+        too_few_ackers_milliseconds,
+        unwritable_milliseconds,
+        disk_full_milliseconds,
+        misrouted_milliseconds,
+        lagging_milliseconds,
+        slow_milliseconds,
+        applier_stopped_milliseconds,
+        frozen_milliseconds,
+        freeze_failed_milliseconds,
+        stale_endpoint_milliseconds,
+    } = waits;
+    let mut line = LineBuilder::default();
+    line.milliseconds("short", Some(*too_few_ackers_milliseconds), Some(0));
+    line.milliseconds("closed", Some(*unwritable_milliseconds), Some(0));
+    line.milliseconds("full", Some(*disk_full_milliseconds), Some(0));
+    line.milliseconds("astray", Some(*misrouted_milliseconds), Some(0));
+    line.instance_durations("lagging", lagging_milliseconds);
+    line.instance_durations("slow", slow_milliseconds);
+    line.instance_durations("halted", applier_stopped_milliseconds);
+    line.milliseconds("frozen", Some(*frozen_milliseconds), Some(0));
+    line.instance_durations("unfrozen", freeze_failed_milliseconds);
+    line.instance_durations("left", stale_endpoint_milliseconds);
+    line
+}
+
+fn unused_pvc_lines(observed: &Observed) -> Vec<String> {
+    match &observed.unused_pvcs {
+        Seen::Absent => Vec::new(),
+        Seen::Unknown(_) => vec!["left: unknown".to_owned()],
+        Seen::Present(volumes) => volumes
+            .iter()
+            .map(|volume| {
+                let mut line = LineBuilder::default();
+                line.value("volume", volume.ordinal);
+                line.value("generation", volume.generation);
+                if let Some(kept) = &volume.retention {
+                    write_retention(&mut line, kept);
+                }
+                format!("left: {line}")
+            })
+            .collect(),
+    }
+}
+
+fn write_retention(line: &mut LineBuilder, kept: &RetentionMark) {
+    let RetentionMark {
+        since: _,
+        age_seconds,
+        reason,
+    } = kept;
+    line.flag("kept");
+    if let RetentionReason::Replaced(by) = reason {
+        line.value("replaced-by", by);
+    }
+    let age = age_seconds.map(|seconds| seconds.saturating_mul(1000));
+    line.milliseconds("kept-for", age, None);
+}
+
+fn instance_line(observed: &Observed, ordinal: Ordinal, instance: &Instance) -> LineBuilder {
+    let Instance {
+        pod: seen_pod,
+        pvc: seen_claim,
+        agent: seen_agent,
+        rejection,
+    } = instance;
+    let mut line = LineBuilder::default();
+    match (seen_agent, seen_pod) {
+        (Seen::Present(reported), _) => write_agent(&mut line, observed, ordinal, reported),
+        (Seen::Unknown(failure), _) => {
+            line.milliseconds("silent", Some(failure.milliseconds), None);
+            line.comment(failure.reason.clone());
+        }
+        (Seen::Absent, Seen::Absent) => {}
+        (Seen::Absent, Seen::Present(_) | Seen::Unknown(_)) => line.flag("noagent"),
+    }
+    match (seen_pod, seen_agent) {
+        (Seen::Present(seen), _) => write_pod(&mut line, seen),
+        (Seen::Absent, Seen::Absent) => line.flag("nopod"),
+        (Seen::Absent, Seen::Present(_) | Seen::Unknown(_)) => line.flag("podless"),
+        (Seen::Unknown(failure), _) => line.comment(format!("Pod not seen: {}", failure.reason)),
+    }
+    match seen_claim {
+        Seen::Present(seen) => write_pvc(&mut line, seen),
+        Seen::Absent => line.flag("no-claim"),
+        Seen::Unknown(failure) => line.comment(format!("claim not seen: {}", failure.reason)),
+    }
+    line.value_if(
+        "refused",
+        rejection.as_ref().map(|rejection| &rejection.command),
+    );
+    line
+}
+
+fn write_pod(line: &mut LineBuilder, pod: &Pod) {
+    line.value_if("role", pod.role.map(role_keyword));
+    line.flag_if(pod.deleting, "deleting");
+    line.flag_if(pod.terminated, "ended");
+    line.flag_if(pod.outdated, "outdated");
+    line.quoted("trouble", pod.problem.as_deref());
+    let reason = pod.problem_reason.as_deref();
+    line.value_if("reason", reason.filter(|reason| *reason != "Trouble"));
+}
+
+fn write_pvc(line: &mut LineBuilder, pvc: &Pvc) {
+    line.value_unless_default("claim", pvc.generation, &0);
+    line.flag_if(!pvc.served, "never-served");
+    line.flag_if(pvc.retained, "kept");
+    line.flag_if(pvc.marked && !pvc.retained, "retained");
+    line.flag_if(pvc.deleting, "claim-deleting");
+}
+
+fn write_agent(line: &mut LineBuilder, observed: &Observed, ordinal: Ordinal, agent: &Agent) {
+    let record = &observed.record;
+    let ordinals: BTreeSet<Ordinal> = observed.instances.keys().copied().collect();
+    match (&agent.mysqld, &agent.volume) {
+        (Mysqld::Running(reported), _) => {
+            write_server(
+                line,
+                reported,
+                (agent.seen_version, record.enforce),
+                &ordinals,
+            );
+        }
+        (Mysqld::Starting, volume) => {
+            line.flag("starting");
+            write_volume(line, volume);
+        }
+        (
+            Mysqld::Stopped {
+                failed_starts,
+                message,
+            },
+            volume,
+        ) => {
+            write_volume(line, volume);
+            line.value_unless_default("failed-starts", *failed_starts, &0);
+            line.quoted("error", message.as_deref());
+        }
+    }
+    line.value_unless_default("life", agent.incarnation.as_str(), &"1");
+    line.value_unless_default("seen", agent.seen_version, &record.version);
+    line.value_if("self-fenced", agent.self_fenced);
+    for epoch in &agent.not_strict {
+        line.value("not-strict", epoch);
+    }
+    line.flag_if(agent.terminating, "terminating");
+    line.quoted("job", agent.job.as_deref());
+    line.quoted("job-failure", agent.job_failure.as_deref());
+    line.milliseconds("settled", Some(agent.unchanged_milliseconds), Some(60_000));
+    line.milliseconds("unanswered", Some(agent.unresponsive_milliseconds), Some(0));
+    let follows = observed
+        .server(ordinal)
+        .is_some_and(|server| server.replication.is_some());
+    let default = follows.then_some(100);
+    line.milliseconds("source-silent", agent.source_silent_milliseconds, default);
+    line.flag_if(agent.disk_space == DiskSpace::Full, "full");
+    line.flag_if(agent.disk_space == DiskSpace::Low, "scarce");
+    let latency = agent
+        .fsync_latency
+        .as_ref()
+        .map(|latency| latency.milliseconds);
+    line.milliseconds("flush", latency, None);
+    for archive in &agent.archives {
+        let age = archive.age_seconds.map(|age| age.to_string());
+        let age = age.as_deref().unwrap_or("-");
+        let (name, gtids) = (&archive.name, format_gtids(&archive.gtids));
+        line.value("archive", format!("{name}/{gtids}/{age}"));
+    }
+    line.quoted(
+        "told",
+        format_stored_record(&agent.stored_record).as_deref(),
+    );
+}
+
+fn write_volume(line: &mut LineBuilder, volume: &Volume) {
+    match volume {
+        Volume::Locked => line.flag("locked"),
+        Volume::Empty => line.flag("empty"),
+        Volume::PartialInitialize => line.flag("half-initialised"),
+        Volume::PartialClone => line.flag("half-clone"),
+        Volume::Data(data) => write_data_dir(line, data),
+        Volume::Unreadable(reason) => line.quoted("unreadable", Some(reason)),
+    }
+}

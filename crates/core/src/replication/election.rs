@@ -1,0 +1,137 @@
+//! Elects the new primary among the fenced members by their GTID sets (fo-3, fo-4). Pod readiness
+//! and role labels play no part.
+
+use gtid::GtidSet;
+
+use crate::observed::Observed;
+use crate::reason::PromotionBlocker;
+use crate::record::Ordinal;
+use crate::replication::semisync::{Fenced, FencedMember};
+
+/// A backlog that is applied in about a second, which costs less downtime than a second change of
+/// primary.
+const SMALL_BACKLOG_MAX: u128 = 1_000;
+
+/// The result of an election.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Election {
+    /// This member holds everything and has applied it.
+    Elected(Candidate),
+    /// This member has received everything and is still applying it.
+    Applying(Ordinal),
+    /// This member has received everything, but its mysqld is stopped.
+    NeedsStart(Ordinal),
+    /// Two members each have transactions that the other lacks (fo-3).
+    Diverged(Vec<(Ordinal, GtidSet)>),
+    /// The members lack part of the watermark (fo-3).
+    AckedDataMissing(GtidSet),
+    /// Every member that holds everything has a broken applier, or does not start (fo-4).
+    ApplierBroken(Vec<(Ordinal, PromotionBlocker)>),
+    /// Every fenced member is a former primary that has not been verified.
+    NoCandidate,
+}
+
+/// The winner of an election.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Candidate {
+    /// The member to promote.
+    pub member: FencedMember,
+    /// Every transaction that can have been acknowledged (U).
+    pub gtids: GtidSet,
+    /// The other fenced members that have all of U. They form the new semi-sync set (K′).
+    pub ackers: Vec<FencedMember>,
+}
+
+/// Elects a primary among the fenced members.
+pub fn elect(observed: &Observed, fenced: &Fenced) -> Election {
+    let eligible: Vec<&FencedMember> = fenced
+        .members()
+        .iter()
+        .filter(|m| observed.record.former_primary(m.member.uuid).is_none())
+        .collect();
+    let Some(gtids) = largest_received_set(&eligible) else {
+        return match eligible.is_empty() {
+            true => Election::NoCandidate,
+            false => Election::Diverged(received_sets(&eligible)),
+        };
+    };
+    if !gtids.contains(&observed.record.watermark) {
+        let missing = observed.record.watermark.subtract(&gtids);
+        return Election::AckedDataMissing(missing);
+    }
+    let mut holders: Vec<&FencedMember> = eligible
+        .into_iter()
+        .filter(|m| m.received == gtids)
+        .collect();
+    holders.sort_by_key(|holder| {
+        let backlog = gtids.subtract(&holder.executed).count();
+        let ordinal = holder.member.ordinal;
+        let server = observed.server(ordinal);
+        (
+            server.is_some_and(|server| server.filtered.is_some()),
+            holder.version.is_none(),
+            holder.version,
+            observed.is_disk_full(ordinal),
+            backlog > SMALL_BACKLOG_MAX,
+            // A manually fenced primary would need another switchover.
+            observed.is_fence_requested(ordinal),
+            backlog,
+            ordinal,
+        )
+    });
+    choose_candidate(observed, fenced, &holders, gtids)
+}
+
+/// The largest received set; `None` if there are no members or their sets have diverged.
+fn largest_received_set(members: &[&FencedMember]) -> Option<GtidSet> {
+    let mut maximum: Option<&GtidSet> = None;
+    for member in members {
+        maximum = match maximum {
+            None => Some(&member.received),
+            Some(so_far) if member.received.contains(so_far) => Some(&member.received),
+            Some(so_far) if so_far.contains(&member.received) => Some(so_far),
+            Some(_) => return None,
+        };
+    }
+    maximum.cloned()
+}
+
+fn choose_candidate(
+    observed: &Observed,
+    fenced: &Fenced,
+    holders: &[&FencedMember],
+    gtids: GtidSet,
+) -> Election {
+    let mut broken = Vec::new();
+    for holder in holders {
+        let ordinal = holder.member.ordinal;
+        if holder.executed.contains(&gtids) && holder.version.is_some() {
+            // Verified non-members join K only through admission.
+            let ackers = fenced
+                .members()
+                .iter()
+                .filter(|m| m.member.ordinal != ordinal && m.received == gtids)
+                .filter(|m| observed.record.ackers.contains(&m.member))
+                .cloned()
+                .collect();
+            return Election::Elected(Candidate {
+                member: (*holder).clone(),
+                gtids,
+                ackers,
+            });
+        }
+        match &holder.promotion_blocker {
+            None if holder.version.is_none() => return Election::NeedsStart(ordinal),
+            None => return Election::Applying(ordinal),
+            Some(error) => broken.push((ordinal, error.clone())),
+        }
+    }
+    Election::ApplierBroken(broken)
+}
+
+fn received_sets(members: &[&FencedMember]) -> Vec<(Ordinal, GtidSet)> {
+    members
+        .iter()
+        .map(|fenced| (fenced.member.ordinal, fenced.received.clone()))
+        .collect()
+}

@@ -1,0 +1,433 @@
+//! Failure detection for the recorded primary (fo-0), and the preconditions for a failover or
+//! restart. It distinguishes three links: operator to agent, agent to mysqld, and replica to
+//! primary.
+
+use crate::observed::{
+    Agent, BinlogSummary, Mysqld, Observed, ReceiverState, Seen, Server, Volume,
+};
+use crate::reason::{ContactFailure, FailoverBlocker, PrimaryFailure, ResumeBlocker};
+use crate::record::{Member, Ordinal};
+use crate::replication::replica_state::is_handshake_timeout;
+use crate::replication::semisync::{
+    attached_ackers, epoch_has_no_acked_commits, fencing_quorum, intact_member_agent,
+    replica_ordinals, verify_replica,
+};
+use crate::replication::stale_volume::stale_volume_reason;
+use crate::storage::disk_space::DiskSpace;
+use crate::waits::DISK_FULL_FAILOVER_MILLISECONDS;
+
+/// The observed state of the recorded primary.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum PrimaryState {
+    /// mysqld responds on the agent's persistent connection.
+    Responding,
+    /// mysqld is being started.
+    Starting,
+    /// The agent reports that mysqld has exited. A clean shutdown may have confirmed unreplicated
+    /// commits (fact 5), so only this server can then continue.
+    Down {
+        /// The binlog ends with a Stop event.
+        clean: bool,
+    },
+    /// mysqld is running but does not respond.
+    Unresponsive {
+        /// The time since the last response.
+        milliseconds: u64,
+    },
+    /// The agent is unreachable or cannot read its volume.
+    Unreachable {
+        /// The time since the last response.
+        milliseconds: u64,
+        /// The cause.
+        reason: ContactFailure,
+    },
+    /// The agent responds, but the volume lacks the recorded server's data.
+    DataGone,
+}
+
+/// Classifies the recorded primary.
+pub fn classify_primary(observed: &Observed, primary: &Member) -> PrimaryState {
+    let agent = match observed
+        .instances
+        .get(&primary.ordinal)
+        .map(|instance| &instance.agent)
+    {
+        Some(Seen::Present(agent)) => agent,
+        Some(Seen::Unknown(failure)) => {
+            return PrimaryState::Unreachable {
+                milliseconds: failure.milliseconds,
+                reason: ContactFailure::Error(failure.reason.clone()),
+            };
+        }
+        Some(Seen::Absent) | None => {
+            return PrimaryState::Unreachable {
+                milliseconds: 0,
+                reason: ContactFailure::NoPod,
+            };
+        }
+    };
+    match &agent.mysqld {
+        Mysqld::Running(server) if server.uuid != primary.uuid => PrimaryState::DataGone,
+        Mysqld::Running(_) if observed.is_unresponsive(primary.ordinal) => {
+            PrimaryState::Unresponsive {
+                milliseconds: agent.unresponsive_milliseconds,
+            }
+        }
+        Mysqld::Running(_) => PrimaryState::Responding,
+        Mysqld::Starting => PrimaryState::Starting,
+        Mysqld::Stopped { .. } => classify_stopped_primary(agent, primary),
+    }
+}
+
+fn classify_stopped_primary(agent: &Agent, primary: &Member) -> PrimaryState {
+    match &agent.volume {
+        Volume::Data(data) if data.uuid == Some(primary.uuid) => PrimaryState::Down {
+            clean: was_clean_shutdown(&data.last_binlogs),
+        },
+        Volume::Locked => PrimaryState::Unreachable {
+            milliseconds: 0,
+            reason: ContactFailure::VolumeLocked,
+        },
+        Volume::Unreadable(message) => PrimaryState::Unreachable {
+            milliseconds: 0,
+            reason: ContactFailure::Error(message.clone()),
+        },
+        Volume::Data(_) | Volume::Empty | Volume::PartialInitialize | Volume::PartialClone => {
+            PrimaryState::DataGone
+        }
+    }
+}
+
+/// Whether the last shutdown was clean and so may have confirmed waiting commits (fact 5). Stopped
+/// binlogs without transactions, as from an aborted startup, are skipped. Waiting commits are
+/// always in the last file that was written to (fact 3).
+fn was_clean_shutdown(binlogs: &[BinlogSummary]) -> bool {
+    let last_written = binlogs
+        .iter()
+        .rev()
+        .find(|file| !file.stopped || !file.gtids.is_empty());
+    last_written
+        .or(binlogs.last())
+        .is_some_and(|file| file.stopped)
+}
+
+/// The result of failure detection (fo-0).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum FailureVerdict {
+    /// The primary is responding or starting.
+    None,
+    /// The primary does not respond, but its failure is not confirmed.
+    Unconfirmed(PrimaryFailure),
+    /// The primary has failed, with the evidence.
+    Confirmed(PrimaryFailure),
+}
+
+/// Decides whether to start a failover (fo-0). Safety comes from the fencing that follows.
+pub fn detect_failure(observed: &Observed, primary: &Member) -> FailureVerdict {
+    let timeout = observed.spec.silence_milliseconds;
+    if let Some(reason) = disk_full_failure(observed, primary) {
+        return FailureVerdict::Confirmed(reason);
+    }
+    match classify_primary(observed, primary) {
+        PrimaryState::Responding => match stale_volume_reason(observed, primary) {
+            Some(reason) => FailureVerdict::Confirmed(reason),
+            None => detect_replica_partition(observed),
+        },
+        PrimaryState::Starting => FailureVerdict::None,
+        PrimaryState::Down { .. } => FailureVerdict::Confirmed(PrimaryFailure::MysqldExited),
+        PrimaryState::DataGone => FailureVerdict::Confirmed(PrimaryFailure::DataLost(primary.uuid)),
+        PrimaryState::Unresponsive { .. } => {
+            confirm_with_replicas(observed, PrimaryFailure::Unresponsive)
+        }
+        // The members' timers also count, because the operator's restarts with every Pod and stays
+        // at 0 ms for a Pod without an IP address.
+        PrimaryState::Unreachable {
+            milliseconds,
+            reason,
+        } if milliseconds < timeout && !quorum_misses_heartbeats(observed, timeout) => {
+            let symptom = Box::new(PrimaryFailure::Unreachable(reason));
+            FailureVerdict::Unconfirmed(PrimaryFailure::WithinTimeout(symptom))
+        }
+        PrimaryState::Unreachable { reason, .. } => {
+            confirm_with_replicas(observed, PrimaryFailure::Unreachable(reason))
+        }
+    }
+}
+
+/// Treats a primary with a full volume as failed if the switchover has timed out and a member has
+/// free space.
+fn disk_full_failure(observed: &Observed, primary: &Member) -> Option<PrimaryFailure> {
+    let timeout = DISK_FULL_FAILOVER_MILLISECONDS;
+    let has_space = |member: &Member| {
+        intact_member_agent(observed, member)
+            .is_ok_and(|agent| agent.disk_space == DiskSpace::Sufficient)
+    };
+    let has_failed = observed.primary_server().is_some()
+        && observed.is_disk_full(primary.ordinal)
+        && observed.waits.disk_full_milliseconds >= timeout
+        && observed.record.ackers.iter().any(has_space)
+        && check_failover_possible(observed).is_ok();
+    has_failed.then_some(PrimaryFailure::DiskFull {
+        seconds: timeout / 1000,
+    })
+}
+
+/// Detects waiting commits while the members receive nothing for twice `silenceSeconds`, as in a
+/// partition or login deadlock (fact 7). This is a failure only if a failover is possible now;
+/// otherwise the commits may still be acknowledged.
+fn detect_replica_partition(observed: &Observed) -> FailureVerdict {
+    let waits = observed
+        .primary_server()
+        .is_some_and(|server| server.has_waiting_commits);
+    let short = attached_ackers(observed).len() < observed.record.k as usize;
+    let timeout = 2 * observed.spec.silence_milliseconds;
+    if !waits
+        || !short
+        || !quorum_misses_heartbeats(observed, timeout)
+        || check_failover_possible(observed).is_err()
+    {
+        return FailureVerdict::None;
+    }
+    FailureVerdict::Confirmed(PrimaryFailure::Partitioned {
+        seconds: timeout / 1000,
+    })
+}
+
+/// Detects a login deadlock: an account statement waits for an ACK while holding the lock that
+/// replicas need to log in (fact 7). Only a restart resolves it. The receiver's error distinguishes
+/// it from a network partition, which can heal.
+pub(crate) fn has_login_deadlock(observed: &Observed) -> bool {
+    let Some(server) = observed.primary_server().filter(|server| server.stalled) else {
+        return false;
+    };
+    let timeout = 2 * observed.spec.silence_milliseconds;
+    let may_be_attached =
+        |ordinal: Ordinal| match observed.instances.get(&ordinal).map(|state| &state.agent) {
+            Some(Seen::Present(agent)) => {
+                let attached = |state: &Server| state.replication_from(server.uuid).is_some();
+                agent.server().is_some_and(attached)
+            }
+            // After a long outage, the receiver may have been disconnected too.
+            Some(Seen::Unknown(failure)) => failure.milliseconds < timeout,
+            Some(Seen::Absent) | None => false,
+        };
+    let login_hangs = |ordinal: Ordinal| {
+        let silent = observed
+            .agent(ordinal)
+            .and_then(|state| state.source_silent_milliseconds);
+        let replication = observed
+            .server(ordinal)
+            .and_then(|state| state.replication.as_ref());
+        let error = replication
+            .filter(|state| {
+                state.source == Some(server.uuid) && state.receiver == ReceiverState::Connecting
+            })
+            .and_then(|state| state.receiver_error.as_deref());
+        silent.is_some_and(|silent| silent >= timeout) && error.is_some_and(is_handshake_timeout)
+    };
+    let attached = replica_ordinals(observed)
+        .filter(|ordinal| may_be_attached(*ordinal))
+        .count();
+    attached < observed.record.k as usize && replica_ordinals(observed).any(login_hangs)
+}
+
+/// Confirms a failure if enough members also receive nothing from the primary.
+fn confirm_with_replicas(observed: &Observed, symptom: PrimaryFailure) -> FailureVerdict {
+    let silent: Vec<Ordinal> = observed
+        .record
+        .ackers
+        .iter()
+        .filter(|member| acker_lost_primary(observed, member))
+        .map(|member| member.ordinal)
+        .collect();
+    let needed = fencing_quorum(&observed.record).unwrap_or(observed.record.ackers.len());
+    if silent.len() >= needed {
+        return FailureVerdict::Confirmed(PrimaryFailure::Confirmed {
+            symptom: Box::new(symptom),
+            by: silent,
+        });
+    }
+    FailureVerdict::Unconfirmed(PrimaryFailure::Unconfirmed(Box::new(symptom)))
+}
+
+/// Whether a quorum reports a silent primary. Unreachable members do not count here.
+fn quorum_misses_heartbeats(observed: &Observed, timeout: u64) -> bool {
+    let reporting = observed.record.ackers.iter().filter(|member| {
+        // An unresponsive replica is no evidence about the primary.
+        !observed.is_unresponsive(member.ordinal)
+            && observed
+                .agent(member.ordinal)
+                .and_then(|agent| agent.source_silent_milliseconds)
+                .is_some_and(|silent| silent >= timeout)
+    });
+    let needed = fencing_quorum(&observed.record).unwrap_or(observed.record.ackers.len());
+    !observed.record.ackers.is_empty() && reporting.count() >= needed.max(1)
+}
+
+fn acker_lost_primary(observed: &Observed, member: &Member) -> bool {
+    match observed.agent(member.ordinal) {
+        None => true,
+        Some(agent) => match agent.source_silent_milliseconds {
+            Some(silent) => silent >= observed.spec.silence_milliseconds,
+            // The server is stopped or has no source.
+            None => true,
+        },
+    }
+}
+
+/// Checks, before fencing, that a lossless failover is possible now (fo-2).
+pub fn check_failover_possible(observed: &Observed) -> Result<(), FailoverBlocker> {
+    let record = &observed.record;
+    if let Some(reason) = unverified_adoption_reason(observed) {
+        return Err(reason);
+    }
+    let Some(needed) = fencing_quorum(record) else {
+        return Err(FailoverBlocker::SemiSyncDisabled);
+    };
+    if let Some(reason) = unreplicated_commits_reason(observed) {
+        return Err(reason);
+    }
+    let mut missing = Vec::new();
+    for member in &record.ackers {
+        if let Err(reason) = intact_member_agent(observed, member) {
+            missing.push((member.ordinal, reason));
+        }
+    }
+    let reachable = record.ackers.len() - missing.len();
+    let by_members = match reachable >= needed.max(1) {
+        true => check_watermark(observed).and_then(|()| check_any_member_can_apply(observed)),
+        false => Err(FailoverBlocker::TooFewReplicas {
+            required: needed,
+            available: reachable,
+            unavailable: missing,
+        }),
+    };
+    match by_members {
+        Err(_) if epoch_has_no_acked_commits(record) => check_any_replica_verified(observed),
+        Ok(()) | Err(_) => by_members,
+    }
+}
+
+/// With |K| < k, one verified instance is enough (fo-2).
+fn check_any_replica_verified(observed: &Observed) -> Result<(), FailoverBlocker> {
+    let mut lacking = Vec::new();
+    for ordinal in replica_ordinals(observed) {
+        match verify_replica(observed, ordinal) {
+            Ok(_) => return Ok(()),
+            Err(reason) => lacking.push((ordinal, reason)),
+        }
+    }
+    Err(FailoverBlocker::NoVerifiedInstance(lacking))
+}
+
+/// Reports a reconstructed HA record that has not been verified yet (R4).
+pub(crate) fn unverified_adoption_reason(observed: &Observed) -> Option<FailoverBlocker> {
+    let version = observed.record.adopted?;
+    observed.record.primary.as_ref()?;
+    Some(FailoverBlocker::RecordUnconfirmed { version })
+}
+
+/// Reports that commits in this epoch may have been confirmed without acknowledgements, after a
+/// clean shutdown or with semi-sync off. Only the primary can then continue. The mark comes from
+/// its agent or the record; one that was never reported is unknown.
+pub(crate) fn unreplicated_commits_reason(observed: &Observed) -> Option<FailoverBlocker> {
+    let primary = observed.record.primary.as_ref()?;
+    let epoch = observed.record.epoch;
+    let agent = observed.agent(primary.ordinal);
+    let is_marked = observed.record.not_strict == Some(epoch)
+        || agent.is_some_and(|agent| agent.not_strict.contains(&epoch));
+    is_marked.then_some(FailoverBlocker::UnacknowledgedCommits)
+}
+
+/// Checks the watermark ahead of fo-3. The members receive nothing more once the primary fails.
+fn check_watermark(observed: &Observed) -> Result<(), FailoverBlocker> {
+    let mut all = gtid::GtidSet::new();
+    for member in &observed.record.ackers {
+        let Ok(agent) = intact_member_agent(observed, member) else {
+            continue;
+        };
+        match agent.received() {
+            Some(received) => all = all.union(&received),
+            // mysqld is starting, so its GTIDs are not known yet.
+            None => return Ok(()),
+        }
+    }
+    let missing = observed.record.watermark.subtract(&all);
+    match missing.is_empty() {
+        true => Ok(()),
+        false => Err(FailoverBlocker::MissingAcknowledged(missing)),
+    }
+}
+
+/// Checks ahead of fo-4 that at least one member can start and apply its relay logs.
+fn check_any_member_can_apply(observed: &Observed) -> Result<(), FailoverBlocker> {
+    let mut broken = Vec::new();
+    for member in &observed.record.ackers {
+        let Ok(agent) = intact_member_agent(observed, member) else {
+            continue;
+        };
+        match agent.promotion_blocker() {
+            Some(error) => broken.push((member.ordinal, error)),
+            None => return Ok(()),
+        }
+    }
+    match broken.is_empty() {
+        true => Ok(()),
+        false => Err(FailoverBlocker::NoWorkingApplier(broken)),
+    }
+}
+
+/// A potential candidate that has been unreachable only briefly, as after a change of leader.
+pub fn briefly_unreachable_candidate(observed: &Observed) -> Option<Ordinal> {
+    let timeout = observed.spec.silence_milliseconds;
+    let record = &observed.record;
+    let ackers = record.ackers.iter().filter(|_| record.k > 0);
+    let verifiable = replica_ordinals(observed).filter(|_| epoch_has_no_acked_commits(record));
+    let mut all = ackers.map(|member| member.ordinal).chain(verifiable);
+    all.find(|ordinal| {
+        let agent = observed
+            .instances
+            .get(ordinal)
+            .map(|instance| &instance.agent);
+        matches!(agent, Some(Seen::Unknown(failure)) if failure.milliseconds < timeout)
+    })
+}
+
+/// Checks that the recorded primary can restart in place (re-1).
+pub fn check_restart_in_place(observed: &Observed, primary: &Member) -> Result<(), ResumeBlocker> {
+    let Some(data) = observed
+        .agent(primary.ordinal)
+        .and_then(Agent::stopped_data_dir)
+    else {
+        return Err(ResumeBlocker::NotStoppedWithData);
+    };
+    if data.uuid != Some(primary.uuid) {
+        return Err(ResumeBlocker::DataLost(primary.uuid));
+    }
+    if !data.binlog.contains(&observed.record.watermark) {
+        let missing = observed.record.watermark.subtract(&data.binlog);
+        return Err(ResumeBlocker::MissingAcknowledged(missing));
+    }
+    for (ordinal, instance) in &observed.instances {
+        let Some(received) = instance.agent.present().and_then(Agent::received) else {
+            continue;
+        };
+        if *ordinal == primary.ordinal {
+            continue;
+        }
+        // A member's whole received set counts. A non-member may have errant transactions, so only
+        // those with the primary's UUID count.
+        let relevant = match observed.record.acker(*ordinal) {
+            Some(_) => received,
+            None => received.only(primary.uuid),
+        };
+        if !data.binlog.contains(&relevant) {
+            let extra = relevant.subtract(&data.binlog);
+            return Err(ResumeBlocker::ReplicaAhead {
+                replica: *ordinal,
+                missing: extra,
+            });
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,7 @@
+//! Administrator requests: switchovers, manual fences, recovery approvals and adoption.
+
+pub(crate) mod adoption;
+pub mod annotations;
+pub mod approval;
+pub mod manual_fence;
+pub mod switchover_request;

@@ -1,0 +1,58 @@
+//! Decides whether the cluster still needs a manually fenced non-member, so that a failover does
+//! not make a pending fence take effect. An instance already stopped for its fence stays stopped,
+//! because an administrator may be working on its files.
+
+use crate::observed::{Observed, Seen};
+use crate::plan::{REMOVAL_TIMEOUT_MILLISECONDS, is_acker_or_rejoining};
+use crate::record::Ordinal;
+use crate::replication::replica_state::classify_replica;
+use crate::replication::semisync::{replica_ordinals, required_acks};
+use crate::waits::lacks_ackers_for;
+
+/// Whether too few other replicas are available, or commits have lacked replicas for too long.
+pub(super) fn is_still_required(observed: &Observed, ordinal: Ordinal) -> bool {
+    let needed = required_acks(observed) as usize;
+    if needed == 0 || observed.is_surplus(ordinal) {
+        return false;
+    }
+    // A cluster that has never reached its initial k does not accept writes yet.
+    let is_new = observed.record.k == 0 && observed.record.epoch <= 1;
+    // With this few instances, the fence cannot have taken effect.
+    let is_needed_always = observed.instances.len() < needed + 2;
+    if is_new || is_needed_always {
+        return true;
+    }
+    if observed.manual_fences.active.contains(&ordinal) {
+        return false;
+    }
+    let substitutes =
+        replica_ordinals(observed).filter(|other| can_substitute(observed, *other, ordinal));
+    substitutes.count() < needed || lacks_ackers_for(observed, REMOVAL_TIMEOUT_MILLISECONDS)
+}
+
+fn can_substitute(observed: &Observed, other: Ordinal, absent: Ordinal) -> bool {
+    if other == absent || is_agent_timed_out(observed, other) {
+        return false;
+    }
+    if observed.record.acker(other).is_some() {
+        return true;
+    }
+    if observed.is_surplus(other) {
+        return false;
+    }
+    match observed.is_fence_requested(other) {
+        // Of several instances with a pending fence, the lowest ordinal rejoins first.
+        true => other < absent && !observed.manual_fences.active.contains(&other),
+        // An instance that needs a clone or is excluded will not acknowledge soon.
+        false => {
+            observed.agent(other).is_none()
+                || is_acker_or_rejoining(&classify_replica(observed, other))
+        }
+    }
+}
+
+fn is_agent_timed_out(observed: &Observed, ordinal: Ordinal) -> bool {
+    let agent = observed.instances.get(&ordinal).map(|seen| &seen.agent);
+    let timeout = observed.spec.silence_milliseconds;
+    matches!(agent, Some(Seen::Unknown(failure)) if failure.milliseconds >= timeout)
+}

@@ -1,0 +1,245 @@
+//! The reasons why a serving cluster is degraded.
+
+use crate::observed::{Observed, Pod, Replication};
+use crate::plan::REMOVAL_TIMEOUT_MILLISECONDS;
+use crate::reason::{
+    ExternalChange, InstanceReason, PendingChange, Reason, RemovalReason, RemovalWait,
+    ServingReason,
+};
+use crate::record::Ordinal;
+use crate::replication::replica_state::{ReplicaState, classify_replica};
+use crate::replication::semisync::{
+    active_ackers, desired_acks, min_ackers_to_raise_acks, misses_heartbeats,
+};
+use crate::requests::manual_fence;
+use crate::storage::fsync_latency;
+use crate::waits::is_persistently_lagging;
+
+/// Greater lag is reported, because it means stale reads and a slow failover.
+const LAG_SECONDS_MAX: u64 = 30;
+
+/// Returns the reasons for the most important deviation from the spec. `None` means Healthy.
+pub(crate) fn first_degraded_reason(observed: &Observed) -> Option<Vec<Reason>> {
+    let primary = observed.record.primary_ordinal()?;
+    crate::replication::primary_health::unverified_adoption_reason(observed)
+        .map(single)
+        .or_else(|| crate::replication::routing::misrouting_reason(observed).map(single))
+        // An unlogged import blocks switchovers, so it is reported first.
+        .or_else(|| crate::replication::unlogged_gtids::unlogged_gtids_reason(observed).map(single))
+        .or_else(|| crate::plan::switchover_hindrance(observed).map(single))
+        .or_else(|| external_change(observed).map(single))
+        .or_else(|| force_deleted_pod_reason(observed).map(single))
+        .or_else(|| too_few_reachable_reason(observed))
+        .or_else(|| first_unhealthy_replica(observed, primary))
+        .or_else(|| crate::plan::surplus_instance_reason(observed).map(single))
+        .or_else(|| crate::plan::pending_deletion_reason(observed).map(single))
+        .or_else(|| crate::plan::level_lacks(observed))
+        .or_else(|| required_acks_change(observed).map(single))
+        .or_else(|| pending_setup_reason(observed).map(single))
+        .or_else(|| outdated_pod_reason(observed).map(single))
+        // Faults come before user actions, and causes before their effects.
+        .or_else(|| {
+            fsync_latency::slow_volume_reasons(observed)
+                .next()
+                .map(single)
+        })
+        .or_else(|| missed_heartbeats_reason(observed).map(single))
+        .or_else(|| first_lag_reason(observed).map(single))
+        .or_else(|| manual_fence::first_fence_reason(observed).map(single))
+        // Last, because `judge` also appends it to any other reason.
+        .or_else(|| crate::storage::terminating_pvc::terminating_reason(observed).map(single))
+}
+
+fn single(reason: impl Into<Reason>) -> Vec<Reason> {
+    vec![reason.into()]
+}
+
+fn external_change(observed: &Observed) -> Option<ExternalChange> {
+    observed
+        .drifted_settings()
+        .next()
+        .map(|(instance, drift)| ExternalChange::Setting(instance, drift.clone()))
+        .or_else(|| observed.external_replica_reason())
+        .or_else(|| observed.filtered_replica_reason(|_| true))
+        .or_else(|| observed.weakened_semi_sync_reason())
+        .or_else(|| observed.external_source_reason())
+}
+
+fn first_unhealthy_replica(observed: &Observed, primary: Ordinal) -> Option<Vec<Reason>> {
+    let reasons = (0..observed.spec.replicas)
+        .map(Ordinal)
+        .filter(|ordinal| {
+            *ordinal != primary && !manual_fence::is_active_or_imminent(observed, *ordinal)
+        })
+        .find_map(|ordinal| problems_and_removal(observed, ordinal))?;
+    let update = rollout_progress(observed).map(Reason::from);
+    Some(update.into_iter().chain(reasons).collect())
+}
+
+fn required_acks_change(observed: &Observed) -> Option<PendingChange> {
+    let desired = desired_acks(observed.spec.replicas);
+    (observed.record.k != desired).then(|| PendingChange::RequiredAcks {
+        desired,
+        ackers: min_ackers_to_raise_acks(observed),
+    })
+}
+
+/// The progress of a rollout, if any, which can explain an unavailable instance.
+fn rollout_progress(observed: &Observed) -> Option<PendingChange> {
+    let pods = observed.instances.values();
+    let pods: Vec<&Pod> = pods.filter_map(|state| state.pod.present()).collect();
+    let outdated = pods.iter().filter(|pod| pod.outdated).count();
+    (observed.is_rolling_out && outdated > 0).then_some(PendingChange::RollingUpdate { outdated })
+}
+
+/// Reports a force-deleted Pod whose processes are still running.
+fn force_deleted_pod_reason(observed: &Observed) -> Option<PendingChange> {
+    let (ordinal, _) = observed
+        .instances
+        .iter()
+        .filter(|(ordinal, _)| !observed.is_surplus(**ordinal))
+        .find(|(_, instance)| instance.pod.is_absent() && instance.agent.present().is_some())?;
+    Some(PendingChange::PodRecreation(*ordinal))
+}
+
+/// Reports fewer than k confirmed members. Commits may still succeed, or block at any time.
+fn too_few_reachable_reason(observed: &Observed) -> Option<Vec<Reason>> {
+    let k = observed.record.k as usize;
+    let reachable = active_ackers(observed).len();
+    (reachable < k).then(|| {
+        let mut reasons = single(ServingReason::TooFewReachable { reachable });
+        reasons.extend(missing_ackers(observed));
+        reasons
+    })
+}
+
+/// Describes each member that is not acknowledging, and its pending removal.
+pub(crate) fn missing_ackers(observed: &Observed) -> Vec<Reason> {
+    let ordinals = observed.record.ackers.iter().map(|member| member.ordinal);
+    let acknowledging = active_ackers(observed);
+    ordinals
+        .filter(|ordinal| !acknowledging.contains(ordinal))
+        .filter_map(|ordinal| problems_and_removal(observed, ordinal))
+        .flatten()
+        .collect()
+}
+
+/// Returns a replica's problems, followed by the state of its removal from the acker set.
+fn problems_and_removal(observed: &Observed, ordinal: Ordinal) -> Option<Vec<Reason>> {
+    let mut reasons = replica_problem(observed, ordinal)?;
+    let removal = member_removal_note(observed, ordinal);
+    reasons.extend(removal.map(|wait| RemovalReason::Acker(ordinal, wait).into()));
+    Some(reasons)
+}
+
+/// Describes when an unreachable or faulty member leaves K; `None` for other instances.
+fn member_removal_note(observed: &Observed, ordinal: Ordinal) -> Option<RemovalWait> {
+    let member = observed.record.acker(ordinal)?;
+    let agent = observed.agent(ordinal);
+    let immediate =
+        agent.is_some_and(|state| crate::plan::is_unusable_for_failover(observed, member, state));
+    if !(immediate || agent.is_none() || observed.is_unresponsive(ordinal)) {
+        return None;
+    }
+    let reason = crate::plan::removal_waits_for(observed, ordinal)
+        .or_else(|| crate::plan::removal_blocker(observed, member));
+    Some(match reason {
+        Some(wait) => wait,
+        None if immediate => RemovalWait::AckerRemoval,
+        None => RemovalWait::Timeout {
+            seconds: REMOVAL_TIMEOUT_MILLISECONDS / 1000,
+        },
+    })
+}
+
+/// Reports a missing application account, a primary on an old version or a wrong role label.
+fn pending_setup_reason(observed: &Observed) -> Option<PendingChange> {
+    if observed
+        .primary_server()
+        .is_some_and(|server| !server.app_ready)
+    {
+        return Some(PendingChange::AppAccount);
+    }
+    let primary = observed.record.primary_ordinal()?;
+    let version = observed.record.version;
+    if observed
+        .agent(primary)
+        .is_some_and(|agent| agent.seen_version < version)
+    {
+        return Some(PendingChange::RecordDelivery);
+    }
+    let ordinal = crate::plan::wrongly_labelled(observed)?;
+    Some(PendingChange::RoleLabel(ordinal))
+}
+
+fn outdated_pod_reason(observed: &Observed) -> Option<PendingChange> {
+    let is_outdated = |pod: &Pod| pod.outdated;
+    let is_fenced = |ordinal: &Ordinal| manual_fence::is_active(observed, *ordinal);
+    let (ordinal, _) = observed
+        .instances
+        .iter()
+        .filter(|(ordinal, _)| !is_fenced(ordinal))
+        .find(|(_, instance)| instance.pod.present().is_some_and(is_outdated))?;
+    let instance = *ordinal;
+    Some(match observed.instances.keys().copied().find(is_fenced) {
+        Some(fenced) => PendingChange::RestartAfterUnfence { instance, fenced },
+        None => PendingChange::Restart(instance),
+    })
+}
+
+/// A replica's problem, including the error of its last clone attempt; `None` if healthy.
+pub(crate) fn replica_problem(observed: &Observed, ordinal: Ordinal) -> Option<Vec<Reason>> {
+    let state = classify_replica(observed, ordinal);
+    if state == ReplicaState::Acker {
+        return None;
+    }
+    let failure = job_failure(observed, ordinal).filter(|_| state == ReplicaState::NeedsClone);
+    let mut reasons = single(InstanceReason::State(ordinal, state));
+    reasons.extend(failure.map(Reason::from));
+    Some(reasons)
+}
+
+pub(crate) fn job_failure(observed: &Observed, ordinal: Ordinal) -> Option<InstanceReason> {
+    let error = observed.agent(ordinal)?.job_failure.clone()?;
+    Some(InstanceReason::JobFailed(ordinal, error))
+}
+
+/// Reports a member that misses the primary's heartbeats. Both sides consider it connected until
+/// `replica_net_timeout` expires.
+fn missed_heartbeats_reason(observed: &Observed) -> Option<InstanceReason> {
+    let mut ackers = active_ackers(observed).into_iter();
+    let ordinal = ackers.find(|ordinal| misses_heartbeats(observed, *ordinal))?;
+    Some(InstanceReason::NoHeartbeat(ordinal))
+}
+
+fn first_lag_reason(observed: &Observed) -> Option<InstanceReason> {
+    let mut ackers = observed.record.ackers.iter().map(|member| member.ordinal);
+    ackers.find_map(|ordinal| lag_reason(observed, ordinal))
+}
+
+/// Whether the current lag exceeds the threshold.
+pub(crate) fn exceeds_lag_threshold(replication: &Replication) -> bool {
+    let lag = replication.lag_seconds;
+    lag.is_some_and(|seconds| seconds > LAG_SECONDS_MAX)
+}
+
+/// Whether an otherwise healthy member is lagging, however briefly.
+pub(crate) fn is_acker_lagging(observed: &Observed, ordinal: Ordinal) -> bool {
+    let server = observed.server(ordinal);
+    let replication = server.and_then(|server| server.replication.as_ref());
+    replication.is_some_and(exceeds_lag_threshold)
+        && classify_replica(observed, ordinal) == ReplicaState::Acker
+}
+
+/// Reports persistent lag. Omits the value, which would change the status on every pass.
+pub(crate) fn lag_reason(observed: &Observed, ordinal: Ordinal) -> Option<InstanceReason> {
+    if !(is_acker_lagging(observed, ordinal) && is_persistently_lagging(observed, ordinal)) {
+        return None;
+    }
+    let replication = observed.server(ordinal)?.replication.as_ref()?;
+    Some(InstanceReason::Lagging {
+        instance: ordinal,
+        seconds: LAG_SECONDS_MAX,
+        lock: replication.applier_lock_wait.clone(),
+    })
+}

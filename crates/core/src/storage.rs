@@ -1,0 +1,6 @@
+//! Volume health and PVC lifecycle rules.
+
+pub mod disk_space;
+pub mod fsync_latency;
+pub(crate) mod retention;
+pub mod terminating_pvc;

@@ -1,0 +1,80 @@
+//! Detects volumes with high fsync latency.
+//!
+//! A slow primary is reported but not replaced: writes still succeed, the replicas often share the
+//! storage, and the delay may pass before a switchover finishes.
+
+use crate::observed::Observed;
+use crate::reason::StorageReason;
+use crate::record::Ordinal;
+use crate::replication::semisync::active_ackers;
+use crate::requests::manual_fence;
+use crate::waits::is_persistently_slow;
+
+/// The fsync latency that an agent measured over the last few seconds.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FsyncLatency {
+    /// The approximate latency.
+    pub milliseconds: u64,
+    /// When the latency reached this level, formatted for messages.
+    pub since: String,
+}
+
+/// Reported if it persists. A healthy disk needs a tenth of this, even under load.
+const SLOW_MILLISECONDS: u64 = 100;
+/// Reported immediately, because a commit needs several sequential fsyncs.
+const VERY_SLOW_MILLISECONDS: u64 = 200;
+/// From this latency on, commits count as stalled.
+const STALLED_MILLISECONDS: u64 = 1_000;
+
+fn measured_latency(observed: &Observed, ordinal: Ordinal) -> Option<&FsyncLatency> {
+    observed.agent(ordinal)?.fsync_latency.as_ref()
+}
+
+/// Whether the latest measurement is slow, however briefly.
+pub(crate) fn is_volume_slow(observed: &Observed, ordinal: Ordinal) -> bool {
+    measured_latency(observed, ordinal)
+        .is_some_and(|latency| latency.milliseconds >= SLOW_MILLISECONDS)
+}
+
+/// Whether the primary's fsync latency stalls commits.
+pub(crate) fn fsync_stalls_commits(observed: &Observed) -> bool {
+    let primary = observed.record.primary_ordinal();
+    let latency = primary.and_then(|primary| measured_latency(observed, primary));
+    latency.is_some_and(|latency| latency.milliseconds >= STALLED_MILLISECONDS)
+}
+
+/// Reports a slow volume; `None` if it is fast, only briefly slow or unmeasured.
+pub(crate) fn slow_volume_reason(observed: &Observed, ordinal: Ordinal) -> Option<StorageReason> {
+    let is_primary = observed.record.primary_ordinal() == Some(ordinal);
+    let threshold = match is_persistently_slow(observed, ordinal) {
+        true => SLOW_MILLISECONDS,
+        false => VERY_SLOW_MILLISECONDS,
+    };
+    let latency =
+        measured_latency(observed, ordinal).filter(|latency| latency.milliseconds >= threshold)?;
+    Some(match is_primary {
+        true => StorageReason::SlowPrimary {
+            instance: ordinal,
+            latency: latency.clone(),
+            alternative: acker_with_fast_volume(observed),
+        },
+        false => StorageReason::SlowReplica {
+            instance: ordinal,
+            latency: latency.clone(),
+        },
+    })
+}
+
+fn acker_with_fast_volume(observed: &Observed) -> Option<Ordinal> {
+    let is_fast = |ordinal: &Ordinal| {
+        measured_latency(observed, *ordinal).is_some() && !is_volume_slow(observed, *ordinal)
+    };
+    active_ackers(observed).into_iter().find(is_fast)
+}
+
+/// Reports the slow volumes of all instances that are in service.
+pub(crate) fn slow_volume_reasons(observed: &Observed) -> impl Iterator<Item = StorageReason> {
+    let instances = observed.instances.keys().copied();
+    let in_service = instances.filter(|ordinal| !manual_fence::is_active(observed, *ordinal));
+    in_service.filter_map(|ordinal| slow_volume_reason(observed, ordinal))
+}

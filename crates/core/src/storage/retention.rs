@@ -1,0 +1,182 @@
+//! Decides whether an unused PVC is retained or deleted.
+//!
+//! After a scale-down, a PVC is deleted only if `spec.deletion.onScaleDown` allows it and the
+//! volume is empty or the primary has all its transactions. A replaced PVC is retained as long as
+//! `spec.rebuild` specifies. A deletion is first recorded with a later volume generation (R1), so
+//! no leader reuses the PVC and a late delete request is safe.
+
+use gtid::GtidSet;
+
+use crate::observed::{
+    Agent, Mysqld, ObservationFailure, Observed, RetentionReason, ScaleDownPolicy, Seen, UnusedPvc,
+    Volume,
+};
+use crate::plan::REMOVAL_TIMEOUT_MILLISECONDS;
+use crate::reason::{PvcDeletionBlocker, PvcRetentionCause};
+use crate::record::Ordinal;
+
+/// The decision about a PVC after a scale-down.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum RetentionDecision {
+    /// Record the PVC as pending deletion.
+    Delete,
+    /// Retain and annotate the PVC.
+    Retain {
+        /// The GTIDs on the volume, if known.
+        gtids: Option<GtidSet>,
+        /// The reason for retaining the PVC.
+        reason: PvcRetentionCause,
+    },
+    /// Wait until the agent responds or times out.
+    Pending,
+}
+
+/// Decides about the PVC of a surplus instance that is stopped and no longer a member.
+pub(crate) fn retention_decision(observed: &Observed, ordinal: Ordinal) -> RetentionDecision {
+    let reason = match (
+        observed.spec.on_scale_down,
+        check_primary_has_volume_data(observed, ordinal),
+    ) {
+        (ScaleDownPolicy::Delete, Ok(())) => return RetentionDecision::Delete,
+        (ScaleDownPolicy::Retain | ScaleDownPolicy::Delete, Err(_))
+            if may_still_report(observed, ordinal) =>
+        {
+            return RetentionDecision::Pending;
+        }
+        (ScaleDownPolicy::Delete, Err(blocker)) => PvcRetentionCause::DeletionUnsafe(blocker),
+        (ScaleDownPolicy::Retain, _) => PvcRetentionCause::Policy,
+    };
+    let gtids = observed
+        .agent(ordinal)
+        .filter(|agent| agent.stopped_data_dir().is_some())
+        .and_then(Agent::received);
+    RetentionDecision::Retain { gtids, reason }
+}
+
+/// Checks that the primary has every transaction on the volume. That stays true, because mysqld is
+/// stopped and the primary's GTID set only grows.
+fn check_primary_has_volume_data(
+    observed: &Observed,
+    ordinal: Ordinal,
+) -> Result<(), PvcDeletionBlocker> {
+    let Some(agent) = observed.agent(ordinal) else {
+        return Err(PvcDeletionBlocker::Unreachable);
+    };
+    let data = match (&agent.mysqld, &agent.volume) {
+        (Mysqld::Starting | Mysqld::Running(_), _) => return Err(PvcDeletionBlocker::Running),
+        (Mysqld::Stopped { .. }, Volume::Locked) => {
+            return Err(PvcDeletionBlocker::Locked);
+        }
+        (Mysqld::Stopped { .. }, Volume::Unreadable(reason)) => {
+            return Err(PvcDeletionBlocker::Unreadable(reason.clone()));
+        }
+        (
+            Mysqld::Stopped { .. },
+            Volume::Empty | Volume::PartialInitialize | Volume::PartialClone,
+        ) => return Ok(()),
+        (Mysqld::Stopped { .. }, Volume::Data(data)) => data,
+    };
+    let Some(primary) = observed.primary_server() else {
+        return Err(PvcDeletionBlocker::PrimaryUnreachable);
+    };
+    let extra = data.binlog.union(&data.relay).subtract(&primary.written());
+    match extra.is_empty() {
+        true => Ok(()),
+        false => Err(PvcDeletionBlocker::ErrantTransactions(extra)),
+    }
+}
+
+/// Whether the agent may still report: its volume is locked, or its Pod is running and it has been
+/// unreachable only briefly.
+fn may_still_report(observed: &Observed, ordinal: Ordinal) -> bool {
+    let Some(instance) = observed.instances.get(&ordinal) else {
+        return false;
+    };
+    let is_running = instance
+        .pod
+        .present()
+        .is_some_and(|pod| !pod.terminated && pod.problem.is_none());
+    match &instance.agent {
+        Seen::Present(agent) => agent.volume == Volume::Locked,
+        Seen::Absent => false,
+        Seen::Unknown(ObservationFailure { milliseconds, .. }) => {
+            is_running && *milliseconds < REMOVAL_TIMEOUT_MILLISECONDS
+        }
+    }
+}
+
+/// The retention period of an unused PVC; `None` if it never expires. Only a PVC marked as replaced
+/// expires, and only while its instance uses the newer one. If the instance was removed, this may
+/// be its last volume with data.
+pub fn retention_seconds(observed: &Observed, volume: &UnusedPvc) -> Option<u64> {
+    let UnusedPvc {
+        ordinal,
+        generation,
+        uid: _,
+        retention,
+    } = volume;
+    let newest = observed.record.generation(*ordinal);
+    let pvc = observed.instances.get(ordinal)?.pvc.present()?;
+    let is_replaced = match &retention.as_ref()?.reason {
+        RetentionReason::Replaced(_) => *generation < newest && pvc.generation == newest,
+        RetentionReason::Other(_) => false,
+    };
+    let keep = observed.spec.keep_old_volume_seconds;
+    (is_replaced && keep > 0).then_some(keep)
+}
+
+/// Proof that a PVC is recorded as pending deletion, will never be reused and is not used by any
+/// Pod.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Deletable {
+    ordinal: Ordinal,
+    generation: u32,
+    uid: String,
+}
+
+impl Deletable {
+    /// Returns the proof if it holds. The HA record must come from a live read.
+    pub fn proven_by(observed: &Observed, volume: &UnusedPvc) -> Option<Self> {
+        let UnusedPvc {
+            ordinal,
+            generation,
+            uid,
+            retention: _,
+        } = volume;
+        let record = &observed.record;
+        let is_pending_deletion = record
+            .pending_deletion(uid)
+            .is_some_and(|pending_deletion| {
+                pending_deletion.instance == *ordinal && pending_deletion.generation == *generation
+            });
+        let is_superseded = *generation < record.generation(*ordinal);
+        let in_use = observed.instances.get(ordinal).is_some_and(|instance| {
+            match (&instance.pod, &instance.pvc) {
+                (Seen::Absent, _) => instance.agent.present().is_some(),
+                (Seen::Unknown(_), _) | (_, Seen::Unknown(_)) => true,
+                (Seen::Present(_), Seen::Absent) => false,
+                (Seen::Present(_), Seen::Present(pvc)) => pvc.uid == *uid,
+            }
+        });
+        (is_pending_deletion && is_superseded && !in_use).then(|| Self {
+            ordinal: *ordinal,
+            generation: *generation,
+            uid: uid.clone(),
+        })
+    }
+
+    /// The instance that used the PVC.
+    pub fn ordinal(&self) -> Ordinal {
+        self.ordinal
+    }
+
+    /// The volume generation.
+    pub fn generation(&self) -> u32 {
+        self.generation
+    }
+
+    /// The PVC's UID.
+    pub fn uid(&self) -> &str {
+        &self.uid
+    }
+}

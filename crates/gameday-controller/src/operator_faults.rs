@@ -1,0 +1,108 @@
+//! Exchanges fault requests and fault state with the operator through a ConfigMap in its namespace.
+//! If the ConfigMap is missing, operator faults are disabled.
+
+use std::collections::BTreeMap;
+
+use gameday::drill::OPERATOR_TARGET;
+use gameday::observed::{AgentFaultStatus, ObservedInstance};
+use gameday::plan::fault_belongs_to_run;
+use jiff::SignedDuration;
+use k8s_openapi::api::coordination::v1::Lease;
+use k8s_openapi::api::core::v1::ConfigMap;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
+use kube::Api;
+use kube::api::{Patch, PatchParams};
+use manifests::OPERATOR_SERVICE_ACCOUNT;
+use serde_json::json;
+use wire::operator_fault::{ALLOWED_KEY, CONFIG_MAP, REQUEST_KEY, STATUS_KEY};
+use wire::{FaultInjection, OperatorFault};
+
+use crate::act::FIELD_MANAGER;
+use crate::context::Context;
+use crate::error::ApiError;
+
+/// The operator renews its Lease every two seconds. The margin covers clock skew between nodes.
+const MAX_LEASE_AGE: SignedDuration = SignedDuration::from_secs(30);
+
+/// Whether the operator's Lease, in the controller's namespace, is held and recently renewed.
+async fn has_active_leader(context: &Context) -> Result<bool, ApiError> {
+    let leases: Api<Lease> = Api::namespaced(context.client.clone(), &context.namespace);
+    let lease = leases.get_opt(OPERATOR_SERVICE_ACCOUNT).await;
+    let lease = lease.map_err(ApiError::wrap("read", "Lease", OPERATOR_SERVICE_ACCOUNT))?;
+    let lease = lease.and_then(|lease| lease.spec).unwrap_or_default();
+    let is_held = lease
+        .holder_identity
+        .is_some_and(|holder| !holder.is_empty());
+    let is_fresh =
+        |renewed: &MicroTime| context.clock.now().duration_since(renewed.0) <= MAX_LEASE_AGE;
+    Ok(is_held && lease.renew_time.as_ref().is_some_and(is_fresh))
+}
+
+/// The operator's fault ConfigMap and leadership state.
+#[derive(Default)]
+pub(crate) struct OperatorFaultState {
+    data: BTreeMap<String, String>,
+    /// An operator is active and can repair clusters.
+    pub(crate) has_leader: bool,
+}
+
+impl OperatorFaultState {
+    pub(crate) async fn read(context: &Context) -> Result<Self, ApiError> {
+        let maps: Api<ConfigMap> = Api::namespaced(context.client.clone(), &context.namespace);
+        let map = maps.get_opt(CONFIG_MAP).await;
+        let map = map.map_err(ApiError::wrap("read", "ConfigMap", CONFIG_MAP))?;
+        Ok(Self {
+            data: map.and_then(|map| map.data).unwrap_or_default(),
+            has_leader: has_active_leader(context).await?,
+        })
+    }
+
+    /// Returns the operator as a fault target, if this cluster's game days may target it.
+    pub(crate) fn fault_target(&self, namespace: &str, cluster: &str) -> Option<ObservedInstance> {
+        let cluster = format!("{namespace}/{cluster}");
+        let mut allowed = self.data.get(ALLOWED_KEY)?.lines();
+        let reported = self
+            .data
+            .get(STATUS_KEY)
+            .map(|reported| serde_json::from_str(reported));
+        allowed
+            .any(|entry| entry == cluster)
+            .then(|| ObservedInstance {
+                name: OPERATOR_TARGET.to_owned(),
+                pod: None,
+                agent: match reported {
+                    Some(Ok(faults)) => AgentFaultStatus::Reachable(faults),
+                    Some(Err(_)) | None => AgentFaultStatus::Unreachable,
+                },
+            })
+    }
+
+    /// Whether the current fault request belongs to the run with this UID.
+    pub(crate) fn is_requested_by(&self, run: &str) -> bool {
+        let request = self.data.get(REQUEST_KEY);
+        let request = request.and_then(|request| serde_json::from_str(request).ok());
+        request.is_some_and(|request: FaultInjection<OperatorFault>| {
+            fault_belongs_to_run(run, &request.id)
+        })
+    }
+}
+
+/// Sets the fault request, or withdraws it if `None`.
+pub(crate) async fn set_fault_request(
+    context: &Context,
+    request: Option<&FaultInjection<OperatorFault>>,
+) -> Result<(), ApiError> {
+    let maps: Api<ConfigMap> = Api::namespaced(context.client.clone(), &context.namespace);
+    let request = request.map(|request| json!(request).to_string());
+    let params = PatchParams {
+        field_manager: Some(FIELD_MANAGER.to_owned()),
+        ..PatchParams::default()
+    };
+    let patch = Patch::Merge(json!({"data": {REQUEST_KEY: request}}));
+    let patched = maps.patch(CONFIG_MAP, &params, &patch).await.map(drop);
+    patched.map_err(ApiError::wrap(
+        "update the operator fault request in",
+        "ConfigMap",
+        CONFIG_MAP,
+    ))
+}

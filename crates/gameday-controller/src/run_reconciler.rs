@@ -1,0 +1,113 @@
+//! Reconciles a GameDayRun: observes it, plans and executes one step, and publishes events.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::{GameDayRun, RunPhase};
+use gameday::{Action, PlanStep, plan};
+use kube::runtime::controller;
+use kube::{Api, ResourceExt};
+use tokio::time::Instant;
+
+use crate::act::{ActionTarget, execute_action};
+use crate::context::Context;
+use crate::error::{ApiError, ReconcileError};
+use crate::observe::{RunSnapshot, observe_run};
+use crate::report;
+
+/// Polls inputs that are not watched: the namespace label, cluster opt-in and kill switch.
+const MAX_REQUEUE_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The requeue decision or error of one reconciliation.
+pub(crate) type ReconcileResult = Result<controller::Action, ReconcileError>;
+
+pub(crate) async fn reconcile(run: Arc<GameDayRun>, context: Arc<Context>) -> ReconcileResult {
+    let namespace = run.namespace().unwrap_or_default();
+    let runs: Api<GameDayRun> = Api::namespaced(context.client.clone(), &namespace);
+    // Bypass the cache: a stale status could repeat a fault.
+    let name = run.name_any();
+    let live = runs.get_opt(&name).await;
+    let live = live.map_err(ApiError::wrap("read", "GameDayRun", &name));
+    let live = live.map_err(|error| ReconcileError::Observe(error.into()))?;
+    // A recreated run with the same name is reconciled when its watch event arrives.
+    let Some(run) = live.filter(|live| live.uid() == run.uid()) else {
+        context.remove_run_state(&run.uid().unwrap_or_default());
+        return Ok(controller::Action::await_change());
+    };
+    let status = run.status.clone().unwrap_or_default();
+    context.active_drills.try_record(&run, &status, None);
+    let uid = run.uid().unwrap_or_default();
+    context.run_slots.record_phase(&uid, status.phase);
+    // Without the lock, two runs could both find the cluster free and start.
+    let _start_guard = match status.phase {
+        RunPhase::Unseen | RunPhase::Waiting => {
+            context.prune_deleted_runs();
+            Some(context.start_lock.lock().await)
+        }
+        RunPhase::Steadying
+        | RunPhase::Injecting
+        | RunPhase::Recovering
+        | RunPhase::Undoing
+        | RunPhase::Verifying
+        | RunPhase::Finished => None,
+    };
+    let snapshot = observe_run(&context, run).await?;
+    match plan(&snapshot.observed) {
+        PlanStep::Done => {
+            context.remove_run_state(&snapshot.observed.run.uid);
+            Ok(controller::Action::await_change())
+        }
+        PlanStep::Wait(until) => {
+            let remaining = until.duration_since(snapshot.observed.now);
+            let remaining = Duration::try_from(remaining).unwrap_or_default();
+            Ok(controller::Action::requeue(
+                remaining.min(MAX_REQUEUE_INTERVAL),
+            ))
+        }
+        PlanStep::Execute(Action::UpdateRunStatus(next)) => {
+            let next = context.run_slots.try_admit(&uid, &status, *next);
+            match next == status {
+                true => Ok(controller::Action::requeue(MAX_REQUEUE_INTERVAL)),
+                false => {
+                    execute_and_report(&context, &snapshot, Action::UpdateRunStatus(Box::new(next)))
+                        .await
+                }
+            }
+        }
+        PlanStep::Execute(action) => execute_and_report(&context, &snapshot, action).await,
+    }
+}
+
+async fn execute_and_report(
+    context: &Context,
+    snapshot: &RunSnapshot,
+    action: Action,
+) -> ReconcileResult {
+    let uid = &snapshot.observed.run.uid;
+    if let Some(wait) = context
+        .throttle
+        .remaining_delay(uid, &action, Instant::now())
+    {
+        return Ok(controller::Action::requeue(wait));
+    }
+    if let Action::UpdateRunStatus(status) = &action {
+        let (active_drills, observed) =
+            (&context.active_drills, &snapshot.observed.concurrent_runs);
+        if !active_drills.try_record(&snapshot.run, status, Some(observed)) {
+            return Ok(controller::Action::requeue(Duration::ZERO));
+        }
+    }
+    tracing::debug!(run = snapshot.run.name_any(), %action, "executing action");
+    let mut events = execute_action(context, ActionTarget::Run(snapshot), &action).await?;
+    if let Action::UpdateRunStatus(status) = &action {
+        events.extend(report::run_status_events(
+            &snapshot.observed.run.status,
+            status,
+        ));
+    }
+    context.throttle.record_action(uid, action, Instant::now());
+    let cluster = snapshot.observed.cluster.as_ref();
+    let cluster = cluster.map(|cluster| cluster.uid.as_str());
+    report::publish_run_events(context, &snapshot.run, cluster, events).await;
+    Ok(controller::Action::requeue(Duration::ZERO))
+}

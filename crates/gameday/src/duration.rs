@@ -1,0 +1,42 @@
+//! Parsing and formatting of durations in game day resources.
+
+use jiff::SignedDuration;
+
+/// Parses a duration such as `90s`, `5m`, `2h` or `1d`. The error is a status message.
+pub(crate) fn parse_duration(text: &str) -> Result<SignedDuration, String> {
+    let seconds = api::parse_duration_seconds(text).and_then(|value| i64::try_from(value).ok());
+    let duration = seconds.map(SignedDuration::from_secs);
+    duration.ok_or_else(|| format!("Invalid duration {text:?}. Use a number and s, m, h or d."))
+}
+
+/// Formats a duration in whole hours, minutes or seconds, as accepted by [`parse_duration`].
+pub(crate) fn format_duration(duration: SignedDuration) -> String {
+    let seconds = duration.as_secs();
+    match seconds {
+        0 => "0s".to_owned(),
+        _ if seconds % 3600 == 0 => format!("{}h", seconds / 3600),
+        _ if seconds % 60 == 0 => format!("{}m", seconds / 60),
+        _ => format!("{seconds}s"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn durations_round_trip() {
+        for text in ["90s", "5m", "2h", "0s"] {
+            assert_eq!(format_duration(parse_duration(text).unwrap()), text);
+        }
+        assert_eq!(
+            parse_duration("1d").unwrap(),
+            SignedDuration::from_hours(24)
+        );
+    }
+
+    #[test]
+    fn invalid_duration_error_explains_format() {
+        assert!(parse_duration("5min").unwrap_err().contains("Use a number"));
+    }
+}

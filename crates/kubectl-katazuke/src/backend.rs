@@ -1,0 +1,234 @@
+//! The I/O interface of the subcommands. Tests substitute an implementation backed by fixtures.
+
+use std::collections::BTreeMap;
+
+use api::{GameDay, GameDayRun, MySQLCluster};
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use k8s_openapi::api::events::v1::Event;
+use k8s_openapi::jiff::Timestamp;
+use serde_json::Value;
+use tokio::io::AsyncWrite;
+
+use crate::PluginError;
+
+/// The result of a command run in a container.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ExecResult {
+    /// The exit code.
+    pub code: u8,
+    /// The standard error output.
+    pub stderr: String,
+}
+
+/// A reference to a namespaced object.
+#[derive(Debug, Clone, Copy)]
+pub struct NamespacedName<'a> {
+    /// The object's namespace.
+    pub namespace: &'a str,
+    /// The object's name.
+    pub name: &'a str,
+}
+
+/// A reference to a container in a Pod.
+#[derive(Debug, Clone, Copy)]
+pub struct ContainerRef<'a> {
+    /// The Pod's namespace.
+    pub namespace: &'a str,
+    /// The Pod's name.
+    pub pod: &'a str,
+    /// The container's name.
+    pub name: &'a str,
+}
+
+impl<'a> ContainerRef<'a> {
+    /// Returns a reference to the container's Pod.
+    pub fn pod_ref(&self) -> NamespacedName<'a> {
+        NamespacedName {
+            namespace: self.namespace,
+            name: self.pod,
+        }
+    }
+}
+
+/// The standard input of a command run in a container.
+#[derive(Debug, Clone, Copy)]
+pub enum ExecInput<'a> {
+    /// Standard input is not attached.
+    Closed,
+    /// The given bytes.
+    Bytes(&'a [u8]),
+    /// The plugin's own standard input, until end of file.
+    Inherit,
+}
+
+/// Selects part of a container's log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LogOptions {
+    /// Read the log of the previous container.
+    pub previous: bool,
+    /// The maximum age by the node's clock, or `None` for no limit.
+    pub since_seconds: Option<i64>,
+    /// The maximum number of lines, counted from the end.
+    pub max_lines: i64,
+}
+
+/// The object kinds in a support bundle. Secret is deliberately absent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ResourceKind {
+    /// MySQLClusters.
+    Cluster,
+    /// Pods.
+    Pod,
+    /// PVCs.
+    Pvc,
+    /// Services.
+    Service,
+    /// ConfigMaps.
+    ConfigMap,
+    /// Pod disruption budgets.
+    PodDisruptionBudget,
+    /// The operator's Deployment.
+    Deployment,
+    /// Leader election Leases.
+    Lease,
+}
+
+impl ResourceKind {
+    /// Returns the group, version, kind and plural resource name.
+    pub fn gvk_and_plural(self) -> (&'static str, &'static str, &'static str, &'static str) {
+        match self {
+            Self::Cluster => (api::GROUP, api::VERSION, api::KIND, "mysqlclusters"),
+            Self::Pod => ("", "v1", "Pod", "pods"),
+            Self::Pvc => ("", "v1", "PersistentVolumeClaim", "persistentvolumeclaims"),
+            Self::Service => ("", "v1", "Service", "services"),
+            Self::ConfigMap => ("", "v1", "ConfigMap", "configmaps"),
+            Self::PodDisruptionBudget => (
+                "policy",
+                "v1",
+                "PodDisruptionBudget",
+                "poddisruptionbudgets",
+            ),
+            Self::Deployment => ("apps", "v1", "Deployment", "deployments"),
+            Self::Lease => ("coordination.k8s.io", "v1", "Lease", "leases"),
+        }
+    }
+}
+
+/// Access to Kubernetes, the terminal, local files and the clock.
+pub trait Backend {
+    /// Gets a MySQLCluster.
+    fn get_cluster(
+        &self,
+        of: NamespacedName<'_>,
+    ) -> impl Future<Output = Result<MySQLCluster, PluginError>>;
+
+    /// Lists the PVCs labeled with this cluster name, sorted by name.
+    fn list_pvcs(
+        &self,
+        of: NamespacedName<'_>,
+    ) -> impl Future<Output = Result<Vec<PersistentVolumeClaim>, PluginError>>;
+
+    /// Lists all events in the cluster's namespace.
+    fn list_events(
+        &self,
+        of: NamespacedName<'_>,
+    ) -> impl Future<Output = Result<Vec<Event>, PluginError>>;
+
+    /// Deletes a MySQLCluster, with its UID as a precondition.
+    fn delete_cluster(
+        &self,
+        resource: &MySQLCluster,
+    ) -> impl Future<Output = Result<(), PluginError>>;
+
+    /// Applies a merge patch to a MySQLCluster.
+    fn patch_cluster(
+        &self,
+        of: NamespacedName<'_>,
+        patch: &Value,
+    ) -> impl Future<Output = Result<(), PluginError>>;
+
+    /// Returns the holder of a Lease.
+    fn lease_holder(
+        &self,
+        lease: NamespacedName<'_>,
+    ) -> impl Future<Output = Result<String, PluginError>>;
+
+    /// Runs a command in a container.
+    fn exec(
+        &self,
+        container: ContainerRef<'_>,
+        command: &[&str],
+        stdin: ExecInput<'_>,
+        stdout: &mut (dyn AsyncWrite + Unpin),
+    ) -> impl Future<Output = Result<ExecResult, PluginError>>;
+
+    /// Whether both standard input and standard output are terminals.
+    fn has_terminal(&self) -> bool;
+
+    /// Prints a message to standard error.
+    fn warn(&self, sentence: &str);
+
+    /// Runs a command in a container, attached to the local terminal.
+    fn exec_on_terminal(
+        &self,
+        container: ContainerRef<'_>,
+        command: &[&str],
+    ) -> impl Future<Output = Result<ExecResult, PluginError>>;
+
+    /// Gets a Secret's data, decoded as UTF-8.
+    fn get_secret(
+        &self,
+        of: NamespacedName<'_>,
+    ) -> impl Future<Output = Result<BTreeMap<String, String>, PluginError>>;
+
+    /// Lists untyped objects by label selector. An empty selector matches all objects.
+    fn list_objects(
+        &self,
+        kind: ResourceKind,
+        namespace: &str,
+        selector: &str,
+    ) -> impl Future<Output = Result<Vec<Value>, PluginError>>;
+
+    /// Gets a container's log, with the node's timestamp at the start of each line.
+    fn get_log(
+        &self,
+        container: ContainerRef<'_>,
+        asked: LogOptions,
+    ) -> impl Future<Output = Result<String, PluginError>>;
+
+    /// Sends an HTTP GET to a Pod through the API server and returns the response body.
+    fn http_get(
+        &self,
+        pod: NamespacedName<'_>,
+        port: u16,
+        path: &str,
+    ) -> impl Future<Output = Result<String, PluginError>>;
+
+    /// Creates a file that only its owner can access. Fails if the file exists.
+    fn create_file(&self, path: &str, bytes: &[u8]) -> Result<(), PluginError>;
+
+    /// Lists the GameDays in a namespace.
+    fn list_game_days(
+        &self,
+        namespace: &str,
+    ) -> impl Future<Output = Result<Vec<GameDay>, PluginError>>;
+
+    /// Lists the GameDayRuns in a namespace, oldest first.
+    fn list_runs(
+        &self,
+        namespace: &str,
+    ) -> impl Future<Output = Result<Vec<GameDayRun>, PluginError>>;
+
+    /// Creates a run and returns the stored object.
+    fn create_run(&self, run: &GameDayRun)
+    -> impl Future<Output = Result<GameDayRun, PluginError>>;
+
+    /// Sets `spec.stop` on a run, with its UID as a precondition.
+    fn stop_run(&self, run: &GameDayRun) -> impl Future<Output = Result<(), PluginError>>;
+
+    /// Returns the current time.
+    fn now(&self) -> Timestamp;
+
+    /// Gets the API server's version.
+    fn server_version(&self) -> impl Future<Output = Result<String, PluginError>>;
+}

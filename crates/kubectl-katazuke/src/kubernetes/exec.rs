@@ -1,0 +1,108 @@
+//! Non-interactive exec in a container.
+
+use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Status;
+use kube::api::AttachParams;
+use kube::{Api, Client};
+use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
+
+use super::api_error;
+use crate::PluginError;
+use crate::backend::{ContainerRef, ExecInput, ExecResult};
+
+pub(super) async fn run(
+    client: &Client,
+    container: ContainerRef<'_>,
+    command: &[&str],
+    stdin: ExecInput<'_>,
+    stdout: &mut (dyn AsyncWrite + Unpin),
+) -> Result<ExecResult, PluginError> {
+    let pod = container.pod_ref();
+    let failed =
+        |reason: &str| PluginError::failed(format!("failed to exec in Pod {}: {reason}", pod.name));
+    let api: Api<Pod> = Api::namespaced(client.clone(), pod.namespace);
+    let params = AttachParams::default()
+        .container(container.name)
+        .stdin(!matches!(stdin, ExecInput::Closed))
+        .stdout(true)
+        .stderr(true);
+    let mut process = api
+        .exec(pod.name, command.iter().copied(), &params)
+        .await
+        .map_err(|error| api_error("exec in Pod", pod, &error))?;
+    let input = process.stdin();
+    let (Some(mut out), Some(mut err), Some(exit_status)) =
+        (process.stdout(), process.stderr(), process.take_status())
+    else {
+        return Err(failed("the I/O streams were not attached"));
+    };
+    // Drive all streams concurrently, because an unread stream blocks the others. Write errors are
+    // ignored: the process may exit before reading all input, and its exit code decides.
+    let write_input = async {
+        if let Some(mut input) = input {
+            let _write_result = match stdin {
+                ExecInput::Closed => Ok(()),
+                ExecInput::Bytes(bytes) => input.write_all(bytes).await,
+                ExecInput::Inherit => tokio::io::copy(&mut tokio::io::stdin(), &mut input)
+                    .await
+                    .map(drop),
+            };
+            let _closed = input.shutdown().await;
+        }
+    };
+    let read_output = async {
+        let mut stderr_text = String::new();
+        let (_, _) = tokio::try_join!(
+            tokio::io::copy(&mut out, stdout),
+            err.read_to_string(&mut stderr_text)
+        )?;
+        Ok::<String, std::io::Error>(stderr_text)
+    };
+    tokio::pin!(write_input, read_output);
+    let mut input_done = false;
+    let copied = loop {
+        tokio::select! {
+            copied = &mut read_output => break copied,
+            () = &mut write_input, if !input_done => input_done = true,
+        }
+    };
+    let stderr = copied.map_err(|error| failed(&error.to_string()))?;
+    let status = exit_status.await;
+    process.abort();
+    let code = exit_code(status.as_ref())
+        .ok_or_else(|| failed("the connection closed before the command exited"))?;
+    Ok(ExecResult {
+        code,
+        stderr: stderr.trim().to_owned(),
+    })
+}
+
+/// The API server reports a non-zero exit code as a cause in a failure status.
+pub(super) fn exit_code(status: Option<&Status>) -> Option<u8> {
+    let status = status?;
+    if status.status.as_deref() == Some("Success") {
+        return Some(0);
+    }
+    let causes = status.details.as_ref()?.causes.as_ref()?;
+    let cause = causes
+        .iter()
+        .find(|cause| cause.reason.as_deref() == Some("ExitCode"))?;
+    cause.message.as_ref()?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{Value, json};
+
+    #[test]
+    fn reads_exit_code_from_exec_status() {
+        let read = |status: Value| exit_code(Some(&serde_json::from_value(status).unwrap()));
+        let failed = json!({"status": "Failure", "reason": "NonZeroExitCode",
+            "details": {"causes": [{"reason": "ExitCode", "message": "4"}]}});
+        assert_eq!(read(failed), Some(4));
+        assert_eq!(read(json!({"status": "Success"})), Some(0));
+        assert_eq!(read(json!({"status": "Failure"})), None);
+        assert_eq!(exit_code(None), None);
+    }
+}

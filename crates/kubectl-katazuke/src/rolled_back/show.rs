@@ -1,0 +1,56 @@
+//! `rolled-back show`: prints an archive, decoded or raw.
+
+use tokio::io::AsyncWrite;
+
+use super::{archive_command, check_exit_code, mysqld_container, select_archive};
+use crate::backend::{Backend, ExecInput};
+use crate::cli::ArchiveSelector;
+use crate::command::Invocation;
+use crate::error::PluginError;
+use crate::exit::ExitStatus;
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum ArchiveFormat<'a> {
+    /// Decoded by mysqlbinlog in the Pod.
+    Decoded,
+    /// The raw bytes of the named file, or of the archive's only file.
+    Raw(Option<&'a str>),
+}
+
+pub(super) async fn run(
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
+    out: &mut (dyn AsyncWrite + Unpin),
+    selector: &ArchiveSelector,
+    format: ArchiveFormat<'_>,
+) -> Result<ExitStatus, PluginError> {
+    let resource = backend
+        .get_cluster(invocation.object_ref(&selector.cluster))
+        .await?;
+    let selected = select_archive(invocation, &resource, selector)?;
+    let command = match format {
+        ArchiveFormat::Decoded => archive_command(&["show", &selected.id]),
+        ArchiveFormat::Raw(None) => archive_command(&["raw", &selected.id]),
+        ArchiveFormat::Raw(Some(file)) => archive_command(&["raw", &selected.id, file]),
+    };
+    let exec_result = backend
+        .exec(
+            mysqld_container(invocation, &selected.instance),
+            &command,
+            ExecInput::Closed,
+            out,
+        )
+        .await?;
+    match check_exit_code(&selected.instance, &exec_result) {
+        Ok(()) => Ok(ExitStatus::Success),
+        Err(error) if error.exit_status() == ExitStatus::NoMysqlbinlog => Err(PluginError::new(
+            ExitStatus::NoMysqlbinlog,
+            format!(
+                "{error}; to decode locally, run: kubectl katazuke rolled-back show {} {} {} \
+                 --namespace {} --raw | mysqlbinlog --base64-output=decode-rows -vv -",
+                selector.cluster, selected.instance, selected.id, invocation.namespace
+            ),
+        )),
+        Err(error) => Err(error),
+    }
+}

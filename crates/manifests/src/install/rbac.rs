@@ -1,0 +1,170 @@
+//! RBAC for the operator and aggregated roles for users. Add a permission only together with the
+//! code that needs it.
+
+use super::{
+    OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT, cluster_scoped_metadata, namespaced_metadata,
+};
+use crate::pod::to_strings;
+use k8s_openapi::api::core::v1::ServiceAccount;
+use k8s_openapi::api::rbac::v1::{
+    ClusterRole, ClusterRoleBinding, PolicyRule, Role, RoleBinding, RoleRef, Subject,
+};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+
+pub(super) const READ_VERBS: [&str; 3] = ["get", "list", "watch"];
+/// Granted in addition to the read verbs.
+pub(super) const EDIT_VERBS: [&str; 5] =
+    ["create", "delete", "deletecollection", "patch", "update"];
+/// Creating an object by server-side apply requires both create and patch.
+const MANAGE_VERBS: [&str; 6] = ["get", "list", "watch", "create", "patch", "delete"];
+
+pub(super) struct RbacObjects {
+    pub(super) service_account: ServiceAccount,
+    pub(super) cluster_role: ClusterRole,
+    pub(super) cluster_role_binding: ClusterRoleBinding,
+    pub(super) role: Role,
+    pub(super) role_binding: RoleBinding,
+    pub(super) view: ClusterRole,
+    pub(super) edit: ClusterRole,
+}
+
+pub(super) fn objects() -> RbacObjects {
+    RbacObjects {
+        service_account: ServiceAccount {
+            metadata: namespaced_metadata(OPERATOR_SERVICE_ACCOUNT),
+            ..ServiceAccount::default()
+        },
+        cluster_role: ClusterRole {
+            metadata: cluster_scoped_metadata(OPERATOR_SERVICE_ACCOUNT),
+            rules: Some(cluster_wide_rules()),
+            aggregation_rule: None,
+        },
+        cluster_role_binding: ClusterRoleBinding {
+            metadata: cluster_scoped_metadata(OPERATOR_SERVICE_ACCOUNT),
+            role_ref: role_ref("ClusterRole"),
+            subjects: Some(vec![operator_subject()]),
+        },
+        role: Role {
+            metadata: namespaced_metadata(OPERATOR_SERVICE_ACCOUNT),
+            rules: Some(leader_election_rules(OPERATOR_SERVICE_ACCOUNT).into()),
+        },
+        role_binding: RoleBinding {
+            metadata: namespaced_metadata(OPERATOR_SERVICE_ACCOUNT),
+            role_ref: role_ref("Role"),
+            subjects: Some(vec![operator_subject()]),
+        },
+        view: aggregated_role(
+            cluster_scoped_metadata("katazuke-view"),
+            &READER_ROLES,
+            &CLUSTER_RESOURCES,
+            &READ_VERBS,
+        ),
+        edit: aggregated_role(
+            cluster_scoped_metadata("katazuke-edit"),
+            &EDITOR_ROLES,
+            &CLUSTER_RESOURCES,
+            &EDIT_VERBS,
+        ),
+    }
+}
+
+fn cluster_wide_rules() -> Vec<PolicyRule> {
+    vec![
+        rule(api::GROUP, &["mysqlclusters"], &READ_VERBS),
+        rule(api::GROUP, &["mysqlclusters/status"], &["patch"]),
+        // The operator deletes obsolete objects of an existing cluster. Garbage collection handles
+        // those of a deleted cluster.
+        rule("", &["configmaps", "services"], &MANAGE_VERBS),
+        // PVC deletion implements spec.deletion.onScaleDown and spec.rebuild.keepOldVolumeFor.
+        rule(
+            "",
+            &["persistentvolumeclaims", "pods", "secrets"],
+            &MANAGE_VERBS,
+        ),
+        rule("policy", &["poddisruptionbudgets"], &MANAGE_VERBS),
+        // To observe routing and create a fallback slice when the EndpointSlice controller lags.
+        rule("discovery.k8s.io", &["endpointslices"], &MANAGE_VERBS),
+        // To detect Pods on out-of-service nodes.
+        rule("", &["nodes"], &READ_VERBS),
+        rule("events.k8s.io", &["events"], &["create", "patch"]),
+        // Only Events explain why volume provisioning or container creation fails.
+        rule("", &["events"], &["list"]),
+    ]
+}
+
+/// Grants access to the named Lease. RBAC cannot restrict create by name.
+pub(super) fn leader_election_rules(name: &str) -> [PolicyRule; 2] {
+    let leases = |verbs: &[&str]| rule("coordination.k8s.io", &["leases"], verbs);
+    [
+        leases(&["create"]),
+        restrict_to_names(leases(&["get", "update"]), &[name]),
+    ]
+}
+
+/// Restricts a rule to the named objects.
+pub(super) fn restrict_to_names(rule: PolicyRule, names: &[&str]) -> PolicyRule {
+    let names = names.iter().map(|&name| name.to_owned());
+    PolicyRule {
+        resource_names: Some(names.collect()),
+        ..rule
+    }
+}
+
+pub(super) fn rule(group: &str, resources: &[&str], verbs: &[&str]) -> PolicyRule {
+    let owned = |texts: &[&str]| {
+        texts
+            .iter()
+            .map(|&text| text.to_owned())
+            .collect::<Vec<_>>()
+    };
+    PolicyRule {
+        api_groups: Some(to_strings([group])),
+        resources: Some(owned(resources)),
+        verbs: owned(verbs),
+        ..PolicyRule::default()
+    }
+}
+
+fn operator_subject() -> Subject {
+    Subject {
+        kind: "ServiceAccount".to_owned(),
+        name: OPERATOR_SERVICE_ACCOUNT.to_owned(),
+        namespace: Some(OPERATOR_NAMESPACE.to_owned()),
+        api_group: None,
+    }
+}
+
+fn role_ref(kind: &str) -> RoleRef {
+    RoleRef {
+        api_group: Some("rbac.authorization.k8s.io".to_owned()),
+        kind: kind.to_owned(),
+        name: OPERATOR_SERVICE_ACCOUNT.to_owned(),
+    }
+}
+
+const CLUSTER_RESOURCES: [&str; 2] = ["mysqlclusters", "mysqlclusters/scale"];
+/// Built-in roles with read access.
+pub(super) const READER_ROLES: [&str; 3] = ["view", "edit", "admin"];
+/// Built-in roles with write access.
+pub(super) const EDITOR_ROLES: [&str; 2] = ["edit", "admin"];
+
+/// Builds a ClusterRole that is aggregated into the given built-in roles.
+pub(super) fn aggregated_role(
+    mut metadata: ObjectMeta,
+    aggregate_to: &[&str],
+    resources: &[&str],
+    verbs: &[&str],
+) -> ClusterRole {
+    let labels = metadata.labels.get_or_insert_default();
+    for name in aggregate_to {
+        labels.insert(
+            format!("rbac.authorization.k8s.io/aggregate-to-{name}"),
+            "true".to_owned(),
+        );
+    }
+    ClusterRole {
+        metadata,
+        rules: Some(vec![rule(api::GROUP, resources, verbs)]),
+        aggregation_rule: None,
+    }
+}

@@ -1,0 +1,51 @@
+//! Builds instance PVCs. A PVC has an owner reference only if the deletion policy is Delete.
+
+use crate::labels;
+use crate::pod::InstanceGeneration;
+use crate::validate::ValidatedCluster;
+use crate::{names, owner};
+use api::DeletionPolicy;
+use k8s_openapi::api::core::v1::{
+    PersistentVolumeClaim, PersistentVolumeClaimSpec, VolumeResourceRequirements,
+};
+use std::collections::BTreeMap;
+
+/// Builds the PVC for an instance and volume generation.
+pub fn persistent_volume_claim(
+    cluster: &ValidatedCluster,
+    instance: InstanceGeneration,
+) -> PersistentVolumeClaim {
+    let InstanceGeneration {
+        ordinal,
+        generation,
+    } = instance;
+    let mut metadata = owner::owned_metadata(
+        cluster,
+        names::pvc(&cluster.name, ordinal, generation),
+        labels::pvc_labels(cluster, ordinal, generation),
+    );
+    match cluster.deletion_policy {
+        DeletionPolicy::Retain => metadata.owner_references = None,
+        DeletionPolicy::Delete => {}
+    }
+    if cluster.protection {
+        let all = metadata.labels.get_or_insert_default();
+        all.insert(labels::PROTECTED.to_owned(), "true".to_owned());
+    }
+    PersistentVolumeClaim {
+        metadata,
+        spec: Some(PersistentVolumeClaimSpec {
+            access_modes: Some(vec!["ReadWriteOnce".to_owned()]),
+            resources: Some(VolumeResourceRequirements {
+                requests: Some(BTreeMap::from([(
+                    "storage".to_owned(),
+                    cluster.storage.size.clone(),
+                )])),
+                limits: None,
+            }),
+            storage_class_name: cluster.storage.storage_class_name.clone(),
+            ..PersistentVolumeClaimSpec::default()
+        }),
+        status: None,
+    }
+}

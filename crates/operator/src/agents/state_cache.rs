@@ -1,0 +1,386 @@
+//! Caches the latest state of one agent and classifies changes to it.
+//!
+//! Durations are measured on the operator's monotonic clock.
+
+use std::time::Duration;
+
+use katazuke_core::storage::disk_space::DiskSpace;
+use tokio::time::Instant;
+use wire::{
+    AgentState, BinlogPosition, DiskUsage, MysqldState, ReplicationStatus, ServerState,
+    VolumeState, WatchFrame,
+};
+
+/// An agent is unreachable after this long without a frame (four heartbeats).
+pub(crate) const STREAM_TIMEOUT: Duration = Duration::from_millis(4 * wire::HEARTBEAT_MILLISECONDS);
+/// If mysqld or its source is unresponsive for this long, even an idle cluster is reconciled.
+pub(crate) const UNRESPONSIVE_THRESHOLD_MILLISECONDS: u64 = 1000;
+
+/// Time allowed for a new link to connect and receive its first frame.
+const FIRST_FRAME_GRACE_PERIOD: Duration = Duration::from_secs(3);
+
+/// The latest state received from an agent.
+#[derive(Debug, Clone)]
+pub(super) struct AgentStateCache {
+    state: Option<AgentState>,
+    /// The highest sequence number on the current stream. Lower ones are stale.
+    sequence: u64,
+    unanswered_milliseconds: u64,
+    source_silent_milliseconds: Option<u64>,
+    last_frame_at: Option<Instant>,
+    /// When the state last changed, ignoring load statistics.
+    changed_at: Instant,
+    created_at: Instant,
+    /// When the server was last known to accept writes.
+    last_writable_at: Option<Instant>,
+    /// Why the stream is disconnected, or `None` while it is connected.
+    disconnect_reason: Option<String>,
+}
+
+/// The kind of a state change, which determines whether it triggers a pass.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum StateChange {
+    /// No change, or only load statistics changed.
+    Insignificant,
+    /// GTID sets or log positions advanced. Ignored while the cluster is idle.
+    ReplicationProgress,
+    /// Any other change.
+    Significant,
+}
+
+/// An agent's state as seen by one pass.
+#[derive(Debug, Clone, PartialEq)]
+pub enum AgentSnapshot {
+    /// The agent sent a frame recently.
+    Reachable(Box<ReachableAgent>),
+    /// The stream is disconnected or timed out.
+    Unreachable {
+        /// Time since the last frame.
+        milliseconds: u64,
+        /// The connection error.
+        reason: String,
+    },
+}
+
+/// The state of a reachable agent.
+#[derive(Debug, Clone, PartialEq)]
+pub struct ReachableAgent {
+    /// The reported state.
+    pub state: AgentState,
+    /// Time since the state last changed.
+    pub unchanged_milliseconds: u64,
+    /// Time since mysqld last responded on the agent's persistent connection.
+    pub unanswered_milliseconds: u64,
+    /// Time since the replication receiver last had data or a heartbeat from its source.
+    pub source_silent_milliseconds: Option<u64>,
+}
+
+impl AgentStateCache {
+    pub(super) fn new(now: Instant) -> Self {
+        Self {
+            state: None,
+            sequence: 0,
+            unanswered_milliseconds: 0,
+            source_silent_milliseconds: None,
+            last_frame_at: None,
+            changed_at: now,
+            created_at: now,
+            last_writable_at: None,
+            disconnect_reason: Some("not connected yet".to_owned()),
+        }
+    }
+
+    /// Applies a frame from the watch stream.
+    pub(super) fn apply_frame(&mut self, frame: WatchFrame, now: Instant) -> StateChange {
+        let reconnected = self.disconnect_reason.take().is_some();
+        self.last_frame_at = Some(now);
+        let crossed_threshold = crossed_unresponsive_threshold(
+            self.unanswered_milliseconds,
+            frame.unanswered_milliseconds,
+        ) || crossed_unresponsive_threshold(
+            self.source_silent_milliseconds.unwrap_or(0),
+            frame.source_silent_milliseconds.unwrap_or(0),
+        );
+        self.unanswered_milliseconds = frame.unanswered_milliseconds;
+        self.source_silent_milliseconds = frame.source_silent_milliseconds;
+        let change = frame.state.map_or(StateChange::Insignificant, |state| {
+            self.apply_state(*state, now)
+        });
+        self.update_last_writable(now);
+        if reconnected || crossed_threshold {
+            StateChange::Significant
+        } else {
+            change
+        }
+    }
+
+    /// Applies a state from a frame or a command reply. The two can arrive out of order.
+    pub(super) fn apply_state(&mut self, state: AgentState, now: Instant) -> StateChange {
+        if state.sequence < self.sequence {
+            return StateChange::Insignificant;
+        }
+        self.sequence = state.sequence;
+        let change = match &self.state {
+            None => StateChange::Significant,
+            Some(previous) => classify_change(previous, &state),
+        };
+        if change != StateChange::Insignificant {
+            self.changed_at = now;
+        }
+        self.state = Some(state);
+        change
+    }
+
+    /// Whether the link is new and still within the grace period for its first frame.
+    pub(super) fn is_connecting(&self, now: Instant) -> bool {
+        self.last_frame_at.is_none()
+            && now.saturating_duration_since(self.created_at) < FIRST_FRAME_GRACE_PERIOD
+    }
+
+    /// When the server was last known to accept writes. A write gap is measured from here.
+    pub(super) fn last_writable_at(&self) -> Option<Instant> {
+        self.last_writable_at
+    }
+
+    fn update_last_writable(&mut self, now: Instant) {
+        let Some(MysqldState::Running { server }) = self.state.as_ref().map(|state| &state.mysqld)
+        else {
+            return;
+        };
+        if !server.read_only && !server.offline {
+            let answered = now.checked_sub(Duration::from_millis(self.unanswered_milliseconds));
+            self.last_writable_at = self.last_writable_at.max(answered);
+        }
+    }
+
+    /// Records that the stream ended or could not be opened.
+    pub(super) fn mark_disconnected(&mut self, reason: String) -> StateChange {
+        // The next stream may come from a restarted agent, which counts from zero.
+        self.sequence = 0;
+        let first = self.disconnect_reason.is_none();
+        self.disconnect_reason = Some(reason);
+        if first {
+            StateChange::Significant
+        } else {
+            StateChange::Insignificant
+        }
+    }
+
+    /// Returns the state for use in one pass.
+    pub(super) fn snapshot(&self, now: Instant) -> AgentSnapshot {
+        let since_last_frame =
+            now.saturating_duration_since(self.last_frame_at.unwrap_or(self.created_at));
+        let unreachable = |reason: &str| AgentSnapshot::Unreachable {
+            milliseconds: saturating_millis(since_last_frame),
+            reason: reason.to_owned(),
+        };
+        match (&self.state, &self.disconnect_reason) {
+            (_, Some(reason)) => unreachable(reason),
+            (None, None) => unreachable("no state received from the agent yet"),
+            (Some(_), None) if since_last_frame > STREAM_TIMEOUT => {
+                unreachable("watch stream timed out")
+            }
+            (Some(state), None) => AgentSnapshot::Reachable(Box::new(ReachableAgent {
+                state: state.clone(),
+                unchanged_milliseconds: saturating_millis(
+                    now.saturating_duration_since(self.changed_at),
+                ),
+                unanswered_milliseconds: self.unanswered_milliseconds,
+                source_silent_milliseconds: self.source_silent_milliseconds,
+            })),
+        }
+    }
+}
+
+fn saturating_millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}
+
+fn crossed_unresponsive_threshold(before: u64, after: u64) -> bool {
+    (before < UNRESPONSIVE_THRESHOLD_MILLISECONDS) != (after < UNRESPONSIVE_THRESHOLD_MILLISECONDS)
+}
+
+fn classify_change(previous: &AgentState, state: &AgentState) -> StateChange {
+    let (previous, state) = (
+        without_load_statistics(previous),
+        without_load_statistics(state),
+    );
+    if previous == state {
+        StateChange::Insignificant
+    } else if without_replication_progress(&previous) == without_replication_progress(&state) {
+        StateChange::ReplicationProgress
+    } else {
+        StateChange::Significant
+    }
+}
+
+/// Clears load statistics, which should not trigger a pass.
+fn without_load_statistics(state: &AgentState) -> AgentState {
+    let disk_space = DiskSpace::classify(state.disk.total_bytes, state.disk.free_bytes);
+    let mut state = AgentState {
+        // Only the disk space category affects decisions.
+        disk: DiskUsage {
+            total_bytes: 0,
+            free_bytes: disk_space as u64,
+        },
+        sequence: 0,
+        ..state.clone()
+    };
+    if let MysqldState::Running { server } = &mut state.mysqld {
+        server.clients = 0;
+        server.semi_sync.waiting = server.semi_sync.waiting.min(1);
+        if let Some(replication) = &mut server.replication {
+            replication.lag_seconds = None;
+            replication.applier_waits = None;
+        }
+    }
+    state
+}
+
+/// Clears the GTID sets and positions that advance with every transaction.
+fn without_replication_progress(state: &AgentState) -> AgentState {
+    let mut state = state.clone();
+    if let MysqldState::Running { server } = &mut state.mysqld {
+        // Keep the GTIDs that a replica executed without receiving them: they were written locally.
+        // This set is stable during replication, because the agent reads `executed` before
+        // `retrieved`.
+        let written = match &server.replication {
+            Some(replication) if server.is_replica() => {
+                server.executed.subtract(&replication.retrieved)
+            }
+            Some(_) | None => gtid::GtidSet::default(),
+        };
+        let normalized = ServerState {
+            executed: written,
+            last_binlog_gtids: gtid::GtidSet::default(),
+            binlog_end: BinlogPosition::default(),
+            replication: server
+                .replication
+                .take()
+                .map(|replication| ReplicationStatus {
+                    retrieved: gtid::GtidSet::default(),
+                    position: BinlogPosition::default(),
+                    ..replication
+                }),
+            ..(**server).clone()
+        };
+        **server = normalized;
+        server.semi_sync.waiting = 0;
+        if let VolumeState::Data { on_disk } = &mut state.volume {
+            on_disk.binlog = gtid::GtidSet::default();
+            on_disk.relay = gtid::GtidSet::default();
+            on_disk.last_binlogs.clear();
+        }
+    }
+    state
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn state(sequence: u64, version: u64) -> AgentState {
+        let state = serde_json::json!({
+            "instance": "shop-0", "agent_version": "1", "cluster_uid": "c",
+            "incarnation": "i", "sequence": sequence,
+            "seen": {"epoch": 1, "version": version},
+            "volume": {"kind": "Empty"}, "mysqld": {"kind": "Gated"},
+        });
+        serde_json::from_value(state).unwrap()
+    }
+
+    fn frame(state: AgentState) -> WatchFrame {
+        WatchFrame {
+            state: Some(Box::new(state)),
+            unanswered_milliseconds: 0,
+            source_silent_milliseconds: None,
+        }
+    }
+
+    /// Builds a frame for a replica with the given GTID sets.
+    fn replica_frame(sequence: u64, executed: &str, retrieved: &str) -> WatchFrame {
+        let mut state = state(sequence, 7);
+        let server = serde_json::json!({"kind": "Running", "server": {
+            "uuid": "0000000b-0000-0000-0000-000000000000", "version": "9.7.4",
+            "executed": executed, "read_only": true, "offline": false,
+            "binlog_end": {"file": 1, "offset": 4}, "last_binlog_gtids": "",
+            "semi_sync": {"enabled": false, "k": 1, "waiting": 0, "no_tx": 0},
+            "replication": {
+                "source": "0000000a-0000-0000-0000-000000000000", "host": "shop-0", "receiver": "Yes",
+                "applier": true, "retrieved": retrieved, "position": {"file": 1, "offset": 4},
+                "semi_sync_enabled": true, "semi_sync_active": true,
+            },
+        }});
+        state.mysqld = serde_json::from_value(server).unwrap();
+        frame(state)
+    }
+
+    #[test]
+    fn local_write_on_replica_is_significant_but_replication_is_not() {
+        let (a, b) = (
+            "0000000a-0000-0000-0000-000000000000",
+            "0000000b-0000-0000-0000-000000000000",
+        );
+        let now = Instant::now();
+        let mut cache = AgentStateCache::new(now);
+        cache.apply_frame(
+            replica_frame(1, &format!("{a}:1-8"), &format!("{a}:6-9")),
+            now,
+        );
+        let sent = replica_frame(2, &format!("{a}:1-10"), &format!("{a}:6-12"));
+        assert_eq!(
+            cache.apply_frame(sent, now),
+            StateChange::ReplicationProgress
+        );
+        let written = replica_frame(3, &format!("{a}:1-10,{b}:1"), &format!("{a}:6-12"));
+        assert_eq!(cache.apply_frame(written, now), StateChange::Significant);
+    }
+
+    fn cached_record_version(cache: &AgentStateCache) -> Option<u64> {
+        cache
+            .state
+            .as_ref()
+            .map(|state| state.highest_revision.version)
+    }
+
+    #[test]
+    fn ignores_out_of_order_state() {
+        let now = Instant::now();
+        let mut cache = AgentStateCache::new(now);
+        cache.apply_frame(frame(state(7, 7)), now);
+        assert_eq!(
+            cache.apply_state(state(6, 6), now),
+            StateChange::Insignificant
+        );
+        assert_eq!(cached_record_version(&cache), Some(7));
+        assert_eq!(
+            cache.apply_state(state(8, 8), now),
+            StateChange::Significant
+        );
+        assert_eq!(
+            cache.apply_frame(frame(state(7, 7)), now),
+            StateChange::Insignificant
+        );
+        assert_eq!(cached_record_version(&cache), Some(8));
+        // A new sequence number alone is not a change.
+        assert_eq!(
+            cache.apply_state(state(9, 8), now),
+            StateChange::Insignificant
+        );
+    }
+
+    #[test]
+    fn reconnect_resets_sequence() {
+        let now = Instant::now();
+        let mut cache = AgentStateCache::new(now);
+        cache.apply_frame(frame(state(7, 7)), now);
+        cache.mark_disconnected("connection closed".to_owned());
+        cache.apply_frame(frame(state(2, 5)), now);
+        assert_eq!(cached_record_version(&cache), Some(5));
+        assert_eq!(
+            cache.apply_state(state(1, 4), now),
+            StateChange::Insignificant
+        );
+        assert_eq!(cached_record_version(&cache), Some(5));
+    }
+}

@@ -1,0 +1,256 @@
+//! Fallback routing for when the Kubernetes EndpointSlice controller is down or lagging, for
+//! example after an API server outage.
+//!
+//! The operator writes its own EndpointSlice, which that controller ignores and kube-proxy merges
+//! with the others. It lists only a Pod that already matches the Service's selector.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::core::v1::{ObjectReference, Pod, Service};
+use k8s_openapi::api::discovery::v1::{Endpoint, EndpointConditions, EndpointSlice};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
+use kube::{Api, Client, ResourceExt};
+use manifests::{FieldManager, labels};
+use tokio::time::Instant;
+
+use crate::k8s::write_limits::{ObjectPath, WriteRateLimiter};
+
+/// Names the Service that an EndpointSlice belongs to.
+const SERVICE_NAME_LABEL: &str = "kubernetes.io/service-name";
+/// Names the controller of an EndpointSlice (Kubernetes docs, EndpointSlices, "Management").
+const MANAGED_BY_LABEL: &str = "endpointslice.kubernetes.io/managed-by";
+
+/// A failure to update the fallback EndpointSlice.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum EndpointSliceError {
+    /// An API request failed.
+    #[error("failed to update the endpoints of Service {service}: {n}", n = crate::k8s::api_error::api_error_message(source))]
+    Api {
+        /// The Service name.
+        service: String,
+        /// The underlying error.
+        source: kube::Error,
+    },
+    /// The Pod does not match the selector, so Kubernetes would not route to it either.
+    #[error(
+        "the selector of Service {service} does not match the Pod; check whether the selector \
+         or the Pod's labels were modified"
+    )]
+    SelectorMismatch {
+        /// The Service name.
+        service: String,
+    },
+    /// The EndpointSlice reached its write rate limit.
+    #[error(
+        "updates of EndpointSlice {slice} are delayed because it was written too often in the \
+         last minute; check which controller modifies it: kubectl -n {namespace} get \
+         endpointslice {slice} --show-managed-fields -o yaml"
+    )]
+    RateLimited {
+        /// The namespace.
+        namespace: String,
+        /// The EndpointSlice name.
+        slice: String,
+    },
+}
+
+/// Manages the fallback EndpointSlice of one Service.
+pub(crate) struct FallbackEndpointSlice<'a> {
+    pub(crate) client: &'a Client,
+    pub(crate) writes: &'a WriteRateLimiter,
+    pub(crate) namespace: &'a str,
+    pub(crate) service: &'a str,
+}
+
+/// Whether `slice` belongs to `service`.
+pub(crate) fn belongs_to_service(slice: &EndpointSlice, service: &str) -> bool {
+    let label = slice.labels().get(SERVICE_NAME_LABEL);
+    label.is_some_and(|label| label == service)
+}
+
+/// Whether the operator created `slice`.
+pub(crate) fn is_fallback_slice(slice: &EndpointSlice) -> bool {
+    let manager = slice.labels().get(MANAGED_BY_LABEL);
+    manager.is_some_and(|manager| manager == labels::KATAZUKE)
+}
+
+impl FallbackEndpointSlice<'_> {
+    /// Routes the Service to the Pod with this UID. Returns false if nothing was written: the
+    /// Service or Pod is gone, the Pod has no IP address, or the slice is already up to date.
+    pub(crate) async fn route_to_pod(
+        &self,
+        pod: &str,
+        uid: &str,
+    ) -> Result<bool, EndpointSliceError> {
+        let services: Api<Service> = Api::namespaced(self.client.clone(), self.namespace);
+        let pods: Api<Pod> = Api::namespaced(self.client.clone(), self.namespace);
+        let service = services.get_opt(self.service).await;
+        let service = service.map_err(|error| self.api_error(error))?;
+        let pod = pods.get_opt(pod).await;
+        let pod = pod.map_err(|error| self.api_error(error))?;
+        let pod = pod.filter(|pod| pod.uid().as_deref() == Some(uid));
+        let (Some(service), Some(pod)) = (service, pod) else {
+            return Ok(false);
+        };
+        if !selector_matches(&service, pod.labels()) {
+            let service = self.service.to_owned();
+            return Err(EndpointSliceError::SelectorMismatch { service });
+        }
+        let Some(slice) = build_slice(&self.name(), &service, &pod) else {
+            return Ok(false);
+        };
+        // Read from the API server, because the cache may be stale.
+        let found = self.slice_api().get_opt(&self.name()).await;
+        let found = found.map_err(|error| self.api_error(error))?;
+        if found.is_some_and(|found| addresses(&found).eq(addresses(&slice))) {
+            return Ok(false);
+        }
+        let object = ObjectPath::from_object(&slice);
+        if self.writes.write_delay(&object, Instant::now()).is_some() {
+            let (namespace, slice) = (object.namespace, object.name);
+            return Err(EndpointSliceError::RateLimited { namespace, slice });
+        }
+        let params = PatchParams::apply(FieldManager::Routing.name());
+        let applied = Patch::Apply(&slice);
+        let applied = self
+            .slice_api()
+            .patch(&self.name(), &params, &applied)
+            .await;
+        applied.map_err(|error| self.api_error(error))?;
+        Ok(true)
+    }
+
+    /// Deletes the fallback EndpointSlice and returns whether it existed.
+    pub(crate) async fn delete(&self) -> Result<bool, EndpointSliceError> {
+        let slices = self.slice_api();
+        let found = slices.get_opt(&self.name()).await;
+        let found = found.map_err(|error| self.api_error(error))?;
+        let Some(found) = found.filter(is_fallback_slice) else {
+            return Ok(false);
+        };
+        let params = DeleteParams::default().preconditions(Preconditions {
+            uid: found.uid(),
+            resource_version: None,
+        });
+        match slices.delete(&self.name(), &params).await {
+            Ok(_) => Ok(true),
+            Err(kube::Error::Api(status)) if status.code == 404 => Ok(false),
+            Err(error) => Err(self.api_error(error)),
+        }
+    }
+
+    fn name(&self) -> String {
+        format!("{}-{}", self.service, labels::KATAZUKE)
+    }
+
+    fn slice_api(&self) -> Api<EndpointSlice> {
+        Api::namespaced(self.client.clone(), self.namespace)
+    }
+
+    fn api_error(&self, source: kube::Error) -> EndpointSliceError {
+        let service = self.service.to_owned();
+        EndpointSliceError::Api { service, source }
+    }
+}
+
+fn addresses(slice: &EndpointSlice) -> impl Iterator<Item = &String> {
+    let endpoints = slice.endpoints.iter().flatten();
+    endpoints.flat_map(|endpoint| &endpoint.addresses)
+}
+
+/// A Service without a selector has manually managed endpoints and matches no Pod.
+fn selector_matches(service: &Service, labels: &BTreeMap<String, String>) -> bool {
+    let selector = service
+        .spec
+        .as_ref()
+        .and_then(|spec| spec.selector.as_ref());
+    selector.is_some_and(|selector| {
+        !selector.is_empty()
+            && selector
+                .iter()
+                .all(|(key, value)| labels.get(key) == Some(value))
+    })
+}
+
+/// Copies the Service's labels, so that the watch finds the slice, and its owner, so that it is
+/// garbage collected. Returns `None` if the Pod has no IP address.
+fn build_slice(name: &str, service: &Service, pod: &Pod) -> Option<EndpointSlice> {
+    let status = pod.status.as_ref()?;
+    let address = status.pod_ip.clone()?;
+    let mut all = service.labels().clone();
+    all.insert(SERVICE_NAME_LABEL.to_owned(), service.name_any());
+    all.insert(MANAGED_BY_LABEL.to_owned(), labels::KATAZUKE.to_owned());
+    let is_ready = status.conditions.iter().flatten();
+    let mut is_ready = is_ready.filter(|it| it.type_ == "Ready" && it.status == "True");
+    let endpoint = Endpoint {
+        addresses: vec![address.clone()],
+        // Matches what Kubernetes writes for a Service with `publishNotReadyAddresses`.
+        conditions: Some(EndpointConditions {
+            ready: Some(true),
+            serving: Some(is_ready.next().is_some()),
+            terminating: Some(pod.metadata.deletion_timestamp.is_some()),
+        }),
+        node_name: pod.spec.as_ref().and_then(|spec| spec.node_name.clone()),
+        target_ref: Some(ObjectReference {
+            kind: Some("Pod".to_owned()),
+            namespace: pod.namespace(),
+            name: pod.metadata.name.clone(),
+            uid: pod.uid(),
+            ..ObjectReference::default()
+        }),
+        ..Endpoint::default()
+    };
+    Some(EndpointSlice {
+        metadata: ObjectMeta {
+            name: Some(name.to_owned()),
+            namespace: service.namespace(),
+            labels: Some(all),
+            owner_references: service.metadata.owner_references.clone(),
+            ..ObjectMeta::default()
+        },
+        address_type: if address.contains(':') {
+            "IPv6"
+        } else {
+            "IPv4"
+        }
+        .to_owned(),
+        endpoints: Some(vec![endpoint]),
+        ports: Some(vec![manifests::endpoint_port()]),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, from_value, json};
+
+    use super::*;
+
+    #[test]
+    fn requires_matching_nonempty_selector() {
+        let labels = BTreeMap::from([("role".to_owned(), "primary".to_owned())]);
+        let selects = |selector: Value| {
+            let service = json!({"spec": {"selector": selector}});
+            selector_matches(&from_value(service).unwrap(), &labels)
+        };
+        assert!(selects(json!({"role": "primary"})));
+        assert!(!selects(json!({"role": "primary", "track": "blue"})));
+        assert!(!selects(json!({})));
+        assert!(!selects(Value::Null));
+    }
+
+    #[test]
+    fn address_type_matches_pod_ip() {
+        let slice_for = |address: Value| {
+            let service: Service =
+                from_value(json!({"metadata": {"name": "shop-primary"}})).unwrap();
+            let pod = json!({"metadata": {"name": "shop-1"}, "status": {"podIP": address}});
+            build_slice("ours", &service, &from_value(pod).unwrap())
+        };
+        assert_eq!(slice_for(json!("10.0.0.2")).unwrap().address_type, "IPv4");
+        let ipv6 = slice_for(json!("fd00::2")).unwrap();
+        assert_eq!(ipv6.address_type, "IPv6");
+        assert!(is_fallback_slice(&ipv6) && belongs_to_service(&ipv6, "shop-primary"));
+        assert!(slice_for(Value::Null).is_none());
+    }
+}

@@ -1,0 +1,181 @@
+//! Exponential backoff for agent commands that were rejected or failed.
+//!
+//! A persistent failure, such as a full disk, would otherwise flood the operator and agent logs.
+//! Backoff does not apply while clients may be waiting, or to the safety-critical `FenceSelf` and
+//! `SemiSync` commands. It is kept in memory and resets on a leader change.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use katazuke_core::record::Ordinal;
+use katazuke_core::{Action, AgentCommand, Observed, Situation};
+use tokio::time::Instant;
+
+const MIN_BACKOFF: Duration = Duration::from_millis(500);
+const MAX_BACKOFF: Duration = Duration::from_secs(10);
+
+/// Backoff state by instance and command name.
+#[derive(Debug, Default)]
+pub(crate) struct CommandBackoff {
+    failures: BTreeMap<(Ordinal, &'static str), FailedAttempt>,
+}
+
+#[derive(Debug)]
+struct FailedAttempt {
+    /// The HA record version at the failure. A new version resets the backoff.
+    version: u64,
+    at: Instant,
+    delay: Duration,
+    /// The failure message, which stays in the status during the backoff.
+    message: String,
+}
+
+impl CommandBackoff {
+    /// Starts or doubles the backoff for a command.
+    pub(crate) fn record_failure(
+        &mut self,
+        observed: &Observed,
+        action: &Action,
+        at: Instant,
+        message: &str,
+    ) {
+        let Some(key) = backoff_key(action) else {
+            return;
+        };
+        let version = observed.record.version;
+        let previous = self.failures.get(&key);
+        let is_recent =
+            |previous: &&FailedAttempt| at.saturating_duration_since(previous.at) < 2 * MAX_BACKOFF;
+        let previous =
+            previous.filter(|previous| previous.version == version && is_recent(previous));
+        let delay = previous.map_or(MIN_BACKOFF, |previous| {
+            (previous.delay * 2).min(MAX_BACKOFF)
+        });
+        let message = message.to_owned();
+        let failure = FailedAttempt {
+            version,
+            at,
+            delay,
+            message,
+        };
+        self.failures.insert(key, failure);
+    }
+
+    /// Clears the backoff for a command.
+    pub(crate) fn record_success(&mut self, action: &Action) {
+        if let Some(key) = backoff_key(action) {
+            self.failures.remove(&key);
+        }
+    }
+
+    /// Removes commands that are backing off and returns the first one's failure message.
+    pub(crate) fn remove_delayed_commands(
+        &self,
+        observed: &Observed,
+        situation: Situation,
+        actions: &mut Vec<Action>,
+        now: Instant,
+    ) -> Option<String> {
+        let may_back_off = matches!(
+            situation,
+            Situation::Healthy | Situation::Degraded | Situation::Offline
+        );
+        if !may_back_off || observed.record.transition.is_some() {
+            return None;
+        }
+        let delayed = |action: &Action| {
+            let failure = self.failures.get(&backoff_key(action)?)?;
+            let delayed = failure.version == observed.record.version
+                && now.saturating_duration_since(failure.at) < failure.delay;
+            delayed.then_some(&failure.message)
+        };
+        let message = actions.iter().find_map(delayed).cloned();
+        actions.retain(|action| delayed(action).is_none());
+        message
+    }
+}
+
+fn backoff_key(action: &Action) -> Option<(Ordinal, &'static str)> {
+    match action {
+        Action::SendCommand { to, command, .. } => {
+            let is_urgent = matches!(
+                command,
+                AgentCommand::FenceSelf | AgentCommand::SemiSync { .. }
+            );
+            (!is_urgent).then(|| (*to, command.name()))
+        }
+        Action::WriteRecord(_)
+        | Action::SetRoleLabel { .. }
+        | Action::SetFallbackEndpoint { .. }
+        | Action::CreateInstance { .. }
+        | Action::DeletePod { .. }
+        | Action::RetainPvc { .. }
+        | Action::ReusePvc { .. }
+        | Action::DeletePvc(_) => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use katazuke_core::notation;
+
+    use super::*;
+
+    fn stop_command() -> Action {
+        Action::SendCommand {
+            to: Ordinal(2),
+            uuid: None,
+            command: AgentCommand::Stop,
+        }
+    }
+
+    /// Counts the attempts of an always failing command, with one pass every 250 ms.
+    fn count_attempts(situation: Situation, seconds: u32) -> usize {
+        let observed = notation::parse_snapshot("record: v=7 e=2 primary=0/a k=1").unwrap();
+        let mut backoff = CommandBackoff::default();
+        let start = Instant::now();
+        let passes = (0..seconds * 4).map(|pass| start + Duration::from_millis(250) * pass);
+        let attempts = passes.filter(|now| {
+            let mut actions = vec![stop_command()];
+            let message = backoff.remove_delayed_commands(&observed, situation, &mut actions, *now);
+            // A skipped command still reports its last failure.
+            assert_eq!(message.is_some(), actions.is_empty());
+            if actions.is_empty() {
+                return false;
+            }
+            backoff.record_failure(&observed, &stop_command(), *now, "no space left");
+            true
+        });
+        attempts.count()
+    }
+
+    #[test]
+    fn backs_off_unless_clients_are_waiting() {
+        assert_eq!(count_attempts(Situation::Degraded, 60), 10);
+        assert_eq!(count_attempts(Situation::Offline, 60), 10);
+        assert_eq!(count_attempts(Situation::WritesWaiting, 60), 240);
+    }
+
+    #[test]
+    fn resets_on_new_record_or_success() {
+        let observed = |version: u64| {
+            notation::parse_snapshot(&format!("record: v={version} e=2 primary=0/a k=1")).unwrap()
+        };
+        let now = Instant::now();
+        let mut backoff = CommandBackoff::default();
+        backoff.record_failure(&observed(7), &stop_command(), now, "no space left");
+        let remaining = |backoff: &CommandBackoff, version| {
+            let mut actions = vec![stop_command()];
+            backoff.remove_delayed_commands(
+                &observed(version),
+                Situation::Degraded,
+                &mut actions,
+                now,
+            );
+            actions.len()
+        };
+        assert_eq!((remaining(&backoff, 7), remaining(&backoff, 8)), (0, 1));
+        backoff.record_success(&stop_command());
+        assert_eq!(remaining(&backoff, 7), 1);
+    }
+}

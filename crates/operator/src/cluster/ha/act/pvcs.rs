@@ -1,0 +1,204 @@
+//! PVC actions: retain, reuse and delete.
+//!
+//! Each reads the PVC from the API server and writes with UID and resource version preconditions.
+//! PVCs of other clusters are not modified, and mounted PVCs are not deleted.
+
+use gtid::GtidSet;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
+use katazuke_core::Deletable;
+use katazuke_core::observed::RetentionReason;
+use katazuke_core::record::Ordinal;
+use kube::api::{DeleteParams, ListParams, Patch, PatchParams, Preconditions};
+use kube::{Api, ResourceExt};
+use manifests::{FieldManager, labels, names};
+use serde_json::{Value, json};
+
+use super::{ActionContext, ActionOutcome, namespaced_api};
+use crate::cluster::ha::error::ActionError;
+use crate::cluster::ha::status;
+use crate::cluster::pvc_usage::{
+    has_retention_annotation, is_cluster_pvc, mounts_pvc, terminating_pvc_of,
+};
+use crate::cluster::resources::grow_pvc_to_match;
+
+/// Longer GTID sets are omitted, because Kubernetes limits an object's annotations to 256 KiB.
+pub(crate) const GTIDS_BYTES_MAX: usize = 128 * 1024;
+
+/// Identifies a PVC by ordinal, volume generation and observed UID.
+pub(crate) struct PvcRef<'a> {
+    pub ordinal: Ordinal,
+    pub generation: u32,
+    pub uid: &'a str,
+}
+
+/// Makes a new PVC at least as large as the primary's, even if the spec now requests less.
+pub(crate) async fn grow_to_primary_size(
+    ctx: &ActionContext<'_>,
+    mut pvc: PersistentVolumeClaim,
+) -> Result<PersistentVolumeClaim, kube::Error> {
+    let record = &ctx.observed.record;
+    if let Some(primary) = record.primary_ordinal() {
+        let generation = record.generation(primary);
+        let name = names::pvc(&ctx.observed.cluster, primary.0, generation);
+        let api: Api<PersistentVolumeClaim> = namespaced_api(ctx);
+        if let Some(primary_pvc) = api.get_opt(&name).await? {
+            grow_pvc_to_match(&mut pvc, &primary_pvc);
+        }
+    }
+    Ok(pvc)
+}
+
+/// Annotates an unused PVC as retained.
+pub(crate) async fn retain_pvc(
+    ctx: &ActionContext<'_>,
+    pvc_ref: &PvcRef<'_>,
+    gtids: Option<&GtidSet>,
+    reason: &str,
+) -> Result<ActionOutcome, ActionError> {
+    let Some(pvc) = fetch_pvc(ctx, pvc_ref).await? else {
+        return Ok(ActionOutcome::Unchanged);
+    };
+    if pvc.annotations().contains_key(labels::KEPT_SINCE) {
+        return Ok(ActionOutcome::Unchanged);
+    }
+    let gtids = gtids
+        .map(ToString::to_string)
+        .filter(|gtids| gtids.len() <= GTIDS_BYTES_MAX);
+    let annotations = json!({
+        labels::KEPT_SINCE: status::now(),
+        labels::KEPT_BECAUSE: reason,
+        labels::KEPT_GTIDS: gtids,
+    });
+    apply_annotations(ctx, &pvc, &annotations).await
+}
+
+/// Removes the retention annotations.
+pub(crate) async fn reuse_pvc(
+    ctx: &ActionContext<'_>,
+    pvc_ref: &PvcRef<'_>,
+) -> Result<ActionOutcome, ActionError> {
+    let Some(pvc) = fetch_pvc(ctx, pvc_ref).await? else {
+        return Ok(ActionOutcome::Unchanged);
+    };
+    if !has_retention_annotation(&pvc) {
+        return Ok(ActionOutcome::Unchanged);
+    }
+    let annotations = json!({
+        labels::KEPT_SINCE: null,
+        labels::KEPT_BECAUSE: null,
+        labels::KEPT_GTIDS: null,
+        labels::RETAINED_SINCE: null,
+        labels::RETAINED_GTIDS: null,
+    });
+    apply_annotations(ctx, &pvc, &annotations).await
+}
+
+/// Deletes a PVC that is pending deletion in the HA record, unless a Pod mounts it.
+pub(crate) async fn delete_pvc(
+    ctx: &ActionContext<'_>,
+    deletable: &Deletable,
+) -> Result<ActionOutcome, ActionError> {
+    let pvc_ref = PvcRef {
+        ordinal: deletable.ordinal(),
+        generation: deletable.generation(),
+        uid: deletable.uid(),
+    };
+    let Some(pvc) = fetch_pvc(ctx, &pvc_ref).await? else {
+        return Ok(ActionOutcome::Unchanged);
+    };
+    if pvc.metadata.deletion_timestamp.is_some() {
+        return Ok(ActionOutcome::Unchanged);
+    }
+    let reason = pvc.annotations().get(labels::KEPT_BECAUSE);
+    let reason = reason.map(|reason| RetentionReason::parse(reason));
+    if matches!(reason, Some(RetentionReason::Other(_))) {
+        return Ok(ActionOutcome::Unchanged); // A user edited the annotation to keep the PVC.
+    }
+    // Check every Pod in the namespace: a user may have mounted the PVC to inspect it.
+    let pods: Api<Pod> = namespaced_api(ctx);
+    let pods = pods.list(&ListParams::default()).await;
+    let pods = pods.map_err(ActionError::PvcRequest)?;
+    if pods.iter().any(|pod| mounts_pvc(pod, &pvc.name_any())) {
+        return Err(ActionError::PvcInUse);
+    }
+    let params = DeleteParams::default().preconditions(Preconditions {
+        uid: pvc.uid(),
+        resource_version: pvc.resource_version(),
+    });
+    let api: Api<PersistentVolumeClaim> = namespaced_api(ctx);
+    match api.delete(&pvc.name_any(), &params).await {
+        Ok(_) => Ok(ActionOutcome::Applied),
+        Err(kube::Error::Api(status)) if status.code == 404 => Ok(ActionOutcome::Unchanged),
+        Err(error) => Err(ActionError::PvcRequest(error)),
+    }
+}
+
+/// Fails if the Pod's PVC is terminating but the snapshot did not show that. Deleting the Pod would
+/// then destroy data that the plan expects to survive.
+pub(crate) async fn check_no_newly_terminating_pvc(
+    ctx: &ActionContext<'_>,
+    ordinal: Ordinal,
+    pod: &Pod,
+) -> Result<(), ActionError> {
+    let seen = ctx.observed.instances.get(&ordinal);
+    let seen = seen.and_then(|instance| instance.pvc.present());
+    if seen.is_some_and(|pvc| pvc.deleting) {
+        return Ok(());
+    }
+    let terminating = terminating_pvc_of(&namespaced_api(ctx), pod).await;
+    match terminating.map_err(ActionError::PvcRequest)? {
+        Some(name) => Err(ActionError::PvcNewlyTerminating { name }),
+        None => Ok(()),
+    }
+}
+
+/// Reads the PVC from the API server, or returns `None` if it does not exist. Fails if it was
+/// recreated or belongs to another cluster.
+async fn fetch_pvc(
+    ctx: &ActionContext<'_>,
+    pvc_ref: &PvcRef<'_>,
+) -> Result<Option<PersistentVolumeClaim>, ActionError> {
+    let name = names::pvc(&ctx.observed.cluster, pvc_ref.ordinal.0, pvc_ref.generation);
+    let api: Api<PersistentVolumeClaim> = namespaced_api(ctx);
+    let Some(pvc) = api.get_opt(&name).await.map_err(ActionError::PvcRequest)? else {
+        return Ok(None);
+    };
+    match is_cluster_pvc(ctx.cluster, &pvc) && pvc.uid().as_deref() == Some(pvc_ref.uid) {
+        true => Ok(Some(pvc)),
+        false => Err(ActionError::ForeignPvc { name }),
+    }
+}
+
+async fn apply_annotations(
+    ctx: &ActionContext<'_>,
+    pvc: &PersistentVolumeClaim,
+    annotations: &Value,
+) -> Result<ActionOutcome, ActionError> {
+    let written = annotate_pvc(&namespaced_api(ctx), pvc, annotations).await;
+    written.map_err(ActionError::PvcRequest)
+}
+
+/// Patches the annotations if the PVC is unchanged since it was read. A missing PVC is ignored.
+pub(crate) async fn annotate_pvc(
+    api: &Api<PersistentVolumeClaim>,
+    pvc: &PersistentVolumeClaim,
+    annotations: &Value,
+) -> Result<ActionOutcome, kube::Error> {
+    let patch = json!({"metadata": {
+        "uid": pvc.uid(),
+        "resourceVersion": pvc.resource_version(),
+        "annotations": annotations,
+    }});
+    let params = PatchParams {
+        field_manager: Some(FieldManager::Retention.name().to_owned()),
+        ..PatchParams::default()
+    };
+    match api
+        .patch(&pvc.name_any(), &params, &Patch::Merge(patch))
+        .await
+    {
+        Ok(_) => Ok(ActionOutcome::Applied),
+        Err(kube::Error::Api(status)) if status.code == 404 => Ok(ActionOutcome::Unchanged),
+        Err(error) => Err(error),
+    }
+}

@@ -1,0 +1,203 @@
+//! Errors of the HA loop, with their retry policies and metric labels.
+
+use std::time::Duration;
+
+use api::MySQLCluster;
+use leader::NotLeader;
+
+use crate::cluster::crd_check::MissingCrdFields;
+use crate::cluster::record::RecordParseError;
+use crate::cluster::resources::{api_error_message, is_namespace_terminating};
+
+/// An error that aborts a pass.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum PassError {
+    #[error("failed to read the MySQLCluster: {n}", n = api_error_message(.0))]
+    ReadCluster(#[source] kube::Error),
+    /// The stored HA record is corrupt, so no decision can be made.
+    #[error(transparent)]
+    ReadRecord(#[from] RecordParseError),
+    #[error("failed to update the status: {n}", n = api_error_message(.0))]
+    WriteStatus(#[source] kube::Error),
+    #[error(transparent)]
+    NotLeading(#[from] NotLeader),
+}
+
+/// When to retry a failed pass.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum RetryPolicy {
+    /// After this delay, or earlier on a change.
+    After(Duration),
+    /// Not during this leadership term.
+    Never,
+}
+
+impl PassError {
+    pub(super) fn retry_policy(&self) -> RetryPolicy {
+        match self {
+            Self::ReadCluster(_) | Self::WriteStatus(_) => {
+                RetryPolicy::After(Duration::from_millis(500))
+            }
+            Self::ReadRecord(_) => RetryPolicy::After(Duration::from_secs(10)),
+            Self::NotLeading(_) => RetryPolicy::Never,
+        }
+    }
+
+    /// The `reason` metric label.
+    pub(super) fn reason(&self) -> &'static str {
+        match self {
+            Self::ReadCluster(_) => "ReadCluster",
+            Self::ReadRecord(_) => "ReadRecord",
+            Self::WriteStatus(_) => "WriteStatus",
+            Self::NotLeading(_) => "NotLeading",
+        }
+    }
+
+    /// Whether the error requires manual intervention.
+    pub(super) fn needs_intervention(&self) -> bool {
+        match self {
+            Self::ReadRecord(_) => true,
+            Self::ReadCluster(_) | Self::WriteStatus(_) | Self::NotLeading(_) => false,
+        }
+    }
+}
+
+/// The failure of one action. The next pass observes the result and plans again.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ActionError {
+    /// The compare-and-swap on the HA record failed (R1).
+    #[error("the HA record was modified concurrently")]
+    RecordConflict,
+    #[error("failed to patch status.ha: {n}", n = api_error_message(.0))]
+    WriteRecord(#[source] kube::Error),
+    /// The installed CRD lacks fields that this operator writes.
+    #[error(transparent)]
+    CrdOutdated(MissingCrdFields),
+    /// The stored HA record differs from the one sent. Holds the resulting MySQLCluster.
+    #[error(
+        "an admission webhook or policy modified status.ha; configure it to skip the \
+         MySQLCluster status"
+    )]
+    RecordMutated(Box<MySQLCluster>),
+    #[error("agent request failed: {0}")]
+    AgentRequest(#[from] crate::agents::AgentRequestError),
+    #[error("failed to patch the Pod labels: {n}", n = api_error_message(.0))]
+    SetRole(#[source] kube::Error),
+    /// The fallback EndpointSlice could not be updated.
+    #[error(transparent)]
+    FallbackEndpoints(#[from] crate::cluster::endpoints::EndpointSliceError),
+    #[error("failed to create {object}: {n}", n = api_error_message(source))]
+    Create {
+        /// The kind and name of the Pod or PVC.
+        object: String,
+        source: kube::Error,
+    },
+    #[error("the MySQLCluster has no valid spec")]
+    NoValidSpec,
+    #[error("API request for the Pod failed: {n}", n = api_error_message(.0))]
+    DeletePod(#[source] kube::Error),
+    /// A PVC could not be read, annotated or deleted.
+    #[error("API request for the PVC failed: {n}", n = api_error_message(.0))]
+    PvcRequest(#[source] kube::Error),
+    #[error("the PVC is still mounted by a Pod")]
+    PvcInUse,
+    #[error(
+        "PVC {name} belongs to another MySQLCluster or was recreated; use a different cluster \
+         name, or delete the PVC if you can afford to lose its data"
+    )]
+    ForeignPvc { name: String },
+    #[error("PVC {name} is being deleted; the instance will be created afterwards")]
+    PvcTerminating { name: String },
+    /// The PVC started terminating after the snapshot was taken.
+    #[error(
+        "PVC {name} just started terminating, so deleting the Pod would destroy its data; the \
+         operator will re-evaluate"
+    )]
+    PvcNewlyTerminating { name: String },
+    #[error(
+        "Pod {name} already exists and does not belong to this cluster; delete it or use a \
+         different cluster name"
+    )]
+    ForeignPod { name: String },
+    /// Another client keeps changing the role label.
+    #[error(
+        "role label updates are rate limited after too many changes in one minute; to find the \
+         conflicting field manager, run: kubectl -n {namespace} get pod {name} \
+         --show-managed-fields -o yaml"
+    )]
+    RoleLabelRateLimited { namespace: String, name: String },
+    #[error("the Pod was deleted or replaced")]
+    PodReplaced,
+}
+
+impl ActionError {
+    /// Whether an object could not be created because its namespace is terminating.
+    pub(super) fn is_namespace_terminating(&self) -> bool {
+        match self {
+            Self::Create { source, .. } => is_namespace_terminating(source),
+            Self::RecordConflict
+            | Self::WriteRecord(_)
+            | Self::CrdOutdated(_)
+            | Self::RecordMutated(_)
+            | Self::AgentRequest(_)
+            | Self::SetRole(_)
+            | Self::FallbackEndpoints(_)
+            | Self::NoValidSpec
+            | Self::DeletePod(_)
+            | Self::PvcRequest(_)
+            | Self::PvcInUse
+            | Self::ForeignPvc { .. }
+            | Self::PvcTerminating { .. }
+            | Self::PvcNewlyTerminating { .. }
+            | Self::ForeignPod { .. }
+            | Self::RoleLabelRateLimited { .. }
+            | Self::PodReplaced => false,
+        }
+    }
+
+    /// Whether an immediate retry would probably fail again, as after an API error.
+    pub(super) fn needs_retry_delay(&self) -> bool {
+        match self {
+            Self::WriteRecord(_)
+            | Self::CrdOutdated(_)
+            | Self::RecordMutated(_)
+            | Self::SetRole(_)
+            | Self::FallbackEndpoints(_)
+            | Self::Create { .. }
+            | Self::DeletePod(_)
+            | Self::PvcRequest(_)
+            | Self::PvcInUse
+            | Self::ForeignPvc { .. }
+            | Self::PvcTerminating { .. }
+            | Self::ForeignPod { .. }
+            | Self::RoleLabelRateLimited { .. } => true,
+            Self::RecordConflict
+            | Self::AgentRequest(_)
+            | Self::NoValidSpec
+            | Self::PodReplaced
+            | Self::PvcNewlyTerminating { .. } => false,
+        }
+    }
+
+    /// The `reason` metric label.
+    pub(super) fn reason(&self) -> &'static str {
+        match self {
+            Self::RecordConflict => "RecordConflict",
+            Self::WriteRecord(_) | Self::CrdOutdated(_) | Self::RecordMutated(_) => "WriteRecord",
+            Self::AgentRequest(_) => "Order",
+            Self::SetRole(_) => "SetRole",
+            Self::FallbackEndpoints(_) => "LeadWriters",
+            Self::Create { .. } => "Create",
+            Self::NoValidSpec => "NoValidSpec",
+            Self::DeletePod(_) => "Delete",
+            Self::PodReplaced => "AnotherPod",
+            Self::PvcRequest(_) => "Volume",
+            Self::PvcInUse => "VolumeInUse",
+            Self::ForeignPvc { .. } => "AnotherClaim",
+            Self::PvcTerminating { .. } => "ClaimEnds",
+            Self::PvcNewlyTerminating { .. } => "ClaimEndsUnseen",
+            Self::ForeignPod { .. } => "ForeignPod",
+            Self::RoleLabelRateLimited { .. } => "LabelledTooOften",
+        }
+    }
+}

@@ -1,0 +1,222 @@
+//! Events for the results of actions.
+
+use katazuke_core::record::Ordinal;
+use katazuke_core::{Action, AgentCommand, Observed};
+
+use super::pvcs::pvc_action_event;
+use super::rollback::{binlog_truncation_message, reclone_message};
+use super::self_fence::self_fence_event;
+use super::{HaEvent, cluster_event, instance_event, rollback_archives};
+use crate::cluster::ha::act::{ActionOutcome, ExecutedAction};
+use crate::cluster::ha::error::ActionError;
+use crate::events::EventReason;
+
+/// Returns the event for an action's result, if it warrants one.
+pub(crate) fn action_event(observed: &Observed, executed: &ExecutedAction<'_>) -> Option<HaEvent> {
+    let (target, reason) = match executed.action {
+        Action::WriteRecord(_) => return record_write_failure_event(executed),
+        Action::SendCommand { to, command, .. } => (*to, command_event(observed, *to, command)),
+        Action::SetRoleLabel {
+            ordinal: target,
+            role: _,
+        } => (*target, None),
+        Action::SetFallbackEndpoint { to } => (
+            to.or(observed.record.primary_ordinal())
+                .unwrap_or(Ordinal(0)),
+            to.map(|_| {
+                (
+                    EventReason::WritersLed,
+                    fallback_endpoints_message(observed),
+                )
+            }),
+        ),
+        Action::CreateInstance { ordinal, .. } => (
+            *ordinal,
+            Some((
+                EventReason::InstanceCreated,
+                "The Pod was created.".to_owned(),
+            )),
+        ),
+        Action::DeletePod {
+            ordinal,
+            reason: why,
+            ..
+        } => (
+            *ordinal,
+            Some((
+                EventReason::InstanceDeleted,
+                format!("The Pod was deleted: {why}"),
+            )),
+        ),
+        Action::RetainPvc { ordinal, .. } | Action::ReusePvc { ordinal, .. } => {
+            (*ordinal, pvc_action_event(observed, executed.action))
+        }
+        Action::DeletePvc(deletable) => (
+            deletable.ordinal(),
+            pvc_action_event(observed, executed.action),
+        ),
+    };
+    let name = observed.name(target);
+    let operation = describe_action(executed.action, &name);
+    match &executed.result {
+        Ok(ActionOutcome::RoleLabelSet {
+            previous_managers, ..
+        }) if !previous_managers.is_empty() => Some(instance_event(
+            target,
+            EventReason::FieldTaken,
+            format!(
+                "The operator reclaimed the role label of Pod {name} from field manager \
+                 {previous_managers}."
+            ),
+        )),
+        Ok(
+            ActionOutcome::Done
+            | ActionOutcome::Started
+            | ActionOutcome::Applied
+            | ActionOutcome::RoleLabelSet { .. },
+        ) => reason
+            .map(|(reason, details)| instance_event(target, reason, format!("{name}: {details}"))),
+        Ok(ActionOutcome::RecordWritten(_) | ActionOutcome::Unchanged) => None,
+        Ok(ActionOutcome::Refused {
+            precondition,
+            message,
+        }) => Some(instance_event(
+            target,
+            EventReason::OrderRefused,
+            format!("The agent refused to {operation} ({precondition}): {message}"),
+        )),
+        Ok(ActionOutcome::Failed(message)) => Some(instance_event(
+            target,
+            EventReason::ActionFailed,
+            format!("Could not {operation}: {message}"),
+        )),
+        Err(error) => Some(instance_event(
+            target,
+            EventReason::ActionFailed,
+            format!("Could not {operation}: {error}"),
+        )),
+    }
+}
+
+/// Describes an action on the named instance as a verb phrase, for failure messages.
+fn describe_action(action: &Action, name: &str) -> String {
+    match action {
+        Action::WriteRecord(_) => "update the HA record".to_owned(),
+        Action::SendCommand { command, .. } => format!("run command {} on {name}", command.name()),
+        Action::SetRoleLabel { .. } => format!("set the role label of {name}"),
+        Action::SetFallbackEndpoint { .. } => {
+            format!("update the fallback EndpointSlice for {name}")
+        }
+        Action::CreateInstance { .. } => format!("create instance {name}"),
+        Action::DeletePod { .. } => format!("delete Pod {name}"),
+        Action::RetainPvc { .. } | Action::ReusePvc { .. } => format!("annotate a PVC of {name}"),
+        Action::DeletePvc(_) => format!("delete a PVC of {name}"),
+    }
+}
+
+/// Reports a failed HA record write, which blocks all progress. Conflicts are routine and ignored.
+fn record_write_failure_event(executed: &ExecutedAction<'_>) -> Option<HaEvent> {
+    match &executed.result {
+        Ok(_) | Err(ActionError::RecordConflict) => None,
+        Err(error) => Some(cluster_event(
+            EventReason::ActionFailed,
+            format!("Could not update the HA record: {error}"),
+        )),
+    }
+}
+
+fn fallback_endpoints_message(observed: &Observed) -> String {
+    format!(
+        "Service {} did not route to this Pod within 1 s of its role label being set. The \
+         operator added a fallback EndpointSlice until kube-controller-manager catches up.",
+        manifests::names::primary_service(&observed.cluster)
+    )
+}
+
+/// Returns the event reason and message for a successful command, if it warrants an event.
+fn command_event(
+    observed: &Observed,
+    target: Ordinal,
+    command: &AgentCommand,
+) -> Option<(EventReason, String)> {
+    match command {
+        AgentCommand::Promote { k, .. } => Some((
+            EventReason::PrimaryPromoted,
+            format!("Promoted to primary (required acknowledgements per commit: {k})."),
+        )),
+        AgentCommand::Open { .. } => Some((
+            EventReason::PrimaryOpened,
+            "The primary now accepts writes.".to_owned(),
+        )),
+        AgentCommand::OpenReads => Some((
+            EventReason::ReadsLetThrough,
+            "The primary now serves reads, although some transactions have not reached enough \
+             semi-sync replicas. Rows read now may be lost if it fails."
+                .to_owned(),
+        )),
+        AgentCommand::FenceSelf => Some(self_fence_event(observed, target)),
+        AgentCommand::Clone { .. } => {
+            Some((EventReason::InstanceCloning, "Cloning started.".to_owned()))
+        }
+        AgentCommand::Trim { epoch, kept: _ } => Some((
+            EventReason::TailTrimmed,
+            binlog_truncation_message(observed, target, *epoch)?,
+        )),
+        AgentCommand::Discard { epoch, kept: _ } => Some((
+            EventReason::TailArchived,
+            reclone_message(observed, target, *epoch),
+        )),
+        AgentCommand::DiscardRelayLogs { .. } => Some((
+            EventReason::TailArchived,
+            "The relay logs are being reset. Transactions found only in them are saved to a \
+             file first."
+                .to_owned(),
+        )),
+        AgentCommand::DropArchive {
+            name,
+            gtids,
+            older_than_seconds,
+        } => Some((
+            EventReason::TailDropped,
+            rollback_archives::archive_expired_message(name, gtids, *older_than_seconds),
+        )),
+        AgentCommand::Initialize
+        | AgentCommand::Boot
+        | AgentCommand::Resume
+        | AgentCommand::RenewUuid
+        | AgentCommand::Follow { .. }
+        | AgentCommand::Admit { .. }
+        | AgentCommand::Fence
+        | AgentCommand::CatchUp
+        | AgentCommand::SemiSync { .. }
+        | AgentCommand::ServeReads
+        | AgentCommand::CloseReads
+        | AgentCommand::Freeze { .. }
+        | AgentCommand::Stop
+        | AgentCommand::EnsureApp
+        | AgentCommand::Enforce => None,
+        AgentCommand::PutBack { settings } => Some((
+            EventReason::SettingPutBack,
+            reverted_variables_message(observed, target, settings)?,
+        )),
+    }
+}
+
+/// Describes each reverted variable and the supported way to change it.
+fn reverted_variables_message(
+    observed: &Observed,
+    target: Ordinal,
+    settings: &[String],
+) -> Option<String> {
+    let drifted = observed.server(target)?.drift.iter();
+    let messages: Vec<String> = drifted
+        .filter(|drift| settings.contains(&drift.name))
+        .map(|drift| {
+            format!(
+                "Reverted a manual change ({drift}). {}",
+                drift.supported_alternative()
+            )
+        })
+        .collect();
+    Some(messages.join(" "))
+}

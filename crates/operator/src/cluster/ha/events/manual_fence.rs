@@ -1,0 +1,68 @@
+//! Events for the start and end of a manual fence.
+
+use std::collections::BTreeMap;
+
+use api::InstanceStatus;
+use katazuke_core::Observed;
+use katazuke_core::conditions::InstanceReport;
+use katazuke_core::record::Ordinal;
+
+use super::{HaEvent, InstanceEventState, instance_event};
+use crate::cluster::ha::parse_ordinal;
+use crate::events::EventReason;
+
+/// The situation of a manually fenced instance in `status.instances`.
+pub(crate) const FENCED: &str = "Fenced";
+
+/// Restores the fenced instances from the status, so that a new leader does not repeat events.
+pub(crate) fn fenced_instances_from_status(
+    cluster: &str,
+    instances: &[InstanceStatus],
+) -> BTreeMap<Ordinal, InstanceEventState> {
+    let fenced = instances.iter().filter(|status| status.situation == FENCED);
+    let state = |status: &InstanceStatus| {
+        let state = InstanceEventState {
+            situation: FENCED,
+            cloning: false,
+            job_failure: None,
+            pod_problem: None,
+            autonomous_resume: None,
+            scaling_down: false,
+            fenced: true,
+            pvc_terminating: false,
+        };
+        Some((parse_ordinal(cluster, &status.name)?, state))
+    };
+    fenced.filter_map(state).collect()
+}
+
+/// Whether the fence has taken effect. It then holds until the user lifts it.
+pub(super) fn is_fenced(
+    observed: &Observed,
+    report: &InstanceReport,
+    previous: &InstanceEventState,
+) -> bool {
+    let requested = observed.is_fence_requested(report.ordinal);
+    requested && (previous.fenced || report.situation == FENCED)
+}
+
+pub(super) fn fence_change_event(
+    name: &str,
+    report: &InstanceReport,
+    current: &InstanceEventState,
+    previous: &InstanceEventState,
+) -> Option<HaEvent> {
+    let (reason, details) = match (previous.fenced, current.fenced) {
+        (false, true) => (EventReason::InstanceFenced, report.message.as_str()),
+        (true, false) => (
+            EventReason::InstanceUnfenced,
+            "The manual fence was removed. The instance will rejoin the cluster.",
+        ),
+        (false, false) | (true, true) => return None,
+    };
+    Some(instance_event(
+        report.ordinal,
+        reason,
+        format!("{name}: {details}"),
+    ))
+}

@@ -1,0 +1,76 @@
+//! Events for changes of the cluster's situation.
+
+use katazuke_core::{Judgement, Observed, Situation};
+
+use super::{HaEvent, cluster_event};
+use crate::events::EventReason;
+
+/// Returns the event for entering a situation. The previous situation comes from the last pass or,
+/// for a new leader, from the status.
+pub(crate) fn situation_change_event(
+    previous: Option<&str>,
+    observed: &Observed,
+    judgement: &Judgement,
+) -> Option<HaEvent> {
+    if previous == Some(judgement.situation.as_str()) {
+        return None;
+    }
+    let reason = match judgement.situation {
+        Situation::StatusBehind => EventReason::StatusBehind,
+        Situation::Diverged => EventReason::Diverged,
+        Situation::AckedDataMissing => EventReason::AckedDataMissing,
+        Situation::AckedDataUncertain => EventReason::AckedDataUncertain,
+        Situation::ApplierBroken => EventReason::ApplierBroken,
+        Situation::Blocked => EventReason::Blocked,
+        Situation::PrimaryUnclear => EventReason::PrimarySuspected,
+        Situation::Resuming if is_first_start(previous, observed) => return None,
+        Situation::Resuming => EventReason::ResumeStarted,
+        Situation::DiskFull => EventReason::DiskFull,
+        Situation::WritesWaiting => EventReason::WritesWaiting,
+        Situation::Unprotected => EventReason::Unprotected,
+        Situation::Degraded => EventReason::ClusterDegraded,
+        Situation::Healthy => EventReason::ClusterHealthy,
+        Situation::Deleting
+        | Situation::Paused
+        | Situation::Offline
+        | Situation::Bootstrapping
+        | Situation::FailingOver
+        | Situation::SwitchingOver
+        | Situation::Promoting
+        | Situation::Opening => return None,
+    };
+    Some(cluster_event(reason, judgement.why.clone()))
+}
+
+/// Whether a newly bootstrapped primary is starting for the first time. An adopted primary has
+/// served before.
+fn is_first_start(previous: Option<&str>, observed: &Observed) -> bool {
+    previous == Some(Situation::Bootstrapping.as_str()) && observed.record.adopted.is_none()
+}
+
+#[cfg(test)]
+mod tests {
+    use katazuke_core::judge;
+
+    use super::*;
+
+    #[test]
+    fn reports_resume_except_after_bootstrap() {
+        let emitted = |record: &str, previous| {
+            let snapshot = format!("spec: replicas=1\nrecord: {record}\nshop-0: gated=a\n");
+            let observed = katazuke_core::notation::parse_snapshot(&snapshot).unwrap();
+            let judgement = judge(&observed);
+            assert_eq!(judgement.situation, Situation::Resuming);
+            situation_change_event(Some(previous), &observed, &judgement)
+                .map(|emitted| emitted.event.reason)
+        };
+        let record = "v=2 e=1 primary=0/a k=0";
+        assert_eq!(emitted(record, "Bootstrapping"), None);
+        assert_eq!(emitted(record, "Healthy"), Some(EventReason::ResumeStarted));
+        let adopted = "v=1002 e=1 primary=0/a k=0 adopted=1002";
+        assert_eq!(
+            emitted(adopted, "Bootstrapping"),
+            Some(EventReason::ResumeStarted)
+        );
+    }
+}

@@ -1,0 +1,290 @@
+//! Explains why a Pod is not running, using kubelet, scheduler and provisioner messages.
+
+use k8s_openapi::api::core::v1::{ContainerState, ContainerStatus, PersistentVolumeClaim, Pod};
+use kube::ResourceExt;
+
+use crate::cluster::resources::EventMessages;
+
+/// Container waiting reasons that are part of a normal start.
+const TRANSIENT_WAITING_REASONS: [&str; 2] = ["ContainerCreating", "PodInitializing"];
+/// The reason used when a Pod is stuck but only events, not its status, show the cause.
+const NOT_STARTED_REASON: &str = "NotBegun";
+
+/// The reason why a Pod is not running.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct PodDiagnosis {
+    /// A Kubernetes reason such as `ImagePullBackOff` or `Unschedulable`.
+    pub reason: String,
+    pub message: String,
+}
+
+/// Returns the first problem in startup order: scheduling, init containers, containers. If the
+/// status shows none, falls back to events about the Pod or its unbound PVCs.
+pub(crate) fn diagnose_pod<'a>(
+    pod: &Pod,
+    pvcs: impl Iterator<Item = &'a PersistentVolumeClaim>,
+    event_messages: &EventMessages,
+) -> Option<PodDiagnosis> {
+    let unbound = unbound_pvcs(pod, pvcs, event_messages);
+    let Some(PodDiagnosis { reason, message }) = diagnose_from_status(pod) else {
+        let pod_event = event_messages.get(&pod.uid().unwrap_or_default());
+        let pod_event =
+            pod_event.map(|event_message| format!("containers cannot start: {event_message}"));
+        // A PVC is bound before its Pod is assigned to a node.
+        let pending = unbound.into_iter().find(|pvc| pvc.has_event);
+        let message = pod_event.or_else(|| pending.map(|pvc| pvc.message))?;
+        let reason = NOT_STARTED_REASON.to_owned();
+        return Some(PodDiagnosis { reason, message });
+    };
+    // The scheduler reports unbound PVCs without their names or the cause.
+    let text = message.to_lowercase();
+    let mentions_pvcs = ["persistentvolumeclaim", "storageclass"]
+        .iter()
+        .any(|word| text.contains(word));
+    let pvcs = unbound
+        .into_iter()
+        .filter(|pvc| mentions_pvcs || pvc.has_event);
+    let messages: Vec<String> = [message]
+        .into_iter()
+        .chain(pvcs.map(|pvc| pvc.message))
+        .collect();
+    Some(PodDiagnosis {
+        reason,
+        message: messages.join("; "),
+    })
+}
+
+/// A PVC that a Pod is waiting for.
+struct UnboundPvc {
+    message: String,
+    /// Whether an event gives the cause.
+    has_event: bool,
+}
+
+fn unbound_pvcs<'a>(
+    pod: &Pod,
+    pvcs: impl Iterator<Item = &'a PersistentVolumeClaim>,
+    event_messages: &EventMessages,
+) -> Vec<UnboundPvc> {
+    let volumes = pod
+        .spec
+        .iter()
+        .flat_map(|spec| spec.volumes.iter().flatten());
+    let used: Vec<&str> = volumes
+        .filter_map(|volume| Some(volume.persistent_volume_claim.as_ref()?.claim_name.as_str()))
+        .collect();
+    let pending = |pvc: &&PersistentVolumeClaim| {
+        let phase = pvc.status.as_ref().and_then(|s| s.phase.as_deref());
+        phase != Some("Bound") && used.contains(&pvc.name_any().as_str())
+    };
+    let unbound = pvcs.filter(pending).map(|pvc| {
+        let class = pvc.spec.as_ref();
+        let class = class.and_then(|spec| spec.storage_class_name.as_deref());
+        let class = class.map_or("without a storage class".to_owned(), |class| {
+            format!("with storage class {class}")
+        });
+        let event_message = event_messages.get(&pvc.uid().unwrap_or_default());
+        let cause =
+            event_message.map_or(String::new(), |event_message| format!(": {event_message}"));
+        UnboundPvc {
+            message: format!("PVC {} {class} is not bound{cause}", pvc.name_any()),
+            has_event: event_message.is_some(),
+        }
+    });
+    unbound.collect()
+}
+
+fn diagnose_from_status(pod: &Pod) -> Option<PodDiagnosis> {
+    let status = pod.status.as_ref()?;
+    diagnose_scheduling(pod).or_else(|| {
+        let init = status.init_container_statuses.iter().flatten();
+        let main = status.container_statuses.iter().flatten();
+        init.chain(main).find_map(diagnose_container)
+    })
+}
+
+fn diagnose_scheduling(pod: &Pod) -> Option<PodDiagnosis> {
+    let conditions = pod.status.as_ref()?.conditions.as_ref()?;
+    let condition = conditions
+        .iter()
+        .find(|c| c.type_ == "PodScheduled" && c.status == "False")?;
+    let reason = condition
+        .reason
+        .clone()
+        .unwrap_or_else(|| "Unschedulable".to_owned());
+    let text = condition.message.clone().unwrap_or_else(|| reason.clone());
+    Some(PodDiagnosis {
+        message: format!("not scheduled: {text}"),
+        reason,
+    })
+}
+
+fn diagnose_container(status: &ContainerStatus) -> Option<PodDiagnosis> {
+    let ContainerState {
+        waiting,
+        terminated,
+        running: _,
+    } = status.state.as_ref()?;
+    if let Some(waiting) = waiting {
+        let reason = waiting
+            .reason
+            .clone()
+            .filter(|r| !TRANSIENT_WAITING_REASONS.contains(&r.as_str()))?;
+        let text = waiting.message.clone().unwrap_or_else(|| reason.clone());
+        let last_exit = status
+            .last_state
+            .as_ref()
+            .and_then(|last| last.terminated.as_ref());
+        let last_exit = last_exit.map(|last| format!(" (last exit code {})", last.exit_code));
+        return Some(PodDiagnosis {
+            message: format!(
+                "container {}: {text}{}",
+                status.name,
+                last_exit.unwrap_or_default()
+            ),
+            reason,
+        });
+    }
+    let terminated = terminated
+        .as_ref()
+        .filter(|terminated| terminated.exit_code != 0)?;
+    let reason = terminated
+        .reason
+        .clone()
+        .unwrap_or_else(|| "Error".to_owned());
+    Some(PodDiagnosis {
+        message: format!(
+            "container {} exited with code {} ({reason})",
+            status.name, terminated.exit_code
+        ),
+        reason,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn pod(status: &serde_json::Value) -> Pod {
+        serde_json::from_value(json!({"metadata": {"name": "shop-0"}, "status": status})).unwrap()
+    }
+
+    fn diagnose(status: &serde_json::Value) -> Option<(String, String)> {
+        let found = diagnose_pod(&pod(status), std::iter::empty(), &EventMessages::new());
+        found.map(|diagnosis| (diagnosis.reason, diagnosis.message))
+    }
+
+    #[test]
+    fn starting_or_running_pod_has_no_diagnosis() {
+        assert_eq!(diagnose(&json!({})), None);
+        assert_eq!(
+            diagnose(
+                &json!({"containerStatuses": [container_status(&json!({"waiting": {"reason": "ContainerCreating"}}))]})
+            ),
+            None
+        );
+        assert_eq!(
+            diagnose(&json!({"containerStatuses": [container_status(&json!({"running": {}}))]})),
+            None
+        );
+        assert_eq!(
+            diagnose(
+                &json!({"containerStatuses": [container_status(&json!({"terminated": {"exitCode": 0}}))]})
+            ),
+            None
+        );
+    }
+
+    #[test]
+    fn includes_scheduler_message() {
+        let condition = json!({"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": "0/3 nodes are available: 3 Insufficient memory."});
+        assert_eq!(
+            diagnose(&json!({"conditions": [condition]})),
+            Some((
+                "Unschedulable".into(),
+                "not scheduled: 0/3 nodes are available: 3 Insufficient memory.".into()
+            ))
+        );
+    }
+
+    fn pod_with_pvc(status: &serde_json::Value) -> Pod {
+        let mut pod = pod(status);
+        pod.metadata.uid = Some("uid-of-pod".to_owned());
+        let volume =
+            json!({"name": "data", "persistentVolumeClaim": {"claimName": "data-shop-0-0"}});
+        let spec = json!({"containers": [], "volumes": [volume]});
+        pod.spec = serde_json::from_value(spec).unwrap();
+        pod
+    }
+
+    fn diagnose_with_pvcs(pod: &Pod, event_messages: &[(&str, &str)]) -> Option<String> {
+        let pvc = |name: &str| -> PersistentVolumeClaim {
+            let pvc = json!({
+                "metadata": {"name": name, "uid": name}, "spec": {"storageClassName": "fast"},
+                "status": {"phase": "Pending"},
+            });
+            serde_json::from_value(pvc).unwrap()
+        };
+        let pvcs = [pvc("data-shop-0-0"), pvc("data-shop-1-0")];
+        let event_messages = event_messages.iter();
+        let event_messages = event_messages
+            .map(|(uid, event_message)| ((*uid).to_owned(), (*event_message).to_owned()));
+        diagnose_pod(pod, pvcs.iter(), &event_messages.collect()).map(|diagnosis| diagnosis.message)
+    }
+
+    #[test]
+    fn reports_unbound_pvc_with_class_and_cause() {
+        let condition = json!({"type": "PodScheduled", "status": "False", "message": "pod has unbound immediate PersistentVolumeClaims. not found"});
+        let pod = pod_with_pvc(&json!({"conditions": [condition]}));
+        let expected = "not scheduled: pod has unbound immediate PersistentVolumeClaims. not found; PVC \
+             data-shop-0-0 with storage class fast is not bound";
+        assert_eq!(diagnose_with_pvcs(&pod, &[]).as_deref(), Some(expected));
+        let cause = ("data-shop-0-0", "quota of disks.example is used up");
+        let expected = format!("{expected}: {}", cause.1);
+        assert_eq!(diagnose_with_pvcs(&pod, &[cause]), Some(expected));
+    }
+
+    /// The scheduler can wait minutes for a volume without updating the Pod's status.
+    #[test]
+    fn falls_back_to_events() {
+        let pod = pod_with_pvc(&json!({"phase": "Pending"}));
+        assert_eq!(diagnose_with_pvcs(&pod, &[]), None);
+        assert_eq!(
+            diagnose_with_pvcs(&pod, &[("data-shop-0-0", "no space left")]).as_deref(),
+            Some("PVC data-shop-0-0 with storage class fast is not bound: no space left")
+        );
+        assert_eq!(
+            diagnose_with_pvcs(&pod, &[("uid-of-pod", "Multi-Attach error")]).as_deref(),
+            Some("containers cannot start: Multi-Attach error")
+        );
+    }
+
+    #[test]
+    fn includes_kubelet_message_and_exit_code() {
+        assert_eq!(
+            diagnose(
+                &json!({"initContainerStatuses": [container_status(&json!({"waiting": {"reason": "ImagePullBackOff", "message": "Back-off pulling image \"mysql:nope\""}}))]})
+            ),
+            Some((
+                "ImagePullBackOff".into(),
+                "container mysqld: Back-off pulling image \"mysql:nope\"".into()
+            ))
+        );
+        let mut crashing = container_status(
+            &json!({"waiting": {"reason": "CrashLoopBackOff", "message": "back-off 10s"}}),
+        );
+        crashing["lastState"] = json!({"terminated": {"exitCode": 1}});
+        assert_eq!(
+            diagnose(&json!({"containerStatuses": [crashing]})),
+            Some((
+                "CrashLoopBackOff".into(),
+                "container mysqld: back-off 10s (last exit code 1)".into()
+            ))
+        );
+    }
+
+    fn container_status(state: &serde_json::Value) -> serde_json::Value {
+        json!({"name": "mysqld", "image": "", "imageID": "", "ready": false, "restartCount": 0, "state": state})
+    }
+}

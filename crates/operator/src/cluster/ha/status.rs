@@ -1,0 +1,436 @@
+//! Builds the MySQLCluster status and patches the fields that changed.
+//!
+//! The status has no continuously changing values, so a stable cluster causes no writes.
+//! `status.ha` is left unchanged; only `act` writes it.
+
+pub(crate) mod publish;
+
+use std::collections::BTreeMap;
+
+use api::{InstanceStatus, MySQLCluster, MySQLClusterStatus, PrimaryChangeStatus, RetainedVolume};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition as KubeCondition, Time};
+use k8s_openapi::jiff::Timestamp;
+use katazuke_core::conditions::{self, Condition, InstanceReport};
+use katazuke_core::observed::{ClientAccess, Role, Seen, UnusedPvc};
+use katazuke_core::record::Ordinal;
+use katazuke_core::{Judgement, Observed, Plan, pending_scale_down_reason, retention_seconds};
+use kube::api::{Patch, PatchParams};
+use kube::{Api, Client, ResourceExt};
+use manifests::FieldManager;
+use serde_json::json;
+
+use super::error::PassError;
+use super::events::rollback_archives;
+use crate::cluster::record::RecordParseError;
+use crate::context::ResourceReport;
+use crate::k8s::merge::merge_patch;
+
+/// The situation reported for an invalid HA record. It is not a `Situation` variant, because
+/// `judge` only receives valid records.
+pub(super) const RECORD_UNREADABLE: &str = "RecordUnreadable";
+
+/// The inputs from which the status is built.
+pub(super) struct StatusInputs<'a> {
+    pub observed: &'a Observed,
+    pub judgement: &'a Judgement,
+    pub plan: &'a Plan,
+    /// The rollback archives of reachable instances with a readable volume.
+    pub archives: &'a BTreeMap<Ordinal, Vec<wire::RollbackArchive>>,
+    /// The results of the resources task.
+    pub findings: &'a ResourceReport,
+    /// The switchover completed in this pass, if any.
+    pub switchover: Option<PrimaryChangeStatus>,
+    /// The failover completed in this pass, if any.
+    pub failover: Option<PrimaryChangeStatus>,
+    /// The first rejected or failed action, which explains a lack of progress.
+    pub failure_message: Option<String>,
+}
+
+/// Builds the desired status from this pass and the previous status.
+pub(super) fn build_status(
+    inputs: &StatusInputs<'_>,
+    previous: &MySQLClusterStatus,
+    now: &Time,
+) -> MySQLClusterStatus {
+    let StatusInputs {
+        observed,
+        judgement,
+        archives,
+        findings,
+        switchover,
+        failover,
+        plan: _,
+        failure_message: _,
+    } = inputs;
+    let instances = conditions::instance_reports(observed);
+    let serving = instances
+        .iter()
+        .filter(|instance| instance.role.is_some())
+        .count();
+    let mut all = conditions::conditions(observed, judgement);
+    clear_ready_if_unreconciled(&mut all, &findings.conditions);
+    all.extend(findings.conditions.iter().cloned());
+    let observed_generation = findings.generation.or(previous.observed_generation);
+    MySQLClusterStatus {
+        observed_generation,
+        conditions: all
+            .iter()
+            .map(|condition| {
+                to_kube_condition(condition, &previous.conditions, observed_generation, now)
+            })
+            .collect(),
+        situation: Some(judgement.situation.as_str().to_owned()),
+        why: Some(status_message(inputs)),
+        primary: writable_primary_name(observed),
+        replicas: i32::try_from(count_pods(observed)).ok(),
+        selector: Some(manifests::labels::pod_selector_string(&observed.cluster)),
+        ready_instances: i32::try_from(serving).ok(),
+        ha: previous.ha.clone(),
+        instances: instances
+            .iter()
+            .map(|instance| {
+                let current_archives = archives.get(&instance.ordinal).map(Vec::as_slice);
+                let status = instance_status(observed, instance);
+                let previous_archives =
+                    rollback_archives::archives_in_status(&previous.instances, &status.name);
+                InstanceStatus {
+                    archives: rollback_archives::build_archive_status(
+                        previous_archives,
+                        current_archives,
+                    ),
+                    ..status
+                }
+            })
+            .collect(),
+        last_switchover: switchover
+            .clone()
+            .or_else(|| previous.last_switchover.clone()),
+        last_failover: failover.clone().or_else(|| previous.last_failover.clone()),
+        retained_volumes: match &observed.unused_pvcs {
+            Seen::Present(unused) => unused
+                .iter()
+                .map(|unused| retained_volume_status(observed, unused))
+                .collect(),
+            Seen::Absent | Seen::Unknown(_) => previous.retained_volumes.clone(),
+        },
+        on_deletion: findings
+            .on_deletion
+            .clone()
+            .or_else(|| previous.on_deletion.clone()),
+    }
+}
+
+/// Builds the status for an invalid HA record. Conditions become false or unknown, and the record
+/// is preserved.
+pub(super) fn invalid_record_status(
+    previous: &MySQLClusterStatus,
+    error: &RecordParseError,
+    now: &Time,
+) -> MySQLClusterStatus {
+    let why = format!(
+        "The HA record is invalid, so automatic failover and recovery are suspended. MySQL \
+         servers are left as they are. Cause: {error}. Restore the field from a backup with \
+         kubectl edit --subresource=status."
+    );
+    let mut status = previous.clone();
+    let condition = |kind, status| Condition {
+        kind,
+        status,
+        reason: RECORD_UNREADABLE,
+        message: why.clone(),
+    };
+    let overrides = [
+        condition("Ready", Some(false)),
+        condition("Available", None),
+        condition("Healthy", Some(false)),
+        condition("Durable", None),
+        condition("FailoverPossible", Some(false)),
+    ];
+    for condition in &overrides {
+        let updated = to_kube_condition(
+            condition,
+            &previous.conditions,
+            previous.observed_generation,
+            now,
+        );
+        match status
+            .conditions
+            .iter_mut()
+            .find(|previous| previous.type_ == condition.kind)
+        {
+            Some(previous) => *previous = updated,
+            None => status.conditions.push(updated),
+        }
+    }
+    status.situation = Some(RECORD_UNREADABLE.to_owned());
+    status.why = Some(why);
+    status
+}
+
+/// Patches the status if it differs from `base`, and returns the updated MySQLCluster.
+pub(super) async fn patch_status(
+    client: &Client,
+    base: &MySQLCluster,
+    desired: &MySQLClusterStatus,
+) -> Result<Option<MySQLCluster>, PassError> {
+    let empty = MySQLClusterStatus::default();
+    let from = serde_json::to_value(base.status.as_ref().unwrap_or(&empty)).unwrap_or_default();
+    let to = serde_json::to_value(desired).unwrap_or_default();
+    let Some(patch) = merge_patch(&from, &to) else {
+        return Ok(None);
+    };
+    let patch = json!({
+        "metadata": {"resourceVersion": base.resource_version()},
+        "status": patch,
+    });
+    let api: Api<MySQLCluster> =
+        Api::namespaced(client.clone(), &base.namespace().unwrap_or_default());
+    let params = PatchParams {
+        field_manager: Some(FieldManager::Status.name().to_owned()),
+        ..PatchParams::default()
+    };
+    match api
+        .patch_status(&base.name_any(), &params, &Patch::Merge(patch))
+        .await
+    {
+        Ok(cluster) => Ok(Some(cluster)),
+        // The cluster was modified or deleted. The watch triggers another pass.
+        Err(kube::Error::Api(status)) if status.code == 409 || status.code == 404 => Ok(None),
+        Err(error) => Err(PassError::WriteStatus(error)),
+    }
+}
+
+/// Whether the statuses are equal except for messages, which may contain elapsed times.
+pub(super) fn only_messages_differ(
+    previous: &MySQLClusterStatus,
+    desired: &MySQLClusterStatus,
+) -> bool {
+    let without_messages = |status: &MySQLClusterStatus| {
+        let mut status = status.clone();
+        status.why = None;
+        for condition in &mut status.conditions {
+            condition.message.clear();
+        }
+        for instance in &mut status.instances {
+            instance.message = None;
+        }
+        status
+    };
+    without_messages(previous) == without_messages(desired)
+}
+
+/// Sets `Ready` to false while `Reconciled` is false.
+fn clear_ready_if_unreconciled(all: &mut [Condition], found: &[Condition]) {
+    let Some(unreconciled) = found
+        .iter()
+        .find(|c| c.kind == "Reconciled" && c.status == Some(false))
+    else {
+        return;
+    };
+    for ready in all
+        .iter_mut()
+        .filter(|c| c.kind == "Ready" && c.status == Some(true))
+    {
+        ready.status = Some(false);
+        ready.reason = unreconciled.reason;
+        ready.message.clone_from(&unreconciled.message);
+    }
+}
+
+/// Builds `status.why` from the judgement, any blocking reason and the resource problems.
+fn status_message(inputs: &StatusInputs<'_>) -> String {
+    let StatusInputs {
+        observed,
+        judgement,
+        plan,
+        findings,
+        failure_message,
+        ..
+    } = inputs;
+    let mut text = judgement.why.clone();
+    let blocker = match plan {
+        Plan::Wait(blocker) | Plan::NeedsHuman(blocker) => Some(blocker.as_str()),
+        Plan::Settled | Plan::Do(_) => failure_message.as_deref(),
+    };
+    let blocker = blocker
+        .filter(|blocker| *blocker != text)
+        .map(str::to_owned);
+    let found = findings
+        .abnormal_conditions()
+        .map(|found| found.message.clone());
+    let scale_down_message = pending_scale_down_reason(observed, judgement);
+    for more in blocker.into_iter().chain(scale_down_message).chain(found) {
+        if !text.is_empty() {
+            text.push_str(" · ");
+        }
+        text.push_str(&more);
+    }
+    text
+}
+
+/// Returns the name of the primary if it accepts writes.
+fn writable_primary_name(observed: &Observed) -> Option<String> {
+    let primary = observed.record.primary_ordinal()?;
+    let server = observed.primary_server()?;
+    (server.access == ClientAccess::Writes).then(|| observed.name(primary))
+}
+
+fn retained_volume_status(observed: &Observed, unused: &UnusedPvc) -> RetainedVolume {
+    let UnusedPvc {
+        ordinal,
+        generation,
+        uid,
+        retention,
+    } = unused;
+    let reason = match (observed.record.pending_deletion(uid), retention) {
+        (Some(_), _) => "it is pending deletion".to_owned(),
+        (None, Some(retention)) => retention.reason.to_string(),
+        (None, None) => "no instance uses it".to_owned(),
+    };
+    let since: Option<Timestamp> = retention
+        .as_ref()
+        .and_then(|retention| retention.since.parse().ok());
+    let kept_for = retention_seconds(observed, unused).and_then(|it| i64::try_from(it).ok());
+    let until = since.zip(kept_for).and_then(|(since, seconds)| {
+        let until = since.as_second().checked_add(seconds)?;
+        Timestamp::from_second(until).ok()
+    });
+    RetainedVolume {
+        name: manifests::names::pvc(&observed.cluster, ordinal.0, *generation),
+        reason,
+        since: since.map(Time),
+        delete_after: until.map(Time),
+    }
+}
+
+/// Counts replicas for the scale subresource, including Pods whose state is unknown.
+fn count_pods(observed: &Observed) -> usize {
+    let instances = observed.instances.values();
+    instances
+        .filter(|instance| !instance.pod.is_absent())
+        .count()
+}
+
+fn instance_status(observed: &Observed, instance: &InstanceReport) -> InstanceStatus {
+    let InstanceReport {
+        ordinal,
+        role,
+        situation,
+        errant,
+        message,
+    } = instance;
+    let errant = errant.as_ref().filter(|errant| !errant.is_empty());
+    let name = observed.name(*ordinal);
+    InstanceStatus {
+        role: role.map(|role| match role {
+            Role::Primary | Role::Promoted => api::Role::Primary,
+            Role::Replica => api::Role::Replica,
+        }),
+        situation: (*situation).to_owned(),
+        volume: Some(format!(
+            "data-{name}-{}",
+            observed.record.generation(*ordinal)
+        )),
+        errant_gtids: errant.map(ToString::to_string),
+        archives: None,
+        message: Some(message.clone()).filter(|message| !message.is_empty()),
+        name,
+    }
+}
+
+/// Converts a condition, preserving `lastTransitionTime` if its status is unchanged.
+fn to_kube_condition(
+    condition: &Condition,
+    previous: &[KubeCondition],
+    generation: Option<i64>,
+    now: &Time,
+) -> KubeCondition {
+    let status = condition.status_str();
+    let since = previous
+        .iter()
+        .find(|previous| previous.type_ == condition.kind && previous.status == status)
+        .map_or_else(
+            || now.clone(),
+            |previous| previous.last_transition_time.clone(),
+        );
+    KubeCondition {
+        type_: condition.kind.to_owned(),
+        status: status.to_owned(),
+        reason: condition.reason.to_owned(),
+        message: condition.message.clone(),
+        last_transition_time: since,
+        observed_generation: generation,
+    }
+}
+
+/// Returns the current time truncated to seconds, so that it compares equal to the value that
+/// Kubernetes stores.
+pub(super) fn now() -> Time {
+    let seconds = Timestamp::now().as_second();
+    Time(Timestamp::from_second(seconds).unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn condition(status: Option<bool>) -> Condition {
+        Condition {
+            kind: "Ready",
+            status,
+            reason: "R",
+            message: "m".into(),
+        }
+    }
+
+    #[test]
+    fn unchanged_condition_keeps_transition_time() {
+        let early = Time(Timestamp::from_second(100).unwrap());
+        let late = Time(Timestamp::from_second(200).unwrap());
+        let first = to_kube_condition(&condition(Some(true)), &[], Some(1), &early);
+        assert_eq!(first.last_transition_time, early);
+        let same = to_kube_condition(
+            &condition(Some(true)),
+            std::slice::from_ref(&first),
+            Some(1),
+            &late,
+        );
+        assert_eq!(same, first);
+        let other = to_kube_condition(&condition(None), &[first], Some(1), &late);
+        assert_eq!(
+            (other.last_transition_time, other.status.as_str()),
+            (late, "Unknown")
+        );
+    }
+
+    #[test]
+    fn detects_message_only_changes() {
+        let status = |why: &str, situation: &str| MySQLClusterStatus {
+            why: Some(why.into()),
+            situation: Some(situation.into()),
+            ..MySQLClusterStatus::default()
+        };
+        let previous = status("unreachable for 250 ms", "PrimaryUnclear");
+        assert!(only_messages_differ(
+            &previous,
+            &status("unreachable for 500 ms", "PrimaryUnclear")
+        ));
+        assert!(!only_messages_differ(
+            &previous,
+            &status("unreachable for 500 ms", "FailingOver")
+        ));
+    }
+
+    #[test]
+    fn ready_is_false_while_unreconciled() {
+        let mut all = [condition(Some(true))];
+        let unreconciled = Condition {
+            kind: "Reconciled",
+            status: Some(false),
+            reason: "SpecRefused",
+            message: "x".into(),
+        };
+        clear_ready_if_unreconciled(&mut all, &[unreconciled]);
+        assert_eq!((all[0].status, all[0].reason), (Some(false), "SpecRefused"));
+    }
+}

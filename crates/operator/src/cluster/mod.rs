@@ -1,0 +1,14 @@
+//! The MySQLCluster controller: an HA task and a resources task for each cluster.
+
+pub mod config_validation;
+pub mod crd_check;
+pub(crate) mod endpoints;
+pub mod explain;
+pub mod ha;
+pub mod label_repair;
+pub(crate) mod pvc_usage;
+pub(crate) mod record;
+pub mod resources;
+pub(crate) mod role_labels;
+pub mod supervisor;
+pub(crate) mod terminating_namespace;

@@ -1,0 +1,123 @@
+//! Checks the conditions about owned objects against the compatibility baseline.
+
+use std::iter::empty;
+use std::time::Duration;
+
+use manifests::ConflictPolicy;
+
+use super::error::ReconcileError;
+use super::references::{self, MissingSecret};
+use super::report::{self, ReconciledState};
+use super::{GameDayMode, ValidatedSpec, game_days};
+use crate::k8s::conflict::ApplyConflict;
+use crate::pki::PkiError;
+
+/// One error for each reason.
+fn sample_errors() -> Vec<ReconcileError> {
+    let (api, text) = (|| Box::new(kube::Error::TlsRequired), String::new);
+    vec![
+        ReconcileError::Api {
+            verb: "",
+            kind: "",
+            name: text(),
+            source: api(),
+        },
+        ReconcileError::PvcExpansionRejected {
+            pvc: text(),
+            current_size: text(),
+            desired_size: text(),
+            source: api(),
+        },
+        ReconcileError::SettingsWait { config_map: text() },
+        ReconcileError::Certificate {
+            secret: text(),
+            source: PkiError::Parse {
+                subject: "",
+                reason: text(),
+            },
+        },
+        ReconcileError::CaExpired {
+            secret: text(),
+            namespace: text(),
+            since: time::OffsetDateTime::UNIX_EPOCH,
+        },
+        ReconcileError::MissingUserSecretKeys {
+            secret: text(),
+            keys: Vec::new(),
+        },
+        ReconcileError::InvalidSecretValue {
+            secret: text(),
+            key: "",
+            reason: text(),
+        },
+        ReconcileError::RateLimited {
+            kind: "",
+            name: text(),
+            fields: Vec::new(),
+            delay: Duration::ZERO,
+        },
+        ReconcileError::TerminatingPvc {
+            pod: text(),
+            namespace: text(),
+            pvc: text(),
+            retain_command: text(),
+        },
+        ReconcileError::ForeignOwner {
+            kind: "",
+            name: text(),
+            owner: text(),
+        },
+    ]
+}
+
+#[test]
+fn condition_types_and_reasons() {
+    let conflict = ApplyConflict {
+        kind: "Service",
+        name: String::new(),
+        fields: Vec::new(),
+        decision: ConflictPolicy::Yield,
+    };
+    let mut all = report::conditions(
+        &[String::new()],
+        &[],
+        ReconciledState::AsWanted,
+        [conflict].iter(),
+    );
+    for error in sample_errors() {
+        all.extend(report::conditions(
+            &[],
+            &[error],
+            ReconciledState::AsWanted,
+            empty(),
+        ));
+    }
+    for state in [
+        ReconciledState::AsWanted,
+        ReconciledState::VolumesLarger(String::new()),
+        ReconciledState::Paused,
+    ] {
+        all.extend(report::conditions(&[], &[], state, empty()));
+    }
+    let missing = MissingSecret {
+        field: "",
+        secret: String::new(),
+        namespace: String::new(),
+    };
+    all.extend([
+        references::condition(&[]),
+        references::condition(&[missing]),
+    ]);
+    let valid_spec = ValidatedSpec {
+        cluster: manifests::validate(&compat::load("clusters/full.yaml")).unwrap(),
+        agent_image: String::new(),
+    };
+    for mode in [GameDayMode::Off, GameDayMode::Armed] {
+        all.extend(game_days::condition(&valid_spec, mode));
+    }
+    compat::assert_lines(
+        "status/resources.txt",
+        all.iter()
+            .map(|condition| format!("{} {}", condition.kind, condition.reason)),
+    );
+}

@@ -1,0 +1,292 @@
+//! Issues and renews the instance certificates and the game day client certificate. An existing
+//! Secret is overwritten only if it belongs to this cluster.
+
+use std::sync::Arc;
+
+use api::MySQLCluster;
+use k8s_openapi::api::core::v1::Secret;
+use kube::api::{Patch, PatchParams};
+use kube::{Api, Client, ResourceExt};
+use manifests::{FieldManager, ValidatedCluster, game_day_secret, names, tls_secret};
+use serde_json::json;
+use time::OffsetDateTime;
+use wire::layout;
+
+use super::apply::{ApplyHistory, ApplyOutcome, FieldDrift, apply, is_applied};
+use super::error::ReconcileError;
+use super::fetch::OwnedObjects;
+use super::secrets::{certificate_and_key, check_ownership, fetch_secret, key_pair, secret_value};
+use super::{ResourceReconciler, ValidatedSpec, game_days};
+use crate::cluster::ha::own_and_adopted_uids;
+use crate::context::object_reference;
+use crate::events::{ClusterEvent, EventReason};
+use crate::k8s::conflict::{last_external_manager, last_manager_sentence};
+use crate::pki::{self, CertificateAndKey, InstanceName, PkiError, RenewalReason};
+
+/// The inputs for signing a certificate.
+#[derive(Clone, Copy)]
+pub(super) struct Issuer<'a> {
+    /// The cluster's CA.
+    pub ca: &'a CertificateAndKey,
+    /// The time of issue.
+    pub now: OffsetDateTime,
+}
+
+/// The subject of a certificate.
+#[derive(Clone, Copy)]
+enum CertificateSubject<'a> {
+    /// An instance. Its Secret also holds the game day client certificate that it accepts.
+    Instance {
+        ordinal: u32,
+        game_day_certificate: Option<&'a str>,
+    },
+    /// The game day controller.
+    GameDays,
+}
+
+impl CertificateSubject<'_> {
+    fn secret_name(self, cluster: &str) -> String {
+        match self {
+            Self::Instance {
+                ordinal,
+                game_day_certificate: _,
+            } => names::tls_secret(cluster, ordinal),
+            Self::GameDays => names::game_day_secret(cluster),
+        }
+    }
+
+    fn display_name(self, cluster: &str) -> String {
+        match self {
+            Self::Instance {
+                ordinal,
+                game_day_certificate: _,
+            } => names::instance(cluster, ordinal),
+            Self::GameDays => "the game day controller".to_owned(),
+        }
+    }
+
+    fn dns_names(self, cluster: &ValidatedCluster) -> Vec<String> {
+        match self {
+            Self::Instance {
+                ordinal,
+                game_day_certificate: _,
+            } => names::certificate_sans(&cluster.namespace, &cluster.name, ordinal),
+            Self::GameDays => Vec::new(),
+        }
+    }
+
+    fn sign(
+        self,
+        cluster: &ValidatedCluster,
+        issuer: Issuer<'_>,
+    ) -> Result<CertificateAndKey, PkiError> {
+        let Issuer { ca, now } = issuer;
+        match self {
+            Self::Instance {
+                ordinal,
+                game_day_certificate: _,
+            } => {
+                let name = InstanceName {
+                    instance: &names::instance(&cluster.name, ordinal),
+                    cluster: &cluster.name,
+                    namespace: &cluster.namespace,
+                };
+                pki::issue_instance_certificate(ca, ordinal, name, now)
+            }
+            Self::GameDays => pki::issue_game_day_certificate(ca, now),
+        }
+    }
+}
+
+impl ResourceReconciler {
+    /// Reconciles each certificate independently. A game day certificate issued in this pass is
+    /// copied to the instance Secrets in the next one.
+    pub(super) async fn reconcile_certificates(
+        &mut self,
+        resource: &MySQLCluster,
+        valid_spec: &ValidatedSpec,
+        objects: &OwnedObjects,
+        issuer: Issuer<'_>,
+    ) -> Result<(), ReconcileError> {
+        let mode = self.context.game_days;
+        let game_day_certificate = game_days::stored_client_certificate(valid_spec, mode, objects);
+        let game_day_certificate = game_day_certificate.as_deref();
+        let instances = objects.ordinals.iter();
+        let instances = instances.map(|&ordinal| CertificateSubject::Instance {
+            ordinal,
+            game_day_certificate,
+        });
+        let game_day_subject =
+            game_days::are_allowed(valid_spec, mode).then_some(CertificateSubject::GameDays);
+        let mut outcome = Ok(());
+        for subject in instances.chain(game_day_subject) {
+            let issued = self
+                .reconcile_certificate(resource, valid_spec, objects, (subject, issuer))
+                .await;
+            outcome = issued.and(outcome);
+        }
+        outcome
+    }
+
+    /// Reconciles one certificate and publishes the resulting Events.
+    async fn reconcile_certificate(
+        &mut self,
+        resource: &MySQLCluster,
+        valid_spec: &ValidatedSpec,
+        objects: &OwnedObjects,
+        (subject, issuer): (CertificateSubject<'_>, Issuer<'_>),
+    ) -> Result<(), ReconcileError> {
+        let (client, cluster) = (self.context.client.clone(), &valid_spec.cluster);
+        let secret = subject.secret_name(&cluster.name);
+        let cached = objects.secret(&secret);
+        let owner = (resource, cluster);
+        let applied_result = apply_certificate_secret(
+            &client,
+            &mut self.apply_history,
+            owner,
+            (subject, issuer),
+            cached,
+        );
+        let (applied, renewal) = applied_result.await?;
+        // Other fields of the Secret may have drifted even if the certificate was kept.
+        if renewal.is_none() || matches!(applied, ApplyOutcome::Conflicts(_)) {
+            self.report_apply_outcome(resource, ("Secret", &secret), &applied);
+        }
+        let event = match renewal {
+            None => return Ok(()),
+            Some(RenewalReason::Missing) => ClusterEvent::new(
+                EventReason::ObjectCreated,
+                format!("Created Secret {secret}."),
+            ),
+            Some(RenewalReason::Due | RenewalReason::CaChanged | RenewalReason::MissingDnsName) => {
+                let subject_name = subject.display_name(&cluster.name);
+                let note = format!("Renewed the TLS certificate of {subject_name}.");
+                ClusterEvent::new(EventReason::CertificateRenewed, note)
+            }
+            Some(RenewalReason::Unreadable) => {
+                let manager_note = last_manager_sentence(applied.last_manager());
+                let note = format!(
+                    "Issued a new TLS certificate because Secret {secret} had no usable \
+                     one.{manager_note}"
+                );
+                ClusterEvent::new(EventReason::CertificateRenewed, note)
+            }
+        };
+        self.context
+            .events
+            .publish(&object_reference(resource), event);
+        Ok(())
+    }
+}
+
+/// Returns the apply outcome and, if the certificate was reissued, the reason.
+async fn apply_certificate_secret(
+    client: &Client,
+    history: &mut ApplyHistory,
+    (resource, cluster): (&MySQLCluster, &ValidatedCluster),
+    (subject, issuer): (CertificateSubject<'_>, Issuer<'_>),
+    cached: Option<Arc<Secret>>,
+) -> Result<(ApplyOutcome, Option<RenewalReason>), ReconcileError> {
+    let secret = subject.secret_name(&cluster.name);
+    // The cache has only labeled objects, so an unlabeled Secret may still have this name.
+    let cached = match cached {
+        Some(secret) => Some(secret),
+        None => fetch_secret(client, cluster, &secret).await?,
+    };
+    if let Some(secret) = &cached {
+        check_ownership(secret, &own_and_adopted_uids(resource))?;
+    }
+    let stored = cached.as_deref().and_then(|secret| {
+        Some((
+            certificate_and_key(secret)?,
+            secret_value(secret, layout::TLS_CA)?,
+        ))
+    });
+    let stored = stored
+        .as_ref()
+        .map(|(existing, ca_certificate)| (existing, ca_certificate.as_str()));
+    let ca_certificate = &issuer.ca.certificate;
+    let renewal = pki::renewal_reason(
+        stored,
+        ca_certificate,
+        &subject.dns_names(cluster),
+        issuer.now,
+    );
+    let renewal = match renewal {
+        Some(RenewalReason::Missing) if cached.is_some() => Some(RenewalReason::Unreadable),
+        renewal => renewal,
+    };
+    let issued = match (&renewal, stored) {
+        (None, Some((existing, _))) => existing.clone(),
+        (Some(_), _) | (None, None) => subject
+            .sign(cluster, issuer)
+            .map_err(|source| ReconcileError::Certificate { secret, source })?,
+    };
+    let issued = key_pair(&issued, ca_certificate);
+    let desired = match subject {
+        CertificateSubject::Instance {
+            ordinal,
+            game_day_certificate,
+        } => tls_secret(cluster, ordinal, &issued, game_day_certificate),
+        CertificateSubject::GameDays => game_day_secret(cluster, &issued),
+    };
+    let applied = match cached {
+        Some(stored) if has_unwanted_game_day_certificate(&stored, &desired) => {
+            remove_game_day_certificate(client, history, &stored).await?
+        }
+        cached => apply(client, history, FieldManager::Secrets, &desired, cached).await?,
+    };
+    Ok((applied, renewal))
+}
+
+/// Server-side apply does not remove a key that another manager also owns. That is acceptable for
+/// every key except this one, which grants access.
+fn has_unwanted_game_day_certificate(stored: &Secret, desired: &Secret) -> bool {
+    let has = |secret: &Secret| {
+        let data = secret.data.as_ref();
+        data.is_some_and(|data| data.contains_key(layout::TLS_GAMEDAY))
+    };
+    has(stored) && !has(desired) && is_applied(stored, desired)
+}
+
+/// Removes the game day certificate regardless of its field manager.
+async fn remove_game_day_certificate(
+    client: &Client,
+    history: &ApplyHistory,
+    stored: &Secret,
+) -> Result<ApplyOutcome, ReconcileError> {
+    let name = stored.name_any();
+    let fields = vec![format!(".data.{}", layout::TLS_GAMEDAY)];
+    if let Some(delay) = history.write_delay(stored) {
+        return Err(ReconcileError::RateLimited {
+            kind: "Secret",
+            name,
+            fields,
+            delay,
+        });
+    }
+    let api: Api<Secret> = Api::namespaced(client.clone(), &stored.namespace().unwrap_or_default());
+    let patch = json!({
+        "metadata": {"uid": stored.uid()},
+        "data": {layout::TLS_GAMEDAY: null},
+    });
+    let params = PatchParams {
+        field_manager: Some(FieldManager::Secrets.name().to_owned()),
+        ..PatchParams::default()
+    };
+    match api.patch(&name, &params, &Patch::Merge(patch)).await {
+        Ok(patched) => {
+            let last_manager = last_external_manager(patched.managed_fields()).map(str::to_owned);
+            Ok(ApplyOutcome::Reverted(FieldDrift {
+                fields,
+                last_manager,
+            }))
+        }
+        Err(source) => Err(ReconcileError::Api {
+            verb: "update",
+            kind: "Secret",
+            name,
+            source: Box::new(source),
+        }),
+    }
+}

@@ -1,0 +1,253 @@
+//! Errors from reconciling owned objects, with their condition reasons and retry delays.
+
+use std::time::Duration;
+
+use crate::k8s::api_error::{api_error_message, is_namespace_terminating};
+use crate::pki::PkiError;
+
+/// A failure to reconcile one object. The text is shown in the `Reconciled` condition.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ReconcileError {
+    /// An API request failed.
+    #[error("failed to {verb} {kind} {name}: {n}", n = api_error_message(source))]
+    Api {
+        /// The attempted operation.
+        verb: &'static str,
+        /// Kind of the object.
+        kind: &'static str,
+        name: String,
+        source: Box<kube::Error>,
+    },
+    /// The API server rejected a PVC expansion. The PVC's other fields were applied.
+    #[error(
+        "failed to expand PVC {pvc} from {current_size} to {desired_size}: {w}. The PVC keeps its size; other \
+         changes were applied. Allow expansion in the StorageClass or ResourceQuota, or revert \
+         spec.storage.size",
+        w = api_error_message(source).trim_end_matches('.')
+    )]
+    PvcExpansionRejected {
+        pvc: String,
+        current_size: String,
+        desired_size: String,
+        source: Box<kube::Error>,
+    },
+    /// The ConfigMap that mysqld reads does not match `spec.config` yet.
+    #[error(
+        "ConfigMap {config_map} does not contain the new spec.config yet. The rolling restart is \
+         postponed and the previous settings remain in effect"
+    )]
+    SettingsWait { config_map: String },
+    /// A certificate could not be issued or parsed.
+    #[error("Secret {secret}: {source}")]
+    Certificate { secret: String, source: PkiError },
+    /// The CA certificate expired. It is not replaced automatically, because external clients would
+    /// not trust the new CA.
+    #[error(
+        "the CA certificate in Secret {secret} expired on {day}, so mysqld rejects replication \
+         and new client connections. After it is replaced, clients that verify certificates must \
+         reload ca.crt from the application Secret. To replace the CA and all instance \
+         certificates, run: kubectl -n {namespace} delete secret {secret}",
+        day = since.date()
+    )]
+    CaExpired {
+        secret: String,
+        namespace: String,
+        since: time::OffsetDateTime,
+    },
+    /// The application Secret lacks keys whose values cannot be recovered.
+    #[error(
+        "Secret {secret} is missing keys ({k}) that the operator cannot restore, so the \
+         cluster's Pods cannot start. Add the values that the application uses. To discard the \
+         current credentials and generate a new password instead, run: kubectl -n {namespace} \
+         delete secret {secret}",
+        k = keys.join(", ")
+    )]
+    MissingSecretKeys {
+        secret: String,
+        namespace: String,
+        keys: Vec<&'static str>,
+    },
+    /// A user-provided application Secret lacks keys.
+    #[error(
+        "user-provided Secret {secret} is missing keys ({k}), so the cluster's Pods cannot \
+         start. Add them: user and password define the application's MySQL account, and database \
+         names its database",
+        k = keys.join(", ")
+    )]
+    MissingUserSecretKeys {
+        secret: String,
+        keys: Vec<&'static str>,
+    },
+    /// The application Secret has an invalid user, password or database.
+    #[error(
+        "Secret {secret} is invalid: {key} {reason}. The application's MySQL account is created \
+         from this Secret; correct the value"
+    )]
+    InvalidSecretValue {
+        secret: String,
+        key: &'static str,
+        /// The violated rule. Must not include the password.
+        reason: String,
+    },
+    /// The object reached its write rate limit, usually because another controller modifies it.
+    #[error(
+        "{kind} {name} {f}. The operator is delaying the repair because it wrote the object too \
+         often in the last minute; check for another controller that modifies it",
+        f = match fields.is_empty() {
+            true => "is missing".to_owned(),
+            false => format!("differs from the desired state ({})", fields.join(", ")),
+        }
+    )]
+    RateLimited {
+        /// Kind of the object.
+        kind: &'static str,
+        name: String,
+        /// The fields that differ. Empty if the object is missing.
+        fields: Vec<String>,
+        /// The delay until the next write is allowed.
+        delay: Duration,
+    },
+    /// Another cluster uses an object name that this cluster needs.
+    #[error(
+        "MySQLCluster {cluster} needs {kind} {name}, but MySQLCluster {other_cluster} already uses that \
+         name. {rest}",
+        rest = name_conflict_advice(*bootstrapped, cluster)
+    )]
+    NameConflict {
+        /// Kind of the object.
+        kind: &'static str,
+        name: String,
+        /// The other cluster.
+        other_cluster: String,
+        /// This cluster.
+        cluster: String,
+        /// Whether this cluster has ever had a primary.
+        bootstrapped: bool,
+    },
+    /// A Pod of the adopted cluster must be deleted, but that would destroy its terminating PVC.
+    #[error(
+        "Pod {pod} of the previous MySQLCluster blocks spec.adopt, and its PVC {pvc} is \
+         terminating. Deleting the Pod now can permanently destroy the data. First retain the \
+         PersistentVolume: {retain_command}. Then run kubectl -n {namespace} delete pod {pod}, and bind a \
+         new PVC {pvc} to that volume"
+    )]
+    TerminatingPvc {
+        pod: String,
+        namespace: String,
+        pvc: String,
+        /// The command that sets the PersistentVolume's reclaim policy to Retain.
+        retain_command: String,
+    },
+    /// An object with the required name has another controller.
+    #[error(
+        "{kind} {name} is owned by {owner}, so this cluster cannot use it. Use a different name \
+         for the object or the cluster"
+    )]
+    ForeignOwner {
+        /// Kind of the object.
+        kind: &'static str,
+        name: String,
+        owner: String,
+    },
+    /// A Secret with the required name has no controller and does not belong to this cluster.
+    #[error(
+        "Secret {name} {left}, so this cluster cannot use it. Deleting it permanently discards \
+         its contents. If it is no longer needed, run: kubectl -n {namespace} delete secret \
+         {name}",
+        left = match creator_uid {
+            Some(uid) => format!("belongs to a deleted MySQLCluster (UID {uid}) that spec.adopt does not reference"),
+            None => "already exists and was not created by Katazuke".to_owned(),
+        }
+    )]
+    UnownedSecret {
+        name: String,
+        namespace: String,
+        /// The UID of the cluster that created the Secret, from its label.
+        creator_uid: Option<String>,
+    },
+}
+
+/// Describes the impact of a name conflict and how to resolve it.
+fn name_conflict_advice(bootstrapped: bool, cluster: &str) -> String {
+    match bootstrapped {
+        true => "The cluster keeps running without this object. Migrate one of the clusters to a \
+             different name"
+            .to_owned(),
+        false => format!(
+            "The cluster cannot be provisioned. Delete MySQLCluster {cluster} and recreate it \
+             with a different name"
+        ),
+    }
+}
+
+impl ReconcileError {
+    /// Whether the request was rejected because the namespace is terminating.
+    pub(crate) fn is_namespace_terminating(&self) -> bool {
+        match self {
+            Self::Api { source, .. } | Self::PvcExpansionRejected { source, .. } => {
+                is_namespace_terminating(source)
+            }
+            Self::SettingsWait { .. }
+            | Self::Certificate { .. }
+            | Self::CaExpired { .. }
+            | Self::MissingSecretKeys { .. }
+            | Self::MissingUserSecretKeys { .. }
+            | Self::InvalidSecretValue { .. }
+            | Self::RateLimited { .. }
+            | Self::NameConflict { .. }
+            | Self::UnownedSecret { .. }
+            | Self::TerminatingPvc { .. }
+            | Self::ForeignOwner { .. } => false,
+        }
+    }
+
+    /// Whether a name conflict prevents creating any object of a new cluster.
+    pub(super) fn blocks_bootstrap(&self) -> bool {
+        matches!(
+            self,
+            Self::NameConflict {
+                bootstrapped: false,
+                ..
+            }
+        )
+    }
+
+    /// Returns the retry delay. The match is exhaustive so that each new variant must choose one.
+    pub(super) fn retry_delay(&self) -> Duration {
+        match self {
+            Self::Api { .. } => Duration::from_secs(3),
+            Self::RateLimited { delay, .. } => *delay,
+            Self::PvcExpansionRejected { .. }
+            | Self::SettingsWait { .. }
+            | Self::Certificate { .. }
+            | Self::CaExpired { .. }
+            | Self::MissingSecretKeys { .. }
+            | Self::MissingUserSecretKeys { .. }
+            | Self::InvalidSecretValue { .. }
+            | Self::NameConflict { .. }
+            | Self::UnownedSecret { .. }
+            | Self::TerminatingPvc { .. }
+            | Self::ForeignOwner { .. } => Duration::from_secs(30),
+        }
+    }
+
+    /// Returns the condition reason, which is also a metric label value.
+    pub(super) fn reason(&self) -> &'static str {
+        match self {
+            Self::Api { .. } => "ApiRefused",
+            Self::PvcExpansionRejected { .. } => "VolumeCannotGrow",
+            Self::SettingsWait { .. } => "SettingsWait",
+            Self::Certificate { .. } => "CertificateFailed",
+            Self::CaExpired { .. } => "AuthorityExpired",
+            Self::MissingSecretKeys { .. } | Self::MissingUserSecretKeys { .. } => {
+                "SecretIncomplete"
+            }
+            Self::InvalidSecretValue { .. } => "SecretUnusable",
+            Self::RateLimited { .. } => "WrittenTooOften",
+            Self::TerminatingPvc { .. } => "ClaimDeleted",
+            Self::NameConflict { .. } | Self::UnownedSecret { .. } | Self::ForeignOwner { .. } => {
+                "NameTaken"
+            }
+        }
+    }
+}

@@ -1,0 +1,133 @@
+//! Detects object name conflicts between clusters in one namespace. For example, `shop-primary` is
+//! both the primary Service of `shop` and the headless Service of a cluster named `shop-primary`.
+//! The first cluster keeps the object, regardless of field ownership.
+
+use std::fmt::Debug;
+use std::sync::Arc;
+
+use api::MySQLCluster;
+use k8s_openapi::NamespaceResourceScope;
+use kube::{Api, Resource, ResourceExt};
+use manifests::{labels, names};
+use serde::de::DeserializeOwned;
+
+use super::ResourceReconciler;
+use super::apply::kind;
+use super::error::ReconcileError;
+use crate::k8s::cache::{Cache, ClusterKey};
+
+/// Whether the cluster has ever had a primary. If so, a name conflict does not stop its other
+/// objects from being reconciled.
+pub(super) fn is_bootstrapped(cluster: &MySQLCluster) -> bool {
+    let ha = cluster
+        .status
+        .as_ref()
+        .and_then(|status| status.ha.as_ref());
+    ha.is_some_and(|ha| ha.primary.is_some())
+}
+
+/// Returns the name of another existing cluster that controls `object`, or that its labels identify
+/// if it has no controller.
+fn other_owning_cluster<K: ResourceExt>(
+    clusters: &Cache<MySQLCluster>,
+    object: &K,
+    cluster_uid: &str,
+) -> Option<String> {
+    let mut owners = object.owner_references().iter();
+    let (name, uid) = match owners.find(|owner| owner.controller == Some(true)) {
+        Some(owner) if owner.kind == api::KIND => (&owner.name, &owner.uid),
+        Some(_) => return None,
+        None => {
+            let labels = object.labels();
+            (
+                labels.get(labels::CLUSTER)?,
+                labels.get(labels::CLUSTER_UID)?,
+            )
+        }
+    };
+    let key = ClusterKey {
+        namespace: object.namespace()?,
+        name: name.clone(),
+    };
+    let exists = clusters.get(&key, name)?.metadata.uid.as_ref() == Some(uid);
+    (uid != cluster_uid && exists).then(|| name.clone())
+}
+
+impl ResourceReconciler {
+    /// Returns the existing object with the desired name, or fails if another cluster owns it. A
+    /// cache miss is checked against the API server, because only labeled objects are cached.
+    pub(super) async fn get_checking_name_conflict<K>(
+        &self,
+        resource: &MySQLCluster,
+        desired: &K,
+        cached: Option<Arc<K>>,
+    ) -> Result<Option<Arc<K>>, ReconcileError>
+    where
+        K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
+            + DeserializeOwned
+            + Clone
+            + Debug,
+    {
+        let name = desired.name_any();
+        let live = if let Some(cached) = cached {
+            Some(cached)
+        } else {
+            let client = self.context.client.clone();
+            let api: Api<K> = Api::namespaced(client, &self.key.namespace);
+            let read = api.get_opt(&name).await;
+            let read = read.map_err(|source| ReconcileError::Api {
+                verb: "read",
+                kind: kind::<K>(),
+                name: name.clone(),
+                source: Box::new(source),
+            })?;
+            read.map(Arc::new)
+        };
+        let clusters = &self.context.caches.clusters;
+        let other_cluster = live
+            .as_deref()
+            .and_then(|live| other_owning_cluster(clusters, live, &self.uid));
+        match other_cluster {
+            Some(other_cluster) => {
+                Err(self.name_conflict_error(resource, kind::<K>(), name, other_cluster))
+            }
+            None => Ok(live),
+        }
+    }
+
+    /// Fails if a bootstrapped cluster needs one of this cluster's Service names, even if that
+    /// Service is currently missing.
+    pub(super) fn check_service_name_conflicts(
+        &self,
+        resource: &MySQLCluster,
+    ) -> Result<(), ReconcileError> {
+        let clusters = &self.context.caches.clusters;
+        for (other, service) in names::conflicting_clusters(&self.key.name) {
+            let key = ClusterKey {
+                namespace: self.key.namespace.clone(),
+                name: other,
+            };
+            let cached = clusters.get(&key, &key.name);
+            if cached.is_some_and(|other| is_bootstrapped(&other)) {
+                return Err(self.name_conflict_error(resource, "Service", service, key.name));
+            }
+        }
+        Ok(())
+    }
+
+    fn name_conflict_error(
+        &self,
+        resource: &MySQLCluster,
+        kind: &'static str,
+        name: String,
+        other_cluster: String,
+    ) -> ReconcileError {
+        ReconcileError::NameConflict {
+            kind,
+            name,
+            other_cluster,
+            cluster: self.key.name.clone(),
+            bootstrapped: is_bootstrapped(resource),
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! Reports user-managed objects that the spec references but that do not exist. This blocks
+//! nothing: a Pod may start without them, and otherwise its own diagnosis shows the failure.
+
+use std::time::Duration;
+
+use k8s_openapi::api::core::v1::Secret;
+use katazuke_core::conditions::Condition;
+use kube::{Api, Client};
+use manifests::ValidatedCluster;
+
+use super::error::ReconcileError;
+
+/// Missing objects are polled for, because the watches cover only managed objects.
+pub(super) const MISSING_POLL_INTERVAL: Duration = Duration::from_secs(10);
+
+/// A referenced Secret that does not exist.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct MissingSecret {
+    /// The spec field that references it.
+    pub field: &'static str,
+    /// The Secret's name.
+    pub secret: String,
+    /// The cluster's namespace.
+    pub namespace: String,
+}
+
+/// Returns the image pull Secrets that do not exist. Reads only metadata.
+pub(super) async fn find_missing_secrets(
+    client: &Client,
+    cluster: &ValidatedCluster,
+) -> Result<Vec<MissingSecret>, ReconcileError> {
+    let secrets: Api<Secret> = Api::namespaced(client.clone(), &cluster.namespace);
+    let mut missing = Vec::new();
+    for reference in &cluster.pod_template.image_pull_secrets {
+        let name = &reference.name;
+        let found = secrets.get_metadata_opt(name).await;
+        let found = found.map_err(|source| ReconcileError::Api {
+            verb: "read",
+            kind: "Secret",
+            name: name.clone(),
+            source: Box::new(source),
+        })?;
+        if found.is_none() {
+            missing.push(MissingSecret {
+                field: "spec.podTemplate.imagePullSecrets",
+                secret: name.clone(),
+                namespace: cluster.namespace.clone(),
+            });
+        }
+    }
+    Ok(missing)
+}
+
+/// Builds the `ReferencesResolved` condition.
+pub(super) fn condition(missing: &[MissingSecret]) -> Condition {
+    let describe = |missing: &MissingSecret| {
+        let MissingSecret {
+            field,
+            secret,
+            namespace,
+        } = missing;
+        format!(
+            "Secret {secret}, referenced by {field}, does not exist in namespace {namespace}. \
+             Image pulls may fail. Create the Secret or remove the reference."
+        )
+    };
+    let all: Vec<String> = missing.iter().map(describe).collect();
+    let (reason, message) = match all.is_empty() {
+        true => (
+            "AllFound",
+            "All objects referenced by the spec exist.".to_owned(),
+        ),
+        false => ("SecretMissing", all.join(" ")),
+    };
+    Condition {
+        kind: "ReferencesResolved",
+        status: Some(missing.is_empty()),
+        reason,
+        message,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missing_secret_message_has_field_name_and_namespace() {
+        let reported = condition(&[MissingSecret {
+            field: "spec.podTemplate.imagePullSecrets",
+            secret: "registry".into(),
+            namespace: "db".into(),
+        }]);
+        assert_eq!(
+            (reported.status, reported.reason),
+            (Some(false), "SecretMissing")
+        );
+        assert_eq!(
+            reported.message,
+            "Secret registry, referenced by spec.podTemplate.imagePullSecrets, does not exist \
+             in namespace db. Image pulls may fail. Create the Secret or remove the reference."
+        );
+        assert_eq!(condition(&[]).status, Some(true));
+    }
+}

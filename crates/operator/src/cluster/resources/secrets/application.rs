@@ -1,0 +1,277 @@
+//! Validates and repairs the application Secret. Users may edit it and agents create a MySQL
+//! account and database from it. Error messages must not include the password.
+
+use k8s_openapi::api::core::v1::Secret;
+use kube::ResourceExt;
+
+use manifests::{AppCredentials, ValidatedCluster};
+
+use super::secret_value;
+use crate::cluster::resources::error::ReconcileError;
+use crate::cluster::resources::repair::SecretData;
+
+/// MySQL's own limits, in characters (Reference Manual, "Identifier Length
+/// Limits" and "Account User Names").
+const MAX_USER_LENGTH: usize = 32;
+const MAX_DATABASE_LENGTH: usize = 64;
+/// A generous limit that keeps account management statements bounded.
+const MAX_PASSWORD_LENGTH: usize = 256;
+const SYSTEM_DATABASES: [&str; 4] = ["mysql", "sys", "information_schema", "performance_schema"];
+/// Accounts reserved by MySQL and Katazuke (docs/clustering.md, section 14).
+const RESERVED_ACCOUNTS: [&str; 3] = ["root", "katazuke_agent", "katazuke_admin"];
+const RESERVED_ACCOUNT_PREFIXES: [&str; 2] = ["mysql.", "kz_"];
+
+/// Returns the user, password and database, or `None` if one is missing.
+pub(crate) fn credentials(secret: &Secret) -> Option<AppCredentials> {
+    Some(AppCredentials {
+        user: secret_value(secret, "user")?,
+        password: secret_value(secret, "password")?,
+        database: secret_value(secret, "database")?,
+    })
+}
+
+/// Returns the missing keys that can be recovered from `before`, the other keys or the cluster, and
+/// a replacement for an outdated URI. The password is not recovered from the URI, which may be
+/// stale.
+pub(crate) fn restorable_keys(
+    cluster: &ValidatedCluster,
+    stored: &Secret,
+    before: Option<&AppCredentials>,
+) -> SecretData {
+    let from_uri = secret_value(stored, "uri").and_then(|uri| parse_user_and_database(&uri));
+    let (user, database) = from_uri.unzip();
+    let part = |key| trimmed_value(stored, key);
+    let known = AppCredentials {
+        user: part("user")
+            .or_else(|| before.map(|before| before.user.clone()))
+            .or(user)
+            .unwrap_or_default(),
+        password: part("password")
+            .or_else(|| before.map(|before| before.password.clone()))
+            .unwrap_or_default(),
+        database: part("database")
+            .or_else(|| before.map(|before| before.database.clone()))
+            .or(database)
+            .unwrap_or_default(),
+    };
+    let is_complete = [&known.user, &known.password, &known.database]
+        .iter()
+        .all(|part| !part.is_empty());
+    let complete = manifests::app_secret(cluster, &known, "").data;
+    let mut missing = complete.unwrap_or_default();
+    // Skip empty values, including `ca.crt`, which is set elsewhere, and an incomplete URI.
+    missing.retain(|key, value| match secret_value(stored, key) {
+        Some(uri) if key == "uri" => {
+            is_complete && is_outdated_uri(&uri, &String::from_utf8_lossy(&value.0))
+        }
+        Some(_) => false,
+        None => !value.0.is_empty() && (key != "uri" || is_complete),
+    });
+    missing
+}
+
+/// Returns a value without the trailing newlines that editors add.
+fn trimmed_value(secret: &Secret, key: &str) -> Option<String> {
+    secret_value(secret, key).map(|text| text.trim_end_matches('\n').to_owned())
+}
+
+/// Splits `mysql://user:password@host:port/database` into account, address and database.
+fn split_uri(uri: &str) -> Option<(&str, &str, &str)> {
+    let (account, rest) = uri.strip_prefix("mysql://")?.split_once('@')?;
+    let (address, database) = rest.split_once('/')?;
+    Some((account, address, database))
+}
+
+/// Whether the operator generated the stored URI for different credentials. A URI with another
+/// address or with parameters is user-defined and is kept.
+fn is_outdated_uri(stored: &str, generated: &str) -> bool {
+    let points_to = |address| {
+        split_uri(stored).is_some_and(|(_, to, database)| to == address && !database.contains('?'))
+    };
+    stored != generated && split_uri(generated).is_some_and(|(_, address, _)| points_to(address))
+}
+
+/// User and database of a URI.
+fn parse_user_and_database(uri: &str) -> Option<(String, String)> {
+    let (account, _address, database) = split_uri(uri)?;
+    let (user, _password) = account.split_once(':')?;
+    let (user, database) = (percent_decode(user)?, percent_decode(database)?);
+    (!user.is_empty() && !database.is_empty()).then_some((user, database))
+}
+
+/// Decodes percent escapes, such as `%40` to `@`.
+fn percent_decode(text: &str) -> Option<String> {
+    let mut parts = text.split('%');
+    let mut bytes = parts.next()?.as_bytes().to_vec();
+    for part in parts {
+        let (code, rest) = part.split_at_checked(2)?;
+        bytes.push(u8::from_str_radix(code, 16).ok()?);
+        bytes.extend_from_slice(rest.as_bytes());
+    }
+    String::from_utf8(bytes).ok()
+}
+
+/// Checks that a MySQL account and database can be created from the Secret.
+pub(crate) fn validate_secret(secret: &Secret) -> Result<(), ReconcileError> {
+    let mut keys = vec!["user", "password", "database"];
+    keys.retain(|key| secret_value(secret, key).is_none());
+    if !keys.is_empty() {
+        return Err(ReconcileError::MissingSecretKeys {
+            secret: secret.name_any(),
+            namespace: secret.namespace().unwrap_or_default(),
+            keys,
+        });
+    }
+    let invalid = |key, reason| ReconcileError::InvalidSecretValue {
+        secret: secret.name_any(),
+        key,
+        reason,
+    };
+    let value = |key: &'static str, max: usize| {
+        let value = trimmed_value(secret, key).unwrap_or_default();
+        if value.is_empty() {
+            return Err(invalid(key, "is empty".to_owned()));
+        }
+        if value.chars().any(char::is_control) {
+            return Err(invalid(key, "contains a control character".to_owned()));
+        }
+        if value.chars().count() > max {
+            return Err(invalid(key, format!("has more than {max} characters")));
+        }
+        Ok(value)
+    };
+    let user = value("user", MAX_USER_LENGTH)?;
+    if RESERVED_ACCOUNTS.contains(&user.as_str())
+        || RESERVED_ACCOUNT_PREFIXES
+            .iter()
+            .any(|own| user.starts_with(own))
+    {
+        return Err(invalid(
+            "user",
+            format!("is {user}, a reserved account name"),
+        ));
+    }
+    value("password", MAX_PASSWORD_LENGTH)?;
+    let database = value("database", MAX_DATABASE_LENGTH)?;
+    if SYSTEM_DATABASES.contains(&database.to_lowercase().as_str()) {
+        return Err(invalid(
+            "database",
+            format!("is {database}, a MySQL system database"),
+        ));
+    }
+    if database.ends_with(' ') || database.contains(['/', '\\', '.']) {
+        return Err(invalid(
+            "database",
+            "contains /, \\ or ., or ends in a space".to_owned(),
+        ));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use k8s_openapi::ByteString;
+
+    fn secret(user: &str, password: &str, database: &str) -> Secret {
+        let mut secret = Secret::default();
+        secret.metadata.name = Some("shop-app".to_owned());
+        let values = [
+            ("user", user),
+            ("password", password),
+            ("database", database),
+        ];
+        secret.data = Some(
+            values
+                .into_iter()
+                .map(|(key, value)| (key.to_owned(), ByteString(value.as_bytes().to_vec())))
+                .collect(),
+        );
+        secret
+    }
+
+    #[test]
+    fn accepts_valid_credentials() {
+        for (user, password, database) in [
+            ("app", "p", "app"),
+            ("app\n", "it's \\ \"quoted\" ü", "shop-1\n"),
+            ("größe", "p", "a`b"),
+        ] {
+            validate_secret(&secret(user, password, database)).unwrap();
+        }
+    }
+
+    #[test]
+    fn decodes_user_and_database_from_uri() {
+        let names =
+            parse_user_and_database("mysql://a%40b:p%3A@shop-primary.db.svc:3306/gr%C3%B6%C3%9Fe");
+        assert_eq!(names, Some(("a@b".to_owned(), "größe".to_owned())));
+        assert_eq!(parse_user_and_database("mysql://u:p@host:3306/%4"), None);
+    }
+
+    #[test]
+    fn updates_generated_uri_and_keeps_custom_uri() {
+        let generated = "mysql://app:new@shop-primary.db.svc:3306/app";
+        for (stored, older) in [
+            ("mysql://app:old@shop-primary.db.svc:3306/app", true),
+            (generated, false),
+            ("mysql://app:old@proxy.db.svc:6033/app", false),
+            (
+                "mysql://app:old@shop-primary.db.svc:3306/app?tls=true",
+                false,
+            ),
+            ("jdbc:mysql://shop-primary.db.svc:3306/app", false),
+        ] {
+            assert_eq!(is_outdated_uri(stored, generated), older, "{stored}");
+        }
+    }
+
+    #[test]
+    fn validation_error_names_invalid_key() {
+        let long = "x".repeat(65);
+        for (secret, expected) in [
+            (secret("", "p", "d"), "shop-app is missing keys (user)"),
+            (secret("\n", "p", "d"), "user is empty"),
+            (secret(&long, "p", "d"), "user has more than 32 characters"),
+            (
+                secret("root", "p", "d"),
+                "user is root, a reserved account name",
+            ),
+            (
+                secret("kz_shop-1", "p", "d"),
+                "user is kz_shop-1, a reserved account name",
+            ),
+            (
+                secret("u", "a\u{0}b", "d"),
+                "password contains a control character",
+            ),
+            (
+                secret("u", "p", &long),
+                "database has more than 64 characters",
+            ),
+            (
+                secret("u", "p", "MySQL"),
+                "database is MySQL, a MySQL system database",
+            ),
+            (
+                secret("u", "p", "a/b"),
+                "database contains /, \\ or ., or ends in a space",
+            ),
+            (
+                Secret::default(),
+                "is missing keys (user, password, database)",
+            ),
+        ] {
+            let error = validate_secret(&secret).unwrap_err().to_string();
+            assert!(error.contains(expected), "{error}");
+        }
+        let error = validate_secret(&secret("u", "top\nsecret", "d"))
+            .unwrap_err()
+            .to_string();
+        assert_eq!(
+            error,
+            "Secret shop-app is invalid: password contains a control character. The \
+             application's MySQL account is created from this Secret; correct the value"
+        );
+    }
+}

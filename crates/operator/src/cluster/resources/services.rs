@@ -1,0 +1,55 @@
+//! Reconciles a cluster's headless, primary and replica Services.
+
+use api::MySQLCluster;
+use k8s_openapi::api::core::v1::Service;
+use kube::ResourceExt;
+use manifests::FieldManager;
+
+use super::error::ReconcileError;
+use super::fetch::OwnedObjects;
+use super::name_conflicts::is_bootstrapped;
+use super::{ResourceReconciler, ValidatedSpec};
+
+impl ResourceReconciler {
+    /// Checks all Service names first, so that nothing is created for a new cluster with a name
+    /// conflict.
+    pub(super) async fn reconcile_services(
+        &mut self,
+        resource: &MySQLCluster,
+        valid_spec: &ValidatedSpec,
+        objects: &OwnedObjects,
+    ) -> Result<(), ReconcileError> {
+        let manifests::Services {
+            headless,
+            primary,
+            replica,
+        } = manifests::services(&valid_spec.cluster);
+        let desired = [headless, primary, replica];
+        let exists = |service: &Service| objects.services.contains_key(&service.name_any());
+        let context = self.context.clone();
+        let _name_guard = match desired.iter().all(exists) {
+            true => None,
+            false => Some(context.service_name_lock.lock().await),
+        };
+        if !is_bootstrapped(resource) {
+            self.check_service_name_conflicts(resource)?;
+        }
+        let (mut outcome, mut available) = (Ok(()), Vec::new());
+        for desired in desired {
+            let cached = objects.services.get(&desired.name_any()).cloned();
+            match self
+                .get_checking_name_conflict(resource, &desired, cached)
+                .await
+            {
+                Ok(live) => available.push((desired, live)),
+                Err(error) if error.blocks_bootstrap() => return Err(error),
+                Err(error) => outcome = Err(error),
+            }
+        }
+        for (desired, live) in available {
+            let applying = self.apply_and_report(resource, FieldManager::Services, &desired, live);
+            outcome = applying.await.and(outcome);
+        }
+        outcome
+    }
+}

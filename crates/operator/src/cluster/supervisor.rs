@@ -1,0 +1,205 @@
+//! Runs an HA task and a resources task for each cluster while this process is the leader. After a
+//! cluster is deleted, its HA task continues until post-deletion cleanup is done. A task that
+//! panics is logged and restarted with backoff, without affecting other tasks.
+
+use std::collections::BTreeMap;
+use std::panic::AssertUnwindSafe;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use futures::FutureExt;
+use kube::ResourceExt;
+use tokio::sync::mpsc;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::cluster::ha::clusters_needing_cleanup;
+use crate::context::{Context, SharedClusterState};
+use crate::k8s::cache::ClusterKey;
+
+const INITIAL_PANIC_BACKOFF: Duration = Duration::from_secs(1);
+const MAX_PANIC_BACKOFF: Duration = Duration::from_mins(1);
+
+/// Notifies the supervisor of clusters whose objects changed. Does nothing on a standby.
+#[derive(Clone, Default)]
+pub struct ReconcileTrigger(Arc<Mutex<Option<mpsc::UnboundedSender<ClusterKey>>>>);
+
+impl ReconcileTrigger {
+    /// Requests a reconciliation of the cluster.
+    pub fn notify(&self, key: ClusterKey) {
+        let sender = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(sender) = &*sender {
+            // A closed channel means that the term is ending.
+            let _ = sender.send(key);
+        }
+    }
+
+    fn subscribe(&self) -> mpsc::UnboundedReceiver<ClusterKey> {
+        let (sender, receiver) = mpsc::unbounded_channel();
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(sender);
+        receiver
+    }
+
+    fn unsubscribe(&self) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = None;
+    }
+}
+
+/// The tasks of one cluster, aborted on drop.
+struct ClusterTasks {
+    uid: String,
+    shared: Arc<SharedClusterState>,
+    ha: AbortOnDropHandle<()>,
+    _resources: AbortOnDropHandle<()>,
+}
+
+/// Reconciles all clusters until the term ends, then aborts their tasks.
+pub async fn run(context: Arc<Context>, trigger: ReconcileTrigger, ended: CancellationToken) {
+    let mut changed = trigger.subscribe();
+    let mut clusters = ClusterSupervisor {
+        cleanup_tasks: clusters_needing_cleanup(&context.caches)
+            .into_iter()
+            .map(|(key, uid)| {
+                let shared = Arc::new(SharedClusterState::new(
+                    context.metrics.agents_connected.clone(),
+                ));
+                spawn_ha_task(&context, key, uid, shared)
+            })
+            .collect(),
+        context,
+        tasks: BTreeMap::new(),
+    };
+    for key in clusters.context.caches.clusters.keys() {
+        clusters.sync_tasks(key);
+    }
+    loop {
+        let key = tokio::select! {
+            biased;
+            () = ended.cancelled() => break,
+            key = changed.recv() => key,
+        };
+        let Some(key) = key else { break };
+        clusters.sync_tasks(key);
+    }
+    trigger.unsubscribe();
+    drop(clusters);
+}
+
+/// The tasks of all clusters.
+struct ClusterSupervisor {
+    context: Arc<Context>,
+    tasks: BTreeMap<ClusterKey, ClusterTasks>,
+    /// The cleanup tasks of deleted clusters, which exit when done.
+    cleanup_tasks: Vec<AbortOnDropHandle<()>>,
+}
+
+impl ClusterSupervisor {
+    /// Starts or wakes a cluster's tasks, or begins cleanup if it was deleted.
+    fn sync_tasks(&mut self, key: ClusterKey) {
+        self.cleanup_tasks.retain(|task| !task.is_finished());
+        let cached = self.context.caches.clusters.get(&key, &key.name);
+        let uid = cached.and_then(|cluster| cluster.uid());
+        if let Some(tasks) = self.tasks.get(&key)
+            && uid.as_ref() == Some(&tasks.uid)
+        {
+            tasks.shared.wake.trigger();
+            tasks.shared.wake_resources.notify_one();
+            return;
+        }
+        if let Some(previous) = self.tasks.remove(&key) {
+            previous.shared.wake.trigger();
+            self.cleanup_tasks.push(previous.ha);
+        }
+        if let Some(uid) = uid {
+            let tasks = spawn_cluster_tasks(&self.context, key.clone(), uid);
+            self.tasks.insert(key, tasks);
+        }
+    }
+}
+
+fn spawn_cluster_tasks(context: &Arc<Context>, key: ClusterKey, uid: String) -> ClusterTasks {
+    let shared = Arc::new(SharedClusterState::new(
+        context.metrics.agents_connected.clone(),
+    ));
+    let resources = {
+        let (context, shared, key, uid) =
+            (context.clone(), shared.clone(), key.clone(), uid.clone());
+        let name = format!("owned objects of {key}");
+        let metrics = context.metrics.clone();
+        restart_on_panic(name, metrics, move || {
+            crate::cluster::resources::run(
+                context.clone(),
+                key.clone(),
+                uid.clone(),
+                shared.clone(),
+            )
+        })
+    };
+    ClusterTasks {
+        uid: uid.clone(),
+        shared: shared.clone(),
+        ha: spawn_ha_task(context, key, uid, shared),
+        _resources: AbortOnDropHandle::new(tokio::spawn(resources)),
+    }
+}
+
+fn spawn_ha_task(
+    context: &Arc<Context>,
+    key: ClusterKey,
+    uid: String,
+    shared: Arc<SharedClusterState>,
+) -> AbortOnDropHandle<()> {
+    let (context, metrics) = (context.clone(), context.metrics.clone());
+    let task = restart_on_panic(format!("clustering of {key}"), metrics, move || {
+        crate::cluster::ha::run(context.clone(), key.clone(), uid.clone(), shared.clone())
+    });
+    AbortOnDropHandle::new(tokio::spawn(task))
+}
+
+async fn restart_on_panic<F: Future<Output = ()>>(
+    name: String,
+    metrics: Arc<crate::metrics::Metrics>,
+    new_task: impl Fn() -> F,
+) {
+    let mut delay = INITIAL_PANIC_BACKOFF;
+    while let Err(panic) = AssertUnwindSafe(new_task()).catch_unwind().await {
+        metrics.panics.inc();
+        tracing::error!(
+            task = name,
+            panic = panic_message(&*panic),
+            "task panicked, restarting it"
+        );
+        tokio::time::sleep(delay).await;
+        delay = (delay * 2).min(MAX_PANIC_BACKOFF);
+    }
+}
+
+fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
+    let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
+    text.or_else(|| panic.downcast_ref::<String>().cloned())
+        .unwrap_or_else(|| "non-string panic payload".to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::atomic::{AtomicU32, Ordering};
+
+    #[tokio::test(start_paused = true)]
+    async fn restarts_panicked_task_without_affecting_others() {
+        let metrics = crate::metrics::Metrics::new();
+        let (bad, good) = (AtomicU32::new(0), AtomicU32::new(0));
+        let bad_task = restart_on_panic("bad".into(), metrics.clone(), || async {
+            assert!(bad.fetch_add(1, Ordering::SeqCst) >= 2, "not yet");
+        });
+        let good_task = restart_on_panic("good".into(), metrics.clone(), || async {
+            for _ in 0..50 {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+                good.fetch_add(1, Ordering::SeqCst);
+            }
+        });
+        tokio::join!(bad_task, good_task);
+        assert_eq!((bad.into_inner(), good.into_inner()), (3, 50));
+        assert_eq!(metrics.panics.get(), 2);
+    }
+}

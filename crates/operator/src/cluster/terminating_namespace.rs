@@ -1,0 +1,96 @@
+//! In-memory backoff for creating objects in a terminating namespace, where Kubernetes rejects
+//! every attempt. The delay doubles each time and only the first rejection is reported. Actions
+//! that create nothing are not affected.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+const INITIAL_BACKOFF: Duration = Duration::from_secs(5);
+/// A stuck finalizer can keep a namespace terminating for days.
+const MAX_BACKOFF: Duration = Duration::from_mins(10);
+
+/// Tracks create requests that were rejected because the namespace is terminating.
+#[derive(Debug, Default)]
+pub(crate) struct TerminatingNamespace(Option<CreateRejection>);
+
+#[derive(Debug)]
+struct CreateRejection {
+    at: Instant,
+    backoff: Duration,
+    /// The message of the first rejection.
+    message: String,
+}
+
+/// Whether a rejection needs to be reported.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum RejectionOccurrence {
+    /// The first rejection.
+    First,
+    /// A rejection was already reported.
+    Repeated,
+}
+
+impl TerminatingNamespace {
+    /// Records a rejection. Rejections within one backoff period count as one attempt.
+    pub(crate) fn record_rejection(&mut self, at: Instant, message: &str) -> RejectionOccurrence {
+        match &mut self.0 {
+            Some(previous) => {
+                if at.saturating_duration_since(previous.at) >= previous.backoff {
+                    previous.at = at;
+                    previous.backoff = (previous.backoff * 2).min(MAX_BACKOFF);
+                }
+                RejectionOccurrence::Repeated
+            }
+            none => {
+                *none = Some(CreateRejection {
+                    at,
+                    backoff: INITIAL_BACKOFF,
+                    message: message.to_owned(),
+                });
+                RejectionOccurrence::First
+            }
+        }
+    }
+
+    /// Returns the remaining backoff and the rejection message, or `None` if a retry is due.
+    pub(crate) fn remaining_backoff(&self, now: Instant) -> Option<(Duration, &str)> {
+        let CreateRejection {
+            at,
+            backoff,
+            message,
+        } = self.0.as_ref()?;
+        let remaining = backoff.checked_sub(now.saturating_duration_since(*at))?;
+        (!remaining.is_zero()).then_some((remaining, message))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reports_first_rejection_and_backs_off() {
+        let mut namespace = TerminatingNamespace::default();
+        let started_at = Instant::now();
+        let (mut tries, mut reports) = (Vec::new(), 0);
+        for second in 0..3600 {
+            let now = started_at + Duration::from_secs(second);
+            if namespace.remaining_backoff(now).is_some() {
+                continue;
+            }
+            tries.push(second);
+            // Three Pods in one pass.
+            for _ in 0..3 {
+                reports += u32::from(
+                    namespace.record_rejection(now, "shop-0") == RejectionOccurrence::First,
+                );
+            }
+        }
+        assert_eq!(
+            tries,
+            [0, 5, 15, 35, 75, 155, 315, 635, 1235, 1835, 2435, 3035]
+        );
+        assert_eq!(reports, 1);
+    }
+}

@@ -1,0 +1,10 @@
+//! Kubernetes machinery shared by controllers: watch caches, diffs, conflicts and rate limits.
+
+pub(crate) mod api_error;
+pub mod cache;
+pub(crate) mod compare;
+pub(crate) mod conflict;
+pub mod labels;
+pub mod merge;
+pub(crate) mod ownership;
+pub mod write_limits;

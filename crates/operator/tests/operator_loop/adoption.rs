@@ -1,0 +1,208 @@
+//! When the status of a running cluster is lost or restored from an older copy, the operator takes
+//! no action. The command in `status.why` rebuilds the HA record from the agents' state (R4).
+
+use std::time::Duration;
+
+use katazuke_core::Ordinal;
+use manifests::labels::SWITCHOVER;
+use serde_json::{Value, json};
+
+use crate::fake::operator_process::OperatorProcess;
+use crate::fake::test_env::TestEnv;
+
+const WAIT_TIMEOUT: Duration = Duration::from_mins(2);
+/// Sentences settle.
+const SETTLE_TIME: Duration = Duration::from_secs(12);
+/// Longer than any timer that would write by mistake.
+const IDLE_PERIOD: Duration = Duration::from_secs(130);
+const ADOPT_ANNOTATION: &str = "mysql.katazuke.dev/adopt";
+
+fn annotate(env: &TestEnv, key: &str, value: &str) {
+    env.api.change("mysqlclusters", "shop", |shop| {
+        shop["metadata"]["annotations"][key] = json!(value);
+    });
+}
+
+fn record(env: &TestEnv) -> Value {
+    env.status("shop")["ha"].clone()
+}
+
+fn acknowledged_writes(env: &TestEnv) -> u128 {
+    env.with_model("shop", |stage| stage.acknowledged())
+}
+
+/// Somebody writes another status over the present one.
+fn overwrite_status(env: &TestEnv, status: &Value) {
+    let mut ground = env.simulation.lock().unwrap();
+    ground.status_restored.insert("shop".to_owned());
+    drop(ground);
+    env.api.change("mysqlclusters", "shop", |shop| {
+        shop["status"] = status.clone();
+    });
+}
+
+/// The command in the sentence, as a person copies it.
+fn offered_adoption(env: &TestEnv) -> Option<String> {
+    let why = env.status("shop")["why"].as_str()?.to_owned();
+    let (_, rest) = why.split_once(&format!("{ADOPT_ANNOTATION}='"))?;
+    let (value, _) = rest.split_once('\'')?;
+    Some(value.to_owned())
+}
+
+fn is_status_behind(env: &TestEnv) -> bool {
+    env.status("shop")["situation"] == "StatusBehind"
+}
+
+/// Three instances that have been handed over once: the status of before, which
+/// names another primary, and the scene as it is now.
+async fn cluster_after_switchover(seed: u64) -> (TestEnv, OperatorProcess, Value) {
+    let env = TestEnv::new(seed, &[("shop", 3)]);
+    let process = OperatorProcess::start(&env, "operator-a", 0);
+    env.create_cluster("shop", "uid-of-shop", &json!({"replicas": 3}));
+    env.wait_until("it is Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
+        .await;
+    env.advance(SETTLE_TIME).await;
+    let before = env.status("shop");
+    let first = env.primary("shop").unwrap();
+    let next = Ordinal((first.0 + 1) % 3);
+    annotate(&env, SWITCHOVER, &format!("monday to={next}"));
+    env.wait_until("it is handed over", WAIT_TIMEOUT, |env| {
+        env.primary("shop") == Some(next) && env.is_healthy("shop")
+    })
+    .await;
+    env.advance(SETTLE_TIME).await;
+    (env, process, before)
+}
+
+/// While status.ha is older than what the agents know nothing becomes of it, and
+/// clients are served.
+async fn assert_no_action(env: &TestEnv) {
+    env.wait_until("it is told", WAIT_TIMEOUT, |env| {
+        is_status_behind(env) && offered_adoption(env).is_some()
+    })
+    .await;
+    let (lost, pods, writes) = (record(env), env.api.all("pods"), acknowledged_writes(env));
+    env.advance(SETTLE_TIME).await;
+    assert_eq!(record(env), lost);
+    assert_eq!(env.api.all("pods"), pods);
+    assert!(
+        acknowledged_writes(env) > writes,
+        "clients are served meanwhile"
+    );
+}
+
+/// The record that was lost goes on, far ahead of it.
+async fn adopt_and_verify(env: &TestEnv, lost: &Value) {
+    let value = offered_adoption(env).unwrap();
+    annotate(env, ADOPT_ANNOTATION, &value);
+    env.wait_until("it is Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
+        .await;
+    let now = record(env);
+    for same in ["epoch", "primary", "k", "ackers", "watermark"] {
+        assert_eq!(now[same], lost[same], "{same}");
+    }
+    assert!(now["version"].as_u64() > lost["version"].as_u64().map(|version| version + 1000));
+    assert_eq!(now["adopted"], Value::Null, "it counts in proofs again");
+    let events = env.api.all("events");
+    let reasons = events
+        .iter()
+        .filter(|event| event["regarding"]["name"] == "shop");
+    let told = |reason: &str| {
+        reasons
+            .clone()
+            .filter(|event| event["reason"] == reason)
+            .count()
+    };
+    assert_eq!(
+        (told("ClusterBootstrapped"), told("ConsentHandled")),
+        (1, 1)
+    );
+    assert_eq!(now["handledConsents"], json!([format!("adopt {value}")]));
+    env.with_model("shop", sim::SimulatedCluster::stop_writing);
+    env.advance(SETTLE_TIME).await;
+    let writes = env.api.writes_and_events();
+    env.advance(IDLE_PERIOD).await;
+    let later = env.api.writes_and_events();
+    assert_eq!(later[writes.len()..], [] as [String; 0]);
+    assert_eq!(
+        record(env)["primary"],
+        lost["primary"],
+        "no request is repeated"
+    );
+    env.with_model("shop", sim::SimulatedCluster::check_final_state);
+    assert_eq!(env.violation(), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn offered_command_recovers_outdated_status() {
+    for seed in 0..3 {
+        let (env, _process, before) = cluster_after_switchover(seed).await;
+        let lost = record(&env);
+        overwrite_status(&env, &before);
+        assert_no_action(&env).await;
+        adopt_and_verify(&env, &lost).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn offered_command_recovers_deleted_status() {
+    for seed in 3..6 {
+        let (env, process, _before) = cluster_after_switchover(seed).await;
+        let lost = record(&env);
+        overwrite_status(&env, &Value::Null);
+        assert_no_action(&env).await;
+        // Nothing of it is remembered: another leader goes on in the same way.
+        drop(process);
+        let _process = OperatorProcess::start(&env, "operator-b", 0);
+        assert_no_action(&env).await;
+        adopt_and_verify(&env, &lost).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_adoption_or_failover_while_agent_is_unreachable() {
+    let (env, _process, before) = cluster_after_switchover(7).await;
+    let lost = record(&env);
+    let primary = env.primary("shop").unwrap();
+    let other = format!("shop-{}", (primary.0 + 1) % 3);
+    let mute = |mute: bool| {
+        let mut ground = env.simulation.lock().unwrap();
+        match mute {
+            true => ground.unresponsive.insert(other.clone()),
+            false => ground.unresponsive.remove(&other),
+        };
+    };
+    mute(true);
+    overwrite_status(&env, &before);
+    let says_who = |env: &TestEnv| {
+        let why = env.status("shop")["why"]
+            .as_str()
+            .unwrap_or_default()
+            .to_owned();
+        is_status_behind(env) && why.contains(&format!("the agent of {other} does not answer"))
+    };
+    // A stream that stands goes on: the agent is dialled anew when its process is.
+    let ordinal = Ordinal((primary.0 + 1) % 3);
+    env.with_model("shop", |stage| stage.lose_power(ordinal, 3_000));
+    env.wait_until("it says who is missing", WAIT_TIMEOUT, says_who)
+        .await;
+    assert_eq!(offered_adoption(&env), None);
+    env.with_model("shop", |stage| stage.kill_mysqld(primary));
+    env.advance(SETTLE_TIME).await;
+    assert_eq!(record(&env), before["ha"]);
+    mute(false);
+    env.wait_until("it is offered", WAIT_TIMEOUT, |env| {
+        offered_adoption(env).is_some()
+    })
+    .await;
+    let value = offered_adoption(&env).unwrap();
+    annotate(&env, ADOPT_ANNOTATION, &value);
+    env.wait_until("it is Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
+        .await;
+    assert_eq!(
+        record(&env)["primary"]["uuid"],
+        lost["primary"]["uuid"],
+        "it resumed"
+    );
+    assert_eq!(env.violation(), None);
+}

@@ -1,0 +1,356 @@
+//! A simulated operator process, connected to the fake API server and simulated agents. It loses
+//! its in-memory state when it crashes or is dropped.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use bytes::Bytes;
+use dial::{DialFuture, Dialer, Transport};
+use fake_api::ApiConnection;
+use fake_api::crash::CrashInjector;
+use http::{Request, Response};
+use http_body_util::combinators::UnsyncBoxBody;
+use http_body_util::{BodyExt, Full, StreamBody};
+use hyper::body::{Frame as Part, Incoming};
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use kube::client::ClientBuilder;
+use leader::{CurrentTerm, LeaderOnlyLayer, LeaderTerm};
+use operator::faults::FaultInjector;
+use operator::metrics::Metrics;
+use operator::{Dependencies, Options, run_with};
+use rustls::ClientConfig;
+use rustls::pki_types::ServerName;
+use sim::{CommandReply, ExternalCommand, SimulatedCluster};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
+use wire::{AgentState, Command, CommandOutcome, CommandRequest, CommandResponse, WatchFrame};
+
+use super::log;
+use super::test_env::{Clock, PodIdentity, SimulationState, TestEnv};
+use super::wire::{self as words, StateSource};
+
+/// The maximum interval between watch frames.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(wire::HEARTBEAT_MILLISECONDS);
+/// How often a simulated agent checks for state changes.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// A running operator.
+pub(crate) struct OperatorProcess {
+    pub(crate) crash_injector: CrashInjector,
+    pub(crate) metrics: Arc<Metrics>,
+    _task: AbortOnDropHandle<()>,
+}
+
+impl OperatorProcess {
+    /// Starts an operator. `name` is its leader election identity and must be unique.
+    pub(crate) fn start(env: &TestEnv, name: &str, server: usize) -> Self {
+        log::install();
+        let crash_injector = CrashInjector::default();
+        let metrics = Metrics::new();
+        let term = CurrentTerm::new(LeaderTerm::inactive());
+        let gate = LeaderOnlyLayer {
+            term: term.clone(),
+            observer: metrics.clone(),
+        };
+        let door = ApiConnection {
+            api: env.api.clone(),
+            server,
+            crash_injector: crash_injector.clone(),
+        };
+        let operator_faults = env.simulation.lock().unwrap().operator_faults.clone();
+        let end = crash_injector.clone();
+        let fault_injector = FaultInjector::if_enabled(&operator_faults, move || end.terminate());
+        let builder = ClientBuilder::new(door, "default");
+        let way = Dependencies {
+            client: match &fault_injector {
+                Some(fault_injector) => {
+                    builder.with_layer(fault_injector).with_layer(&gate).build()
+                }
+                None => builder.with_layer(&gate).build(),
+            },
+            fault_injector,
+            dialer: Arc::new(InMemoryDialer {
+                simulation: env.simulation.clone(),
+                clock: env.clock,
+                crash_injector: crash_injector.clone(),
+            }),
+            level: logs::subscriber(&logs::LogOptions::default(), std::io::sink).1,
+        };
+        let options = Options {
+            namespace: "ops".into(),
+            identity: name.into(),
+            agent_image: "katazuke:test".into(),
+            watch_namespace: None,
+            game_days: !env.simulation.lock().unwrap().game_days_disabled,
+            operator_faults,
+            listen: SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0),
+            explain_listen: SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0),
+            log: logs::LogOptions::default(),
+        };
+        let stop = CancellationToken::new();
+        let running = run_with(way, options, stop, metrics.clone(), term);
+        let task = tokio::spawn(async move { running.await.unwrap() });
+        Self {
+            crash_injector,
+            metrics,
+            _task: AbortOnDropHandle::new(task),
+        }
+    }
+}
+
+impl Drop for OperatorProcess {
+    fn drop(&mut self) {
+        self.crash_injector.terminate();
+    }
+}
+
+/// Connects to simulated agents in memory, without TLS.
+struct InMemoryDialer {
+    simulation: Arc<Mutex<SimulationState>>,
+    clock: Clock,
+    crash_injector: CrashInjector,
+}
+
+/// One operator connection to a simulated agent.
+#[derive(Clone)]
+struct SimulatedAgent {
+    simulation: Arc<Mutex<SimulationState>>,
+    clock: Clock,
+    crash_injector: CrashInjector,
+    pod: PodIdentity,
+    process: usize,
+    /// The sequence number of the last state on this connection.
+    sequence: Arc<Mutex<u64>>,
+}
+
+impl Dialer for InMemoryDialer {
+    fn dial(
+        &self,
+        address: SocketAddr,
+        _: ServerName<'static>,
+        _: Arc<ClientConfig>,
+    ) -> DialFuture {
+        let (simulation, clock) = (self.simulation.clone(), self.clock);
+        let crash_injector = self.crash_injector.clone();
+        Box::pin(async move {
+            let refused = || std::io::Error::from(std::io::ErrorKind::ConnectionRefused);
+            let (pod, process) = {
+                let simulation = simulation.lock().unwrap();
+                let pod = simulation
+                    .pods_by_ip
+                    .get(&address.ip())
+                    .cloned()
+                    .ok_or_else(refused)?;
+                let stage = simulation.models.get(&pod.cluster).ok_or_else(refused)?;
+                let process = stage.process(pod.ordinal).ok_or_else(refused)?;
+                (pod, process)
+            };
+            let agent = SimulatedAgent {
+                simulation,
+                clock,
+                crash_injector,
+                pod,
+                process,
+                sequence: Arc::default(),
+            };
+            let (ours, theirs) = tokio::io::duplex(1 << 20);
+            tokio::spawn(agent.serve(ours));
+            Ok(Box::new(theirs) as Box<dyn Transport>)
+        })
+    }
+}
+
+type Body = UnsyncBoxBody<Bytes, std::io::Error>;
+
+impl SimulatedAgent {
+    async fn serve(self, stream: tokio::io::DuplexStream) {
+        let ended = self.crash_injector.clone();
+        let service = service_fn(move |request| {
+            let this = self.clone();
+            async move { this.handle_request(request).await }
+        });
+        let server = hyper::server::conn::http2::Builder::new(TokioExecutor::new());
+        let connection = server.serve_connection(TokioIo::new(stream), service);
+        // The other side of a life that ended may be gone in any state.
+        tokio::select! {
+            biased;
+            () = ended.terminated() => {}
+            _ended = connection => {}
+        }
+    }
+
+    async fn handle_request(
+        self,
+        request: Request<Incoming>,
+    ) -> Result<Response<Body>, std::io::Error> {
+        if self.is_unresponsive() {
+            std::future::pending::<()>().await;
+        }
+        if request.uri().path() == wire::PATH_WATCH {
+            let frames = futures::stream::unfold((self, None), |(this, former)| async move {
+                let (frame, state) = this.frame(former).await?;
+                let line = format!("{}\n", serde_json::to_string(&frame).unwrap());
+                Some((Ok(Part::data(Bytes::from(line))), (this, Some(state))))
+            });
+            return Ok(Response::new(StreamBody::new(frames).boxed_unsync()));
+        }
+        let is_trial = request.uri().path() == wire::PATH_CONFIG_VALIDATION;
+        let body = request.into_body().collect().await;
+        let body = body.map_err(std::io::Error::other)?.to_bytes();
+        let answer = if is_trial {
+            super::validate_config(&body)
+        } else {
+            let order: CommandRequest = serde_json::from_slice(&body).unwrap();
+            serde_json::to_vec(&self.execute(&order).await?)
+                .unwrap()
+                .into()
+        };
+        let body = Full::new(answer);
+        Ok(Response::new(
+            body.map_err(|never| match never {}).boxed_unsync(),
+        ))
+    }
+
+    fn instance(&self) -> String {
+        format!("{}-{}", self.pod.cluster, self.pod.ordinal)
+    }
+
+    fn is_unresponsive(&self) -> bool {
+        self.simulation
+            .lock()
+            .unwrap()
+            .unresponsive
+            .contains(&self.instance())
+    }
+
+    fn refuse_next(&self) -> Option<CommandOutcome> {
+        let mut ground = self.simulation.lock().unwrap();
+        ground.refuse_next = ground.refuse_next.checked_sub(1)?;
+        Some(CommandOutcome::Refused {
+            refusal: wire::RejectionReason::WrongState,
+            message: "refused by the test".to_owned(),
+        })
+    }
+
+    fn with_model<T>(&self, f: impl FnOnce(&mut SimulatedCluster) -> T) -> T {
+        let now = self.clock.now();
+        let mut ground = self.simulation.lock().unwrap();
+        let stage = ground.models.get_mut(&self.pod.cluster).unwrap();
+        stage.run_until(now);
+        f(stage)
+    }
+
+    /// Returns the state, and how long mysqld and the replication source have been unresponsive.
+    fn state(&self) -> Option<(AgentState, u64, Option<u64>)> {
+        let agent = self.with_model(|stage| stage.agent_state(self.process))?;
+        let sequence = {
+            let mut sequence = self.sequence.lock().unwrap();
+            *sequence += 1;
+            *sequence
+        };
+        let speaker = StateSource {
+            instance: self.instance(),
+            cluster_uid: self.pod.cluster_uid.clone(),
+            sequence,
+        };
+        let mut state = words::state(speaker, &agent);
+        let kept = self.simulation.lock().unwrap().archives.clone();
+        state.archives = kept.get(&state.instance).cloned().unwrap_or_default();
+        Some((
+            state,
+            agent.unresponsive_milliseconds,
+            agent.source_silent_milliseconds,
+        ))
+    }
+
+    /// The next frame: at once if something changed, else a heartbeat.
+    async fn frame(&self, former: Option<AgentState>) -> Option<(WatchFrame, AgentState)> {
+        let begun = Instant::now();
+        loop {
+            let (state, unanswered, silent) = self.state()?;
+            let same = former
+                .as_ref()
+                .is_some_and(|former| equal_ignoring_sequence(former, &state));
+            if !same || begun.elapsed() >= HEARTBEAT_INTERVAL {
+                let frame = WatchFrame {
+                    state: (!same).then(|| Box::new(state.clone())),
+                    unanswered_milliseconds: unanswered,
+                    source_silent_milliseconds: silent,
+                };
+                return Some((frame, state));
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    async fn execute(&self, order: &CommandRequest) -> Result<CommandResponse, std::io::Error> {
+        let act = format!("{:?}", words::agent_command(&order.command).name());
+        let what = || format!("ORDER {} {act}", self.instance());
+        let passage = self.crash_injector.before_call(what).await;
+        let lost = || std::io::Error::from(std::io::ErrorKind::ConnectionReset);
+        if let Some(refused) = self.refuse_next() {
+            self.crash_injector.after_call(passage).await;
+            let (state, _, _) = self.state().ok_or_else(lost)?;
+            let outcome = refused;
+            return Ok(CommandResponse { outcome, state });
+        }
+        let given = ExternalCommand {
+            version: order.revision.version,
+            epoch: order.revision.epoch,
+            uuid: order.uuid,
+            peers: order
+                .peers
+                .iter()
+                .map(|peer| words::ordinal(wire::instance_of_peer(peer)))
+                .collect(),
+            told: words::command_topology(order),
+            acknowledge: words::durability_level(order.acknowledge),
+            directive: words::agent_command(&order.command),
+        };
+        let ticket = self
+            .with_model(|stage| stage.send_command(self.process, given))
+            .ok_or_else(lost)?;
+        let answer = loop {
+            if let Some(answer) = self.with_model(|stage| stage.take_reply(ticket)) {
+                break answer;
+            }
+            self.with_model(|stage| stage.agent_state(self.process))
+                .ok_or_else(lost)?;
+            tokio::time::sleep(Duration::from_millis(2)).await;
+        };
+        self.crash_injector.after_call(passage).await;
+        if let (CommandReply::Done(_), Command::DropArchive { name, .. }) =
+            (&answer, &order.command)
+        {
+            let mut ground = self.simulation.lock().unwrap();
+            let kept = ground.archives.entry(self.instance()).or_default();
+            kept.retain(|archive| archive.name != *name);
+        }
+        let outcome = match answer {
+            CommandReply::Done(_) if words::runs_in_background(&order.command) => {
+                CommandOutcome::Started
+            }
+            CommandReply::Done(_) => CommandOutcome::Done,
+            CommandReply::Refused(message) => CommandOutcome::Refused {
+                refusal: words::refusal(&message),
+                message,
+            },
+            CommandReply::Failed => CommandOutcome::Failed {
+                message: "the model could not".to_owned(),
+            },
+        };
+        let (state, _, _) = self.state().ok_or_else(lost)?;
+        Ok(CommandResponse { outcome, state })
+    }
+}
+
+fn equal_ignoring_sequence(a: &AgentState, b: &AgentState) -> bool {
+    let b = AgentState {
+        sequence: a.sequence,
+        ..b.clone()
+    };
+    *a == b
+}

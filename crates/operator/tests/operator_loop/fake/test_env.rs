@@ -1,0 +1,454 @@
+//! Simulated clusters behind the fake API server, in virtual time. One task runs the kubelets, the
+//! garbage collector and the simulator. Tests start operators separately.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use fake_api::FakeApi;
+use fake_api::store::{Change, FOREGROUND_FINALIZER, ObjectKey, StoredObject, mounted_pvcs};
+use katazuke_core::observed::Role;
+use katazuke_core::record::Ordinal;
+use operator::faults::FaultAllowlist;
+use serde_json::{Value, json};
+use sim::SimulatedCluster;
+use tokio::time::Instant;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::wire::ordinal;
+
+/// The sync interval of the simulated kubelets and controllers.
+const SYNC_INTERVAL: Duration = Duration::from_millis(25);
+/// The one namespace of all clusters.
+pub(crate) const NAMESPACE: &str = "db";
+pub(crate) const GROUP: &str = "mysql.katazuke.dev/v1alpha1";
+
+/// Identifies the Pod that has an IP address.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct PodIdentity {
+    pub(crate) cluster: String,
+    pub(crate) cluster_uid: String,
+    pub(crate) ordinal: Ordinal,
+    pub(crate) pod_uid: String,
+}
+
+/// Simulated state outside the API server.
+#[derive(Clone, Default)]
+pub(crate) struct SimulationState {
+    pub(crate) models: BTreeMap<String, SimulatedCluster>,
+    pub(crate) pods_by_ip: BTreeMap<IpAddr, PodIdentity>,
+    pvcs: BTreeSet<String>,
+    addresses: u16,
+    /// Instances whose agents accept connections but never respond.
+    pub(crate) unresponsive: BTreeSet<String>,
+    /// Rollback archives by instance name.
+    pub(crate) archives: BTreeMap<String, Vec<wire::RollbackArchive>>,
+    /// Clusters whose status was restored from an older copy. The simulator keeps the lost HA
+    /// record until a newer one is written.
+    pub(crate) status_restored: BTreeSet<String>,
+    /// The number of upcoming commands to reject.
+    pub(crate) refuse_next: u32,
+    /// Whether new operators start with game days disabled.
+    pub(crate) game_days_disabled: bool,
+    /// Clusters whose game days may inject faults into new operators.
+    pub(crate) operator_faults: FaultAllowlist,
+}
+
+/// A fake API server and the simulated clusters behind it.
+pub(crate) struct TestEnv {
+    pub(crate) api: FakeApi,
+    pub(crate) simulation: Arc<Mutex<SimulationState>>,
+    pub(crate) clock: Clock,
+    _controllers: AbortOnDropHandle<()>,
+}
+
+/// Converts tokio time to simulator time.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Clock {
+    started_at: Instant,
+    offset_millis: u64,
+}
+
+impl Clock {
+    pub(crate) fn now(self) -> u64 {
+        self.offset_millis + u64::try_from(self.started_at.elapsed().as_millis()).unwrap()
+    }
+}
+
+/// A saved environment from which several runs can start.
+#[derive(Clone)]
+pub(crate) struct EnvSnapshot {
+    objects: Vec<StoredObject>,
+    simulation: SimulationState,
+    at: u64,
+}
+
+impl TestEnv {
+    pub(crate) fn new(seed: u64, clusters: &[(&str, u32)]) -> Self {
+        let mut ground = SimulationState::default();
+        for (name, replicas) in clusters {
+            ground
+                .models
+                .insert((*name).to_owned(), SimulatedCluster::new(seed, *replicas));
+        }
+        Self::from_parts(FakeApi::default(), ground, 0)
+    }
+
+    fn from_parts(api: FakeApi, simulation: SimulationState, offset_millis: u64) -> Self {
+        let clock = Clock {
+            started_at: Instant::now(),
+            offset_millis,
+        };
+        let simulation = Arc::new(Mutex::new(simulation));
+        let records = simulation.clone();
+        api.set_hook(Box::new(move |change| {
+            sync_ha_record(&records, clock, change);
+        }));
+        let machinery = tokio::spawn(run_controllers(api.clone(), simulation.clone(), clock));
+        Self {
+            api,
+            simulation,
+            clock,
+            _controllers: AbortOnDropHandle::new(machinery),
+        }
+    }
+
+    /// Saves the current state, without watches or history.
+    pub(crate) fn snapshot(&self) -> EnvSnapshot {
+        EnvSnapshot {
+            objects: self.api.with_store(|store| store.snapshot()),
+            simulation: self.simulation.lock().unwrap().clone(),
+            at: self.clock.now(),
+        }
+    }
+
+    pub(crate) fn from_snapshot(picture: &EnvSnapshot) -> Self {
+        let api = FakeApi::default();
+        api.with_store(|store| store.restore(picture.objects.clone()));
+        Self::from_parts(api, picture.simulation.clone(), picture.at)
+    }
+
+    pub(crate) fn with_model<T>(
+        &self,
+        cluster: &str,
+        f: impl FnOnce(&mut SimulatedCluster) -> T,
+    ) -> T {
+        let now = self.clock.now();
+        let mut ground = self.simulation.lock().unwrap();
+        let stage = ground.models.get_mut(cluster).unwrap();
+        stage.run_until(now);
+        f(stage)
+    }
+
+    pub(crate) fn create_cluster(&self, name: &str, uid: &str, spec: &Value) {
+        let mut all = json!({"image": "mysql:9.7", "storage": {"size": "1Gi"}});
+        for (key, value) in spec.as_object().unwrap() {
+            all[key] = value.clone();
+        }
+        self.api.put(
+            GROUP,
+            "mysqlclusters",
+            json!({
+                "apiVersion": GROUP, "kind": "MySQLCluster",
+                "metadata": {"name": name, "namespace": NAMESPACE, "uid": uid},
+                "spec": all,
+            }),
+        );
+    }
+
+    pub(crate) fn cluster(&self, name: &str) -> Value {
+        let cluster = self.api.get("mysqlclusters", NAMESPACE, name);
+        cluster.unwrap_or_default()
+    }
+
+    pub(crate) fn status(&self, name: &str) -> Value {
+        self.cluster(name)["status"].clone()
+    }
+
+    pub(crate) fn is_healthy(&self, name: &str) -> bool {
+        let status = self.status(name);
+        status["situation"] == "Healthy"
+    }
+
+    /// Returns a status condition, or null if it is absent.
+    pub(crate) fn condition(&self, name: &str, kind: &str) -> Value {
+        let status = self.status(name);
+        let mut conditions = status["conditions"].as_array().into_iter().flatten();
+        let found = conditions.find(|condition| condition["type"] == kind);
+        found.cloned().unwrap_or_default()
+    }
+
+    /// Returns the ordinal of `status.primary`.
+    pub(crate) fn primary(&self, name: &str) -> Option<Ordinal> {
+        self.status(name)["primary"].as_str().map(ordinal)
+    }
+
+    pub(crate) fn has_role_on_every_pod(&self, cluster: &str) -> bool {
+        let pods = self.api.all("pods");
+        let mut ours = pods
+            .iter()
+            .filter(|pod| pod["metadata"]["labels"][manifests::labels::CLUSTER] == cluster);
+        ours.all(|pod| pod["metadata"]["labels"][manifests::labels::ROLE].is_string())
+    }
+
+    /// Deletes a cluster with foreground propagation.
+    pub(crate) fn delete_foreground(&self, name: &str) {
+        self.api.change("mysqlclusters", name, |cluster| {
+            cluster["metadata"]["finalizers"] = json!([FOREGROUND_FINALIZER]);
+        });
+        self.api.delete("mysqlclusters", name);
+    }
+
+    /// Advances virtual time.
+    pub(crate) async fn advance(&self, time: Duration) {
+        let elapsed = Instant::now() + time;
+        tokio::time::sleep_until(elapsed).await;
+    }
+
+    /// Waits for a condition. Panics with the cluster state on a timeout or invariant violation.
+    pub(crate) async fn wait_until(
+        &self,
+        what: &str,
+        longest: Duration,
+        holds: impl Fn(&Self) -> bool,
+    ) {
+        let begun = Instant::now();
+        while !holds(self) {
+            let late = begun.elapsed() > longest || self.violation().is_some();
+            assert!(
+                !late,
+                "waited for: {what}\n{:?}\n{:#?}\n{:#?}",
+                self.violation(),
+                self.api.all("mysqlclusters"),
+                self.api.writes().iter().rev().take(20).collect::<Vec<_>>()
+            );
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    }
+
+    /// Runs a forced server-side apply as `manager`.
+    pub(crate) fn apply_as(&self, manager: &str, plural: &str, name: &str, wanted: &Value) {
+        self.api.with_store(|store| {
+            let place = store.find(plural, name).cloned().unwrap();
+            store.apply(&place, wanted, manager, true).unwrap();
+        });
+    }
+
+    /// Returns the Pods and PVCs whose deletion was requested, in order.
+    pub(crate) fn deleted(&self) -> Vec<String> {
+        self.api.with_store(|store| {
+            let ours = |what: &&String| {
+                what.starts_with("pods/") || what.starts_with("persistentvolumeclaims/")
+            };
+            store.deleted.iter().filter(ours).cloned().collect()
+        })
+    }
+
+    /// Hashes the sequence of stored changes, excluding events.
+    pub(crate) fn history_hash(&self) -> u64 {
+        use std::hash::{DefaultHasher, Hash, Hasher};
+        self.api.with_store(|store| {
+            let mut hasher = DefaultHasher::new();
+            for change in store
+                .history
+                .iter()
+                .filter(|change| change.key.plural != "events")
+            {
+                (
+                    change.version,
+                    &change.key.plural,
+                    &change.key.name,
+                    change.kind,
+                )
+                    .hash(&mut hasher);
+            }
+            hasher.finish()
+        })
+    }
+
+    /// Returns the first invariant violation in any simulated cluster.
+    pub(crate) fn violation(&self) -> Option<String> {
+        let ground = self.simulation.lock().unwrap();
+        let broken = ground.models.values().find_map(SimulatedCluster::violation);
+        broken.map(str::to_owned)
+    }
+}
+
+/// Passes the HA record to the simulator as it is written, before any command based on it can
+/// arrive.
+fn sync_ha_record(ground: &Mutex<SimulationState>, clock: Clock, change: &Change) {
+    if change.key.plural != "mysqlclusters" {
+        return;
+    }
+    let mut ground = ground.lock().unwrap();
+    let ground = &mut *ground;
+    let Some(stage) = ground.models.get_mut(&change.key.name) else {
+        return;
+    };
+    stage.run_until(clock.now());
+    if change.kind != "MODIFIED" {
+        return stage.delete_record();
+    }
+    let cluster = serde_json::from_value(change.object.clone()).unwrap();
+    let older = |record: &katazuke_core::Record| record.version < stage.recorded_version();
+    // One that cannot be read was damaged by a test.
+    if let Ok(record) = operator::cluster::ha::read_ha_record(&cluster) {
+        if ground.status_restored.contains(&change.key.name) && older(&record) {
+            return;
+        }
+        stage.write_record(record);
+    }
+}
+
+async fn run_controllers(api: FakeApi, ground: Arc<Mutex<SimulationState>>, clock: Clock) {
+    let started = Instant::now();
+    // The version of the store at which all was done, once it was.
+    let mut settled = None;
+    loop {
+        {
+            let mut ground = ground.lock().unwrap();
+            for stage in ground.models.values_mut() {
+                stage.run_until(clock.now());
+            }
+        }
+        let version = api.with_store(|store| store.version());
+        if settled != Some(version) {
+            let busy = sync_pods(&api, &ground);
+            wipe_deleted_volumes(&api, &ground);
+            api.with_store(fake_api::store::Store::collect_garbage);
+            settled = (!busy).then_some(version);
+        }
+        // Ends with its scene; the runtime's time is virtual.
+        let elapsed = started.elapsed();
+        assert!(
+            elapsed < Duration::from_hours(24 * 30),
+            "nobody ended this scene"
+        );
+        tokio::time::sleep(SYNC_INTERVAL).await;
+    }
+}
+
+/// Syncs all Pods. Returns true while any is starting or terminating.
+fn sync_pods(api: &FakeApi, ground: &Mutex<SimulationState>) -> bool {
+    let pods: Vec<(ObjectKey, Value)> = api.with_store(|store| {
+        let pods = store.all().filter(|(place, _)| place.plural == "pods");
+        pods.map(|(place, pod)| (place.clone(), pod.clone()))
+            .collect()
+    });
+    let mut busy = false;
+    for (place, pod) in pods {
+        let mut ground = ground.lock().unwrap();
+        let step = sync_pod(api, &mut ground, &place, &pod);
+        drop(ground);
+        match step {
+            PodTransition::Unchanged => {}
+            PodTransition::Pending => busy = true,
+            PodTransition::Terminated => api.with_store(|store| store.remove(&place)),
+            PodTransition::Started(ip) => api.change("pods", &place.name, |pod| {
+                let ip = ip.to_string();
+                pod["status"] = json!({"podIP": ip, "podIPs": [{"ip": ip}], "phase": "Running"});
+            }),
+        }
+    }
+    busy
+}
+
+enum PodTransition {
+    Unchanged,
+    Pending,
+    Terminated,
+    Started(IpAddr),
+}
+
+fn sync_pod(
+    api: &FakeApi,
+    ground: &mut SimulationState,
+    place: &ObjectKey,
+    pod: &Value,
+) -> PodTransition {
+    let (cluster, _) = place.name.rsplit_once('-').unwrap();
+    let of = ordinal(&place.name);
+    let Some(stage) = ground.models.get_mut(cluster) else {
+        return PodTransition::Unchanged;
+    };
+    if !pod["metadata"]["deletionTimestamp"].is_null() {
+        stage.delete_pod(of);
+        return if stage.has_pod(of) {
+            PodTransition::Pending
+        } else {
+            PodTransition::Terminated
+        };
+    }
+    let labels = &pod["metadata"]["labels"];
+    let reads = labels[manifests::labels::READS] == "true";
+    let role = match labels[manifests::labels::ROLE].as_str() {
+        Some(manifests::labels::ROLE_PRIMARY) if reads => Some(Role::Promoted),
+        Some(manifests::labels::ROLE_PRIMARY) => Some(Role::Primary),
+        _ => reads.then_some(Role::Replica),
+    };
+    stage.set_role_label(of, role);
+    if !stage.has_pod(of) {
+        if can_start(api, cluster, of, pod) {
+            let claim = mounted_pvcs(pod).next().unwrap();
+            let generation = claim.rsplit_once('-').unwrap().1.parse().unwrap();
+            stage.create_pod(of, generation);
+        }
+        return PodTransition::Pending;
+    }
+    if !pod["status"]["podIP"].is_null() {
+        return PodTransition::Unchanged;
+    }
+    if stage.process(of).is_none() {
+        return PodTransition::Pending;
+    }
+    ground.addresses += 1;
+    let [high, low] = ground.addresses.to_be_bytes();
+    let ip = IpAddr::V4(Ipv4Addr::new(10, 0, high, low));
+    let home = PodIdentity {
+        cluster: cluster.to_owned(),
+        cluster_uid: owner_uid(pod),
+        ordinal: of,
+        pod_uid: pod["metadata"]["uid"]
+            .as_str()
+            .unwrap_or_default()
+            .to_owned(),
+    };
+    ground.pods_by_ip.insert(ip, home);
+    PodTransition::Started(ip)
+}
+
+fn owner_uid(pod: &Value) -> String {
+    let owner = &pod["metadata"]["ownerReferences"][0]["uid"];
+    owner.as_str().unwrap_or_default().to_owned()
+}
+
+/// Whether all objects that the Pod mounts exist.
+fn can_start(api: &FakeApi, cluster: &str, of: Ordinal, pod: &Value) -> bool {
+    let there = |plural: &str, name: &str| api.get(plural, NAMESPACE, name).is_some();
+    there("secrets", &format!("{cluster}-tls-{of}"))
+        && there("secrets", &format!("{cluster}-app"))
+        && there("configmaps", &format!("{cluster}-config"))
+        && mounted_pvcs(pod).all(|claim| there("persistentvolumeclaims", claim))
+}
+
+/// Wipes the simulated volumes of deleted PVCs.
+fn wipe_deleted_volumes(api: &FakeApi, ground: &Mutex<SimulationState>) {
+    let now: BTreeSet<String> = api.with_store(|store| {
+        let claims = store
+            .all()
+            .filter(|(place, _)| place.plural == "persistentvolumeclaims");
+        claims.map(|(place, _)| place.name.clone()).collect()
+    });
+    let mut ground = ground.lock().unwrap();
+    let gone: Vec<String> = ground.pvcs.difference(&now).cloned().collect();
+    for claim in gone {
+        let name = claim.strip_prefix("data-").unwrap();
+        let (instance, generation) = name.rsplit_once('-').unwrap();
+        let (cluster, _) = instance.rsplit_once('-').unwrap();
+        if let Some(stage) = ground.models.get_mut(cluster) {
+            stage.delete_volume(ordinal(instance), generation.parse().unwrap());
+        }
+    }
+    ground.pvcs = now;
+}

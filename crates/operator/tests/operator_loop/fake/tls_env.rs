@@ -1,0 +1,147 @@
+//! Runs the operator in real time against the fake API server. Each Pod gets a loopback address and
+//! a fake agent with real TLS.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use dial::TcpTlsDialer;
+use fake_api::crash::CrashInjector;
+use fake_api::{ApiConnection, FakeApi};
+use kube::client::ClientBuilder;
+use leader::{CurrentTerm, LeaderOnlyLayer, LeaderTerm};
+use operator::faults::FaultAllowlist;
+use operator::metrics::Metrics;
+use operator::{Dependencies, Options, run_with};
+use serde_json::{Value, json};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use super::agent::{Certificates, FakeAgent};
+use super::test_env::GROUP;
+
+pub(crate) struct TlsTestEnv {
+    pub(crate) api: FakeApi,
+    stop: CancellationToken,
+}
+
+impl TlsTestEnv {
+    /// `net` is the third octet of the Pod IPs and must be unique per test.
+    pub(crate) fn start(net: u8) -> Self {
+        let world = Self {
+            api: FakeApi::default(),
+            stop: CancellationToken::new(),
+        };
+        let term = CurrentTerm::new(LeaderTerm::inactive());
+        let metrics = Metrics::new();
+        let gate = LeaderOnlyLayer {
+            term: term.clone(),
+            observer: metrics.clone(),
+        };
+        let door = ApiConnection {
+            api: world.api.clone(),
+            server: 0,
+            crash_injector: CrashInjector::default(),
+        };
+        let way = Dependencies {
+            client: ClientBuilder::new(door, "default")
+                .with_layer(&gate)
+                .build(),
+            fault_injector: None,
+            dialer: Arc::new(TcpTlsDialer),
+            level: logs::subscriber(&logs::LogOptions::default(), std::io::sink).1,
+        };
+        let options = Options {
+            namespace: "ops".into(),
+            identity: "operator-a".into(),
+            agent_image: "katazuke:test".into(),
+            watch_namespace: None,
+            game_days: false,
+            operator_faults: FaultAllowlist::default(),
+            listen: SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0),
+            explain_listen: SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0),
+            log: logs::LogOptions::default(),
+        };
+        let stop = world.stop.clone();
+        tokio::spawn(async move {
+            run_with(way, options, stop, metrics, term).await.unwrap();
+        });
+        tokio::spawn(run_kubelet(world.api.clone(), net));
+        world
+    }
+
+    pub(crate) fn create_cluster(&self, name: &str) {
+        self.api.put(
+            GROUP,
+            "mysqlclusters",
+            json!({
+                "apiVersion": GROUP, "kind": "MySQLCluster",
+                "metadata": {"name": name, "namespace": "db", "uid": format!("uid-of-{name}")},
+                "spec": {"image": "mysql:9.7", "storage": {"size": "1Gi"}, "replicas": 1},
+            }),
+        );
+    }
+
+    /// Waits until the cluster is Healthy. Panics with its state on a timeout.
+    pub(crate) async fn wait_until_healthy(&self, name: &str) {
+        let begun = Instant::now();
+        loop {
+            let cluster = self
+                .api
+                .get("mysqlclusters", "db", name)
+                .unwrap_or_default();
+            if cluster["status"]["situation"] == "Healthy" {
+                return;
+            }
+            assert!(begun.elapsed() < Duration::from_secs(90), "{cluster:#}");
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    }
+}
+
+impl Drop for TlsTestEnv {
+    fn drop(&mut self) {
+        self.stop.cancel();
+    }
+}
+
+/// Starts each new Pod once its TLS Secret exists.
+async fn run_kubelet(api: FakeApi, net: u8) {
+    let mut host = 10;
+    loop {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+        for pod in api.all("pods") {
+            let name = pod["metadata"]["name"].as_str().unwrap().to_owned();
+            if !pod["status"]["podIP"].is_null() {
+                continue;
+            }
+            let (cluster, ordinal) = name.rsplit_once('-').unwrap();
+            let Some(secret) = api.get("secrets", "db", &format!("{cluster}-tls-{ordinal}")) else {
+                continue;
+            };
+            host += 1;
+            let ip = Ipv4Addr::new(127, 0, net, host);
+            let owner = pod["metadata"]["ownerReferences"][0]["uid"]
+                .as_str()
+                .unwrap();
+            let agent = FakeAgent::new(&name, owner);
+            let address = SocketAddr::new(IpAddr::V4(ip), wire::layout::AGENT_PORT);
+            tokio::spawn(agent.run(address, certificates(&secret)));
+            api.change("pods", &name, |pod| {
+                pod["status"] = json!({"podIP": ip.to_string(), "phase": "Running"});
+            });
+        }
+    }
+}
+
+fn certificates(secret: &Value) -> Certificates {
+    let secret: k8s_openapi::api::core::v1::Secret =
+        serde_json::from_value(secret.clone()).unwrap();
+    let data = secret.data.unwrap();
+    let text = |key: &str| String::from_utf8(data[key].0.clone()).unwrap();
+    Certificates {
+        ca_bundle: text(wire::layout::TLS_CA),
+        certificate: text(wire::layout::TLS_CERT),
+        key: text(wire::layout::TLS_KEY),
+    }
+}

@@ -1,0 +1,103 @@
+//! Log lines for reconciliation passes and events identify their cluster and pass.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+
+use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, start_healthy_cluster};
+use crate::fake::log;
+use crate::fake::test_env::{NAMESPACE, TestEnv};
+
+fn lines_with_message<'a>(lines: &'a [Value], message: &'a str) -> impl Iterator<Item = &'a Value> {
+    lines.iter().filter(move |line| line["message"] == message)
+}
+
+#[tokio::test(start_paused = true)]
+async fn log_lines_include_cluster_and_pass() {
+    log::start_capture();
+    let env = TestEnv::new(1, &[("shop", 2)]);
+    let _process = start_healthy_cluster(&env, "shop", 2).await;
+    env.advance(SETTLE_TIME).await;
+    let lines = log::take_lines();
+
+    let mut records = BTreeMap::new();
+    for line in lines_with_message(&lines, "cluster state evaluated") {
+        for (field, value) in [
+            ("namespace", NAMESPACE),
+            ("cluster", "shop"),
+            ("task", "clustering"),
+        ] {
+            assert_eq!(line[field], value, "{line}");
+        }
+        assert!(line["situation"].is_string(), "{line}");
+        assert!(line["version"].is_u64(), "{line}");
+        let pass = line["pass"].as_str().unwrap().to_owned();
+        let former = records.insert(pass, line["epoch"].as_u64().unwrap());
+        // A pass that will do something judges twice.
+        assert!(former.is_none_or(|epoch| Some(epoch) == line["epoch"].as_u64()));
+    }
+    assert!(records.len() > 3, "{records:?}");
+
+    let mut told = BTreeSet::new();
+    let mut tasks = BTreeMap::new();
+    for line in lines_with_message(&lines, "event published") {
+        assert_eq!(
+            (&line["namespace"], &line["cluster"]),
+            (&NAMESPACE.into(), &"shop".into())
+        );
+        let pass = line["pass"].as_str().unwrap().to_owned();
+        if let Some(epoch) = records.get(&pass) {
+            assert_eq!(line["epoch"].as_u64(), Some(*epoch), "{line}");
+        }
+        let task = line["task"].as_str().unwrap().to_owned();
+        assert_eq!(tasks.entry(pass).or_insert(task.clone()), &task, "{line}");
+        let word = |field: &str| line[field].as_str().unwrap().to_owned();
+        told.insert((word("kind"), word("name"), word("reason"), word("note")));
+    }
+    assert_eq!(
+        tasks.values().collect::<BTreeSet<_>>().len(),
+        2,
+        "{tasks:?}"
+    );
+    let event = |event: Value| {
+        let word = |value: &Value| value.as_str().unwrap().to_owned();
+        let about = &event["regarding"];
+        (
+            word(&about["kind"]),
+            word(&about["name"]),
+            word(&event["reason"]),
+            word(&event["note"]),
+        )
+    };
+    let events: BTreeSet<_> = env.api.all("events").into_iter().map(event).collect();
+    assert_eq!(events, told);
+}
+
+/// No pass is under way when a watch sees that an object lost its labels.
+#[tokio::test(start_paused = true)]
+async fn label_repair_is_logged_with_its_own_pass() {
+    log::start_capture();
+    let env = TestEnv::new(2, &[("shop", 2)]);
+    let _process = start_healthy_cluster(&env, "shop", 2).await;
+    env.advance(SETTLE_TIME).await;
+    env.api.change("pods", "shop-0", |pod| {
+        let labels = pod["metadata"]["labels"].as_object_mut().unwrap();
+        labels.remove(manifests::labels::CLUSTER);
+    });
+    let is_it = |event: &Value| event["reason"] == "FieldPutBack";
+    let told = |env: &TestEnv| env.api.all("events").iter().any(is_it);
+    env.wait_until("it is told", WAIT_TIMEOUT, told).await;
+    let lines = log::take_lines();
+    let line = lines_with_message(&lines, "event published")
+        .find(|line| is_it(line))
+        .unwrap();
+    for (field, value) in [
+        ("namespace", NAMESPACE),
+        ("cluster", "shop"),
+        ("task", "labels"),
+    ] {
+        assert_eq!(line[field], value, "{line}");
+    }
+    assert!(line["pass"].is_string(), "{line}");
+    assert_eq!(line["epoch"], env.status("shop")["ha"]["epoch"], "{line}");
+}

@@ -1,0 +1,147 @@
+//! A manually fenced instance stops, keeps its Pod and PVC, and rejoins when unfenced.
+
+use serde_json::{Value, json};
+
+use crate::clusters::{
+    SETTLE_TIME, WAIT_TIMEOUT, assert_idle, cluster_event_messages, start_healthy_cluster,
+};
+use crate::fake::operator_process::OperatorProcess;
+use crate::fake::test_env::{NAMESPACE, TestEnv};
+
+fn fence(env: &TestEnv, names: &Value) {
+    env.api.change("mysqlclusters", "shop", |shop| {
+        shop["metadata"]["annotations"]["mysql.katazuke.dev/fenced"] = names.clone();
+    });
+}
+
+fn unfence(env: &TestEnv) {
+    env.api.change("mysqlclusters", "shop", |shop| {
+        let annotations = shop["metadata"]["annotations"].as_object_mut().unwrap();
+        annotations.remove("mysql.katazuke.dev/fenced");
+    });
+}
+
+fn situation(env: &TestEnv, name: &str) -> Value {
+    let status = env.status("shop");
+    let instances = status["instances"].as_array().unwrap();
+    let of = instances.iter().find(|one| one["name"] == name);
+    of.map_or(Value::Null, |one| one["situation"].clone())
+}
+
+/// Uids of its Pod and its claim, and the role that Services see.
+fn uids_and_role(env: &TestEnv, name: &str) -> [Value; 3] {
+    let pod = env.api.get("pods", NAMESPACE, name).unwrap();
+    let claim = format!("data-{name}-0");
+    let claim = env.api.get("persistentvolumeclaims", NAMESPACE, &claim);
+    [
+        pod["metadata"]["uid"].clone(),
+        claim.unwrap()["metadata"]["uid"].clone(),
+        pod["metadata"]["labels"]["mysql.katazuke.dev/role"].clone(),
+    ]
+}
+
+fn event_count(env: &TestEnv, reason: &str) -> usize {
+    cluster_event_messages(env, reason).len()
+}
+
+#[tokio::test(start_paused = true)]
+async fn fenced_replica_keeps_pod_and_pvc_and_rejoins() {
+    let env = TestEnv::new(21, &[("shop", 3)]);
+    let process = start_healthy_cluster(&env, "shop", 3).await;
+    env.advance(SETTLE_TIME).await;
+    let [pod, claim, role] = uids_and_role(&env, "shop-2");
+    assert_eq!(role, "replica");
+    fence(&env, &json!("shop-2"));
+    env.wait_until("it is fenced", WAIT_TIMEOUT, |env| {
+        situation(env, "shop-2") == "Fenced"
+    })
+    .await;
+    assert_idle(&env).await;
+    assert_eq!(
+        uids_and_role(&env, "shop-2"),
+        [pod.clone(), claim.clone(), Value::Null]
+    );
+    let status = env.status("shop");
+    let command = "kubectl katazuke unfence shop shop-2 --namespace db";
+    assert!(
+        status["why"].as_str().unwrap().contains(command),
+        "{status}"
+    );
+    assert_eq!(status["situation"], "Degraded");
+    let ready = env.condition("shop", "Ready");
+    assert_eq!(ready["status"], "True", "the spec is in place: {status}");
+    assert_eq!(event_count(&env, "InstanceFenced"), 1);
+
+    // Another leader finds it so, and tells nothing of it.
+    drop(process);
+    let _next = OperatorProcess::start(&env, "operator-b", 0);
+    assert_idle(&env).await;
+
+    unfence(&env);
+    env.wait_until("it is Healthy again", WAIT_TIMEOUT, |env| {
+        env.is_healthy("shop")
+    })
+    .await;
+    env.advance(SETTLE_TIME).await;
+    assert_eq!(
+        uids_and_role(&env, "shop-2"),
+        [pod, claim, json!("replica")]
+    );
+    let events = (
+        event_count(&env, "InstanceFenced"),
+        event_count(&env, "InstanceUnfenced"),
+    );
+    assert_eq!(events, (1, 1));
+    assert_eq!(env.violation(), None);
+}
+
+/// V2: a word of the annotation that nobody can carry out is told and counted, once.
+#[tokio::test(start_paused = true)]
+async fn rejected_fence_is_reported_in_status_event_and_metric() {
+    let env = TestEnv::new(23, &[("shop", 3)]);
+    let process = start_healthy_cluster(&env, "shop", 3).await;
+    env.advance(SETTLE_TIME).await;
+    fence(&env, &json!("shop-7"));
+    let is_told = |env: &TestEnv| !cluster_event_messages(env, "FenceRefused").is_empty();
+    env.wait_until("it is told", WAIT_TIMEOUT, is_told).await;
+    assert_idle(&env).await;
+    let why = env.status("shop")["why"].clone();
+    let names_it = "names shop-7, and there is no such instance";
+    assert!(why.as_str().unwrap().contains(names_it), "{why}");
+    assert!(env.is_healthy("shop"), "{why}");
+    let counted = r#"katazuke_cluster_refusals_total{namespace="db",cluster="shop",act="fenced",gate="Fence"} 1"#;
+    let text = process.metrics.encode();
+    assert!(text.lines().any(|line| line == counted), "{text}");
+
+    env.api.change("mysqlclusters", "shop", |shop| {
+        shop["metadata"]["annotations"]["mysql.katazuke.dev/swichover"] = json!("m1");
+    });
+    let is_told = |env: &TestEnv| !cluster_event_messages(env, "AnnotationUnknown").is_empty();
+    env.wait_until("the misspelt key is told", WAIT_TIMEOUT, is_told)
+        .await;
+
+    // Another leader reads in the status that it was told.
+    drop(process);
+    let _next = OperatorProcess::start(&env, "operator-b", 0);
+    assert_idle(&env).await;
+    assert_eq!(cluster_event_messages(&env, "FenceRefused").len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn fenced_primary_switches_over_before_stopping() {
+    let env = TestEnv::new(22, &[("shop", 3)]);
+    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    env.advance(SETTLE_TIME).await;
+    let old = format!("shop-{}", env.primary("shop").unwrap());
+    let [pod, claim, _] = uids_and_role(&env, &old);
+    fence(&env, &json!(old));
+    env.wait_until("it is fenced", WAIT_TIMEOUT, |env| {
+        situation(env, &old) == "Fenced"
+    })
+    .await;
+    assert_idle(&env).await;
+    assert_eq!(uids_and_role(&env, &old), [pod, claim, Value::Null]);
+    assert_ne!(format!("shop-{}", env.primary("shop").unwrap()), old);
+    assert_eq!(env.condition("shop", "Available")["status"], "True");
+    assert_eq!(env.violation(), None);
+}

@@ -1,0 +1,220 @@
+//! Name conflicts between clusters, malformed or missing annotations, and terminating namespaces.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use crate::clusters::{
+    IDLE_PERIOD, SETTLE_TIME, WAIT_TIMEOUT, assert_idle, cluster_event_messages, event_messages,
+    start_healthy_cluster,
+};
+use crate::fake::operator_process::OperatorProcess;
+use crate::fake::test_env::{NAMESPACE, TestEnv};
+use fake_api::fault::Fault;
+
+fn service(env: &TestEnv, name: &str) -> Value {
+    let service = env.api.get("services", NAMESPACE, name);
+    service.unwrap_or_default()
+}
+
+/// What was made for a cluster, whatever its kind.
+fn objects_of(env: &TestEnv, cluster: &str) -> Vec<String> {
+    env.api.with_store(|store| {
+        let label = manifests::labels::CLUSTER;
+        let ours = store
+            .all()
+            .filter(|(_, object)| object["metadata"]["labels"][label] == cluster);
+        ours.map(|(place, _)| place.describe()).collect()
+    })
+}
+
+fn create(env: &TestEnv, name: &str) {
+    env.create_cluster(name, &format!("uid-of-{name}"), &json!({"replicas": 1}));
+}
+
+async fn wait_until_healthy(env: &TestEnv, name: &str) {
+    env.wait_until(&format!("{name} is Healthy"), WAIT_TIMEOUT, |s| {
+        s.is_healthy(name)
+    })
+    .await;
+}
+
+async fn assert_later_cluster_is_blocked(first: &str, later: &str, shared: &str) {
+    let env = TestEnv::new(40, &[(first, 2), (later, 1)]);
+    let _process = start_healthy_cluster(&env, first, 2).await;
+    env.advance(SETTLE_TIME).await;
+    let before = service(&env, shared);
+    create(&env, later);
+    let refused = |env: &TestEnv| env.condition(later, "Reconciled")["reason"] == "NameTaken";
+    env.wait_until("the name is refused", WAIT_TIMEOUT, refused)
+        .await;
+    let said = format!(
+        "MySQLCluster {later} needs Service {shared}, but MySQLCluster {first} already uses \
+         that name. The cluster cannot be provisioned. Delete MySQLCluster {later} and recreate \
+         it with a different name"
+    );
+    assert_eq!(env.condition(later, "Reconciled")["message"], said);
+    assert_idle(&env).await;
+    let why = env.status(later)["why"].clone();
+    assert!(why.as_str().unwrap().contains(&said), "{why}");
+    assert_eq!(event_messages(&env, "ReconcileFailed"), [said]);
+    assert_eq!(objects_of(&env, later), [] as [String; 0]);
+    assert_eq!(service(&env, shared), before);
+
+    // The name stays taken while the object itself is away.
+    env.api.delete("services", shared);
+    let back = |env: &TestEnv| service(env, shared)["spec"] == before["spec"];
+    env.wait_until("the Service is back", WAIT_TIMEOUT, back)
+        .await;
+    env.api.delete("pods", &format!("{first}-1"));
+    env.advance(SETTLE_TIME).await;
+    wait_until_healthy(&env, first).await;
+    assert_eq!(objects_of(&env, later), [] as [String; 0]);
+
+    env.delete_foreground(first);
+    wait_until_healthy(&env, later).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn does_not_take_over_headless_service() {
+    assert_later_cluster_is_blocked("x-primary", "x", "x-primary").await;
+    assert_later_cluster_is_blocked("x-replica", "x", "x-replica").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn does_not_take_over_primary_or_replica_service() {
+    assert_later_cluster_is_blocked("x", "x-primary", "x-primary").await;
+    assert_later_cluster_is_blocked("x", "x-replica", "x-replica").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_one_of_two_conflicting_clusters_is_provisioned() {
+    let env = TestEnv::new(41, &[("x", 1), ("x-primary", 1)]);
+    // Between a look and what rests on it there is time for the other.
+    env.api.set_faults(Some(Box::new(|call| {
+        let time = Duration::from_millis(20);
+        (call.plural == "services").then_some(Fault::Delay(time))
+    })));
+    let _process = OperatorProcess::start(&env, "operator-a", 0);
+    create(&env, "x");
+    create(&env, "x-primary");
+    let one = |env: &TestEnv| env.is_healthy("x") || env.is_healthy("x-primary");
+    env.wait_until("one is Healthy", WAIT_TIMEOUT, one).await;
+    let other = match env.is_healthy("x") {
+        true => "x-primary",
+        false => "x",
+    };
+    assert_idle(&env).await;
+    assert_eq!(env.condition(other, "Reconciled")["reason"], "NameTaken");
+    assert_eq!(objects_of(&env, other), [] as [String; 0]);
+}
+
+/// Both were made by a version that did not look.
+#[tokio::test(start_paused = true)]
+async fn running_cluster_reports_name_conflict_without_update_loop() {
+    let env = TestEnv::new(42, &[("x", 1), ("other", 1)]);
+    let _process = start_healthy_cluster(&env, "x", 1).await;
+    create(&env, "other");
+    wait_until_healthy(&env, "other").await;
+    env.api.change("services", "x-replica", |service| {
+        let metadata = &mut service["metadata"];
+        metadata["labels"][manifests::labels::CLUSTER] = json!("other");
+        metadata["labels"][manifests::labels::CLUSTER_UID] = json!("uid-of-other");
+        metadata["ownerReferences"][0]["name"] = json!("other");
+        metadata["ownerReferences"][0]["uid"] = json!("uid-of-other");
+    });
+    let refused = |env: &TestEnv| env.condition("x", "Reconciled")["reason"] == "NameTaken";
+    env.wait_until("that is said", WAIT_TIMEOUT, refused).await;
+    assert_idle(&env).await;
+    assert!(env.is_healthy("x"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn instance_may_share_name_with_another_cluster() {
+    let env = TestEnv::new(43, &[("x", 2), ("x-1", 2)]);
+    let _process = start_healthy_cluster(&env, "x", 2).await;
+    env.create_cluster("x-1", "uid-of-x-1", &json!({"replicas": 2}));
+    wait_until_healthy(&env, "x-1").await;
+    assert_idle(&env).await;
+    for cluster in ["x", "x-1"] {
+        assert!(env.is_healthy(cluster), "{cluster}");
+        assert_eq!(env.condition(cluster, "Reconciled")["status"], "True");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn malformed_switchover_is_rejected_with_example() {
+    let env = TestEnv::new(44, &[("shop", 2)]);
+    let _process = start_healthy_cluster(&env, "shop", 2).await;
+    let epoch = env.status("shop")["ha"]["epoch"].clone();
+    env.api.change("mysqlclusters", "shop", |shop| {
+        shop["metadata"]["annotations"][manifests::labels::SWITCHOVER] = json!("to=shop-0");
+    });
+    let said = |env: &TestEnv| !cluster_event_messages(env, "SwitchoverRefused").is_empty();
+    env.wait_until("it is refused", WAIT_TIMEOUT, said).await;
+    assert_idle(&env).await;
+    let notes = cluster_event_messages(&env, "SwitchoverRefused");
+    assert_eq!(notes.len(), 1, "{notes:?}");
+    assert!(notes[0].contains("`maintenance-1 to=shop-1`"), "{notes:?}");
+    let why = env.status("shop")["why"].clone();
+    assert!(why.as_str().unwrap().contains(&notes[0]), "{why}");
+    assert_eq!(env.status("shop")["ha"]["epoch"], epoch);
+}
+
+#[tokio::test(start_paused = true)]
+async fn pod_without_spec_hash_restarts_only_on_spec_change() {
+    let env = TestEnv::new(45, &[("shop", 2)]);
+    let _process = start_healthy_cluster(&env, "shop", 2).await;
+    for pod in ["shop-0", "shop-1"] {
+        env.api.change("pods", pod, |pod| {
+            let annotations = pod["metadata"]["annotations"].as_object_mut().unwrap();
+            annotations.remove(manifests::SPEC_HASH).unwrap();
+        });
+    }
+    env.advance(IDLE_PERIOD).await;
+    assert_eq!(env.deleted(), [] as [String; 0]);
+    env.api.change("mysqlclusters", "shop", |shop| {
+        shop["spec"]["image"] = json!("mysql:9.8");
+    });
+    let restarted = |env: &TestEnv| {
+        let pods = env.api.all("pods");
+        pods.len() == 2
+            && pods
+                .iter()
+                .all(|pod| pod["spec"]["containers"][0]["image"] == "mysql:9.8")
+    };
+    env.wait_until("both are of the new spec", WAIT_TIMEOUT, restarted)
+        .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn backs_off_in_terminating_namespace() {
+    let env = TestEnv::new(46, &[("shop", 3)]);
+    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    env.advance(SETTLE_TIME).await;
+    let tries = Arc::new(Mutex::new(Vec::new()));
+    let (noted, begun) = (tries.clone(), Instant::now());
+    env.api.set_faults(Some(Box::new(move |call| {
+        let makes = call.plural == "pods" && *call.method == http::Method::POST;
+        if makes {
+            noted.lock().unwrap().push(begun.elapsed());
+        }
+        makes.then_some(Fault::NamespaceTerminating)
+    })));
+    env.api.delete("pods", "shop-2");
+    env.advance(Duration::from_secs(40)).await;
+    let tries = tries.lock().unwrap().clone();
+    assert!((3..=4).contains(&tries.len()), "{tries:?}");
+    let pauses: Vec<Duration> = tries
+        .windows(2)
+        .map(|two| two[1].saturating_sub(two[0]))
+        .collect();
+    let longer = |two: &[Duration]| two[1] >= two[0] * 3 / 2;
+    assert!(pauses.windows(2).all(longer), "{pauses:?}");
+    let notes = cluster_event_messages(&env, "ActionFailed");
+    assert_eq!(notes.len(), 1, "{notes:?}");
+    let why = env.status("shop")["why"].clone();
+    assert!(why.as_str().unwrap().contains("being terminated"), "{why}");
+}

@@ -1,0 +1,57 @@
+//! A terminating PVC exists only while its Pod does, so the operator keeps the Pod until other
+//! instances have all its data.
+
+use serde_json::{Value, json};
+
+use crate::clusters::{
+    SETTLE_TIME, assert_idle, cluster_event_messages, start_healthy_cluster, uids,
+};
+use crate::fake::test_env::{NAMESPACE, TestEnv};
+
+fn delete_pvc(env: &TestEnv, of: u32) {
+    let name = format!("data-shop-{of}-0");
+    env.api.delete("persistentvolumeclaims", &name);
+    let claim = env.api.get("persistentvolumeclaims", NAMESPACE, &name);
+    let marked = claim.unwrap()["metadata"]["deletionTimestamp"].is_string();
+    assert!(marked, "{name} waits for its Pod");
+}
+
+fn update_spec(env: &TestEnv, spec: &Value) {
+    env.api.change("mysqlclusters", "shop", |shop| {
+        for (key, value) in spec.as_object().unwrap() {
+            shop["spec"][key] = value.clone();
+        }
+    });
+}
+
+#[tokio::test(start_paused = true)]
+async fn single_instance_with_terminating_pvc_is_not_restarted() {
+    let env = TestEnv::new(31, &[("shop", 1)]);
+    let _process = start_healthy_cluster(&env, "shop", 1).await;
+    env.advance(SETTLE_TIME).await;
+    let pods = uids(&env, "pods");
+    delete_pvc(&env, 0);
+    update_spec(&env, &json!({"config": {"max_connections": "77"}}));
+    assert_idle(&env).await;
+    assert_eq!(uids(&env, "pods"), pods, "nobody ended the last use");
+    let durable = env.condition("shop", "Durable");
+    assert_eq!(durable["reason"], "VolumeBeingDeleted", "{durable}");
+    let told = cluster_event_messages(&env, "VolumeBeingDeleted");
+    assert_eq!(told.len(), 1, "{told:?}");
+    assert!(told[0].contains("data-shop-0-0") && told[0].contains("Write 3 into spec.replicas"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn cluster_with_all_pvcs_terminating_stays_online() {
+    let env = TestEnv::new(32, &[("shop", 3)]);
+    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    env.advance(SETTLE_TIME).await;
+    let pods = uids(&env, "pods");
+    (0..3).for_each(|of| delete_pvc(&env, of));
+    update_spec(&env, &json!({"offline": true}));
+    assert_idle(&env).await;
+    assert_eq!(uids(&env, "pods"), pods, "nobody ended the last use");
+    let why = env.status("shop")["why"].to_string();
+    assert!(why.contains("spec.offline waits for that"), "{why}");
+    assert_eq!(env.violation(), None);
+}

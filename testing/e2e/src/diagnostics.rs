@@ -1,0 +1,62 @@
+//! Assertions on `status.why` and `kubectl katazuke explain`.
+
+use std::path::PathBuf;
+use std::process::Command;
+
+use testbed::host::run;
+use testbed::image::{self, BuildProfile};
+
+use crate::{ClusterFixture, REPORT_SECONDS_MAX, test_bed};
+
+/// The executable that kubectl looks up in `PATH`.
+const PLUGIN: &str = "kubectl-katazuke";
+
+impl ClusterFixture {
+    /// Waits until `status.why` and `kubectl katazuke explain` contain all `words`. Returns
+    /// `status.why`.
+    pub fn wait_for_explanation(&self, words: &[&str]) -> String {
+        let what = format!("status.why of {} to name {words:?}", self.name);
+        let picture = self.wait(&what, REPORT_SECONDS_MAX, |picture| {
+            words.iter().all(|word| picture.message().contains(word))
+        });
+        println!("{}", picture.summary());
+        let sentence = picture.message().to_owned();
+        // It shows this very moment, in which an order may be on its way.
+        let what = format!(
+            "kubectl katazuke explain of {} to name {words:?}",
+            self.name
+        );
+        self.wait(&what, REPORT_SECONDS_MAX, |_| {
+            let told = self.run_plugin("explain");
+            let (_, outcome) = told.split_once("---\n").expect(&told);
+            words.iter().all(|word| outcome.contains(word))
+        });
+        sentence
+    }
+
+    /// `kubectl katazuke <command> <cluster>`, as a user types it: kubectl itself finds
+    /// the plugin.
+    pub fn run_plugin(&self, command: &str) -> String {
+        let path = std::env::var_os("PATH").unwrap_or_default();
+        let folders = [plugin_directory()]
+            .into_iter()
+            .chain(std::env::split_paths(&path));
+        let path = std::env::join_paths(folders).unwrap();
+        let mut kubectl: Command = test_bed().cluster.kubectl_command();
+        kubectl
+            .env("PATH", path)
+            .args(["katazuke", command, &self.name.name])
+            .args(["--namespace", &self.name.namespace]);
+        run(&mut kubectl).unwrap()
+    }
+}
+
+/// The folder that contains the plugin.
+fn plugin_directory() -> PathBuf {
+    let folder = image::binary_dir(BuildProfile::Debug);
+    assert!(
+        folder.join(PLUGIN).exists(),
+        "the plugin is not built: cargo build -p {PLUGIN}"
+    );
+    folder
+}

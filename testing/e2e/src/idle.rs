@@ -1,0 +1,77 @@
+//! Checks that the operator makes no API writes for idle clusters.
+
+use std::time::{Duration, Instant};
+
+use testbed::harness::{HarnessError, OperatorWrite, TestHarness, WaitOptions};
+use testbed::terminal::Terminal;
+
+use crate::{ClusterFixture, test_bed};
+
+/// A cluster is idle after this long without an operator write.
+const IDLE_PERIOD: Duration = Duration::from_secs(8);
+/// The timeout for becoming idle.
+const SETTLED_SECONDS_MAX: u64 = 120;
+
+impl ClusterFixture {
+    /// Waits until nothing is written in the namespaces of these clusters.
+    pub fn wait_until_idle(fields: &[&Self]) {
+        let mut since = (audit_log_position(), Instant::now());
+        let wait = WaitOptions {
+            what: "the operator to stop writing",
+            seconds_max: SETTLED_SECONDS_MAX,
+        };
+        let found = |stage: &TestHarness| -> Result<Option<()>, HarnessError> {
+            if !operator_writes(stage, fields, since.0)?.is_empty() {
+                since = (audit_log_position(), Instant::now());
+            }
+            Ok((since.1.elapsed() >= IDLE_PERIOD).then_some(()))
+        };
+        let about = &fields[0].name;
+        test_bed()
+            .wait(&wait, &mut Terminal::new(), about, found)
+            .unwrap();
+    }
+
+    /// Asserts that the operators write nothing, including events, during `time`.
+    pub fn assert_idle(fields: &[&Self], time: Duration) {
+        let begun = audit_log_position();
+        std::thread::sleep(time);
+        let writes = operator_writes(test_bed(), fields, begun).unwrap();
+        let seconds = time.as_secs();
+        println!(
+            "{} writes in {seconds} s in {} namespaces",
+            writes.len(),
+            fields.len()
+        );
+        let writes: Vec<String> = writes.iter().map(ToString::to_string).collect();
+        assert_eq!(
+            writes,
+            Vec::<String>::new(),
+            "API writes during {seconds} s of idle time"
+        );
+    }
+
+    /// The operators' writes in this namespace since an audit log position.
+    pub fn operator_writes_since(&self, position: u64) -> Vec<OperatorWrite> {
+        operator_writes(test_bed(), &[self], position).unwrap()
+    }
+}
+
+/// The current end of the audit log.
+pub fn audit_log_position() -> u64 {
+    test_bed().cluster.audit_log().position().unwrap()
+}
+
+fn operator_writes(
+    stage: &TestHarness,
+    fields: &[&ClusterFixture],
+    since: u64,
+) -> Result<Vec<OperatorWrite>, HarnessError> {
+    let mut writes = stage.operator_writes(since)?;
+    writes.retain(|write| {
+        fields
+            .iter()
+            .any(|field| field.name.namespace == write.namespace)
+    });
+    Ok(writes)
+}

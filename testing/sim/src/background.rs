@@ -1,0 +1,443 @@
+//! Models background activity: mysqld startup, agent polling, replication threads and semi-sync
+//! acknowledgements.
+
+use katazuke_core::observed::{Mysqld as ObservedMysqld, ReceiverState};
+use katazuke_core::record::{DurabilityLevel, Ordinal};
+
+use crate::disk::insert_gtid;
+use crate::event::Event;
+use crate::mysqld::{self, CommitOrigin, Mysqld, Process, Server, SourceConnection};
+use crate::world::{NetworkEndpoint, Simulation};
+
+/// A receiver gives a silent connection up after this long (replica_net_timeout).
+const NET_TIMEOUT_MS: u64 = 8_000;
+
+impl Simulation {
+    pub(crate) fn finish_startup(&mut self, id: usize, run: u64) {
+        let Some(process) = self.process(id) else {
+            return;
+        };
+        let starts = matches!(process.mysqld, Mysqld::Starting { run: other } if other == run);
+        if !starts || self.apply_startup_failure(id) {
+            return;
+        }
+        self.mark_mysqld_running(id, run);
+        self.check_exclusive_volume(id);
+        let is_undone = self
+            .volume_of(id)
+            .is_some_and(|volume| volume.undo.is_some());
+        let answers = if is_undone {
+            self.random_between(5, 500)
+        } else {
+            10
+        };
+        self.schedule(
+            answers,
+            Event::Poll {
+                process: id,
+                run,
+                stage: 0,
+            },
+        );
+    }
+
+    /// Brings mysqld up without starting the agent's polling.
+    pub(crate) fn mark_mysqld_running(&mut self, id: usize, run: u64) {
+        let now = self.now;
+        let is_nameless = self.data_of(id).is_some_and(|data| data.nameless);
+        let fresh = is_nameless.then(|| self.fresh_uuid());
+        let level = self
+            .volume_of(id)
+            .map_or(DurabilityLevel::Fsynced, |volume| volume.noted.acknowledge);
+        let Some(data) = self
+            .volume_of_mut(id)
+            .and_then(crate::disk::Volume::data_mut)
+        else {
+            return;
+        };
+        data.uuid = fresh.unwrap_or(data.uuid);
+        data.nameless = false;
+        let mut server = Server::boot(run, data, now, level);
+        if let Some(volume) = self.volume_of(id) {
+            server.peers.clone_from(&volume.noted.peers);
+        }
+        if let Some(process) = self.process_mut(id) {
+            let ordinal = process.ordinal;
+            process.mysqld = Mysqld::Running(Box::new(server));
+            process.said = Process::gated_state();
+            process.answered = now;
+            process.asking = None;
+            self.trace(|| format!("mysqld of shop-{ordinal} started"));
+        }
+        self.schedule(20, Event::Replicate { process: id, run });
+    }
+
+    /// Runs one of the three poll stages. Polling blocks while mysqld is suspended.
+    pub(crate) fn poll(&mut self, id: usize, run: u64, stage: u8) {
+        if self.running_server(id, run).is_none() || !self.verify_rollback(id) {
+            return;
+        }
+        if self.is_suspended(id) {
+            self.schedule(
+                50,
+                Event::Poll {
+                    process: id,
+                    run,
+                    stage,
+                },
+            );
+            return;
+        }
+        let next = match stage {
+            0 => (self.random_between(1, 12), 1),
+            1 => (self.random_between(1, 12), 2),
+            _ => (self.random_between(100, 170), 0),
+        };
+        self.run_poll_stage(id, stage);
+        self.schedule(
+            next.0,
+            Event::Poll {
+                process: id,
+                run,
+                stage: next.1,
+            },
+        );
+    }
+
+    fn run_poll_stage(&mut self, id: usize, stage: u8) {
+        let now = self.now;
+        let Some(process) = self.process_mut(id) else {
+            return;
+        };
+        let (obeyed, asking) = (process.obeyed, process.asking.take());
+        if stage == 0 {
+            process.round += 1;
+        }
+        let round = process.round;
+        let Some((server, data)) = self.server_and_data(id) else {
+            return;
+        };
+        let asking = match (stage, asking) {
+            (0, _) => Some((round, mysqld::query_variables(server, data, obeyed))),
+            (1, Some((round, mut told))) => {
+                mysqld::query_replica_status(&mut told, server, data);
+                Some((round, told))
+            }
+            (_, Some((round, mut told))) => {
+                mysqld::query_binlog(&mut told, server, data);
+                Some((round, told))
+            }
+            (_, None) => None,
+        };
+        let Some(process) = self.process_mut(id) else {
+            return;
+        };
+        process.answered = now;
+        match (stage, asking) {
+            (2, Some((round, told))) if round > process.published => {
+                process.published = round;
+                process.said = ObservedMysqld::Running(told);
+            }
+            (2, _) => {}
+            (_, asking) => process.asking = asking,
+        }
+        if stage == 2 {
+            self.disable_former_source_semi_sync(id);
+            self.unblock_waiting_commits(id);
+        }
+    }
+
+    /// Receiver and applier, one small step.
+    pub(crate) fn replicate(&mut self, id: usize, run: u64) {
+        if self.running_server(id, run).is_none() {
+            return;
+        }
+        let follows = self.data_of(id).is_some_and(|data| data.source.is_some());
+        let next = if follows {
+            self.random_between(15, 90)
+        } else {
+            150
+        };
+        self.schedule(next, Event::Replicate { process: id, run });
+        if self.is_suspended(id) {
+            return;
+        }
+        self.connect(id);
+        self.receive(id);
+        let (now, count) = (self.now, self.rng.usize(1..8));
+        let Some((server, data)) = self.server_and_data(id) else {
+            return;
+        };
+        if server.applier && server.stalled_until <= now {
+            server.apply(data, count);
+            self.release(id);
+        }
+    }
+
+    /// Whether an instance's replication account is unlocked on a server.
+    pub(crate) fn is_account_unlocked(&self, at: usize, ordinal: Ordinal) -> bool {
+        let server = self.process(at).and_then(Process::server);
+        server.is_some_and(|server| server.peers.contains(&ordinal))
+    }
+
+    /// Connects a receiver to the server that its source's host name currently resolves to.
+    pub(crate) fn connect(&mut self, id: usize) {
+        let Some((ordinal, server)) = self
+            .process(id)
+            .and_then(|p| Some((p.ordinal, p.server()?)))
+        else {
+            return;
+        };
+        if server.receiver != ReceiverState::Connecting {
+            return;
+        }
+        let acknowledges = server.acks_on;
+        let Some(source) = self.data_of(id).and_then(|data| data.source) else {
+            return;
+        };
+        let Some(at) = self.process_of(source.ordinal).filter(|at| *at != id) else {
+            return;
+        };
+        let (here, there) = (
+            NetworkEndpoint::Instance(ordinal),
+            NetworkEndpoint::Instance(source.ordinal),
+        );
+        if !self.is_reachable(here, there)
+            || !self.is_reachable(there, here)
+            || self.is_suspended(at)
+            || !self.is_account_unlocked(at, ordinal)
+        {
+            return;
+        }
+        let Some(run) = self
+            .process(at)
+            .and_then(Process::server)
+            .map(|server| server.run)
+        else {
+            return;
+        };
+        let Some((uuid, base)) = self.data_of(at).map(|data| (data.uuid, data.base.clone())) else {
+            return;
+        };
+        let now = self.now;
+        let Some((server, data)) = self.server_and_data(id) else {
+            return;
+        };
+        let lacks = base.subtract(&server.received(data));
+        if !lacks.is_empty() {
+            server.stop_receiver();
+            let lacks = Simulation::format_gtids(&lacks);
+            server.receiver_error = Some(format!("13114 the source has purged {lacks}"));
+            self.counters.increment("purged at the source");
+            return;
+        }
+        server.heard = now;
+        if let Some(source) = &mut data.source {
+            if source.uuid != Some(uuid) {
+                server.position = katazuke_core::observed::BinlogCoordinates::default();
+            }
+            source.uuid = Some(uuid);
+        }
+        if uuid != source.wanted && now - source.ordered < 1_500 {
+            server.stop_receiver();
+            return;
+        }
+        server.receiver = ReceiverState::Yes;
+        server.acks_active = acknowledges;
+        server.connection = Some(SourceConnection {
+            process: at,
+            run,
+            acknowledges,
+            next: 0,
+        });
+    }
+
+    /// Returns the source connection if it can deliver data, and closes a dead one.
+    fn live_connection(&mut self, id: usize) -> Option<SourceConnection> {
+        let server = self.process(id)?.server()?;
+        let ordinal = self.process(id)?.ordinal;
+        let (connection, heard) = (server.connection.clone()?, server.heard);
+        let source = self.processes.get(connection.process)?.ordinal;
+        // A locked account's dump thread is killed (fact 22).
+        let alive = self
+            .running_server(connection.process, connection.run)
+            .is_some()
+            && self.is_account_unlocked(connection.process, ordinal);
+        let arrives = self.is_reachable(
+            NetworkEndpoint::Instance(source),
+            NetworkEndpoint::Instance(ordinal),
+        );
+        let silent = !arrives || self.is_suspended(connection.process);
+        if (silent && self.now - heard > NET_TIMEOUT_MS) || (!silent && !alive) {
+            self.disconnect_from_source(id);
+        }
+        (alive && !silent).then_some(connection)
+    }
+
+    fn receive(&mut self, id: usize) {
+        let Some(connection) = self.live_connection(id).filter(|_| !self.is_disk_full(id)) else {
+            return;
+        };
+        let count = match self.rng.u32(0..10) {
+            0 => 0,
+            1..4 => 1,
+            _ => 50,
+        };
+        let Some(log) = self.data_of(connection.process) else {
+            return;
+        };
+        let batch: Vec<_> = log
+            .log
+            .iter()
+            .skip(connection.next)
+            .take(count)
+            .copied()
+            .collect();
+        let next = connection.next + batch.len();
+        let position = if next == log.log.len() {
+            log.end_position()
+        } else {
+            log.position_after(next)
+        };
+        let now = self.now;
+        let mut sent = None;
+        let Some((server, data)) = self.server_and_data(id) else {
+            return;
+        };
+        let synced = server.fsyncs;
+        server.heard = now;
+        for (index, tx) in (connection.next..).zip(batch) {
+            if !crate::disk::contains_gtid(&server.retrieved, tx)
+                && !crate::disk::contains_gtid(&data.logged, tx)
+            {
+                server.receive(data, tx, synced);
+                sent = Some(index + 1);
+            }
+        }
+        if count > 0 {
+            server.position = position;
+        }
+        if let Some(connection) = &mut server.connection {
+            connection.next = next;
+        }
+        if let Some(upto) = sent {
+            self.acknowledge(id, &connection, upto);
+        }
+        if !synced {
+            self.write_back_page_cache(id);
+        }
+    }
+
+    fn acknowledge(&mut self, id: usize, connection: &SourceConnection, upto: usize) {
+        let Some(from) = self.process(id).map(|process| process.ordinal) else {
+            return;
+        };
+        let Some(source) = self.processes.get(connection.process) else {
+            return;
+        };
+        let linked = self.is_reachable(
+            NetworkEndpoint::Instance(from),
+            NetworkEndpoint::Instance(source.ordinal),
+        );
+        if connection.acknowledges && linked {
+            let delay = self.random_between(1, 30);
+            let (process, run) = (connection.process, connection.run);
+            let ack = Event::Ack {
+                process,
+                run,
+                from,
+                upto,
+            };
+            self.schedule(delay, ack);
+        }
+    }
+
+    /// The kernel writes the page cache back now and then.
+    fn write_back_page_cache(&mut self, id: usize) {
+        if self.rng.u32(0..200) > 0 {
+            return;
+        }
+        if let Some((_, data)) = self.server_and_data(id) {
+            for relayed in &mut data.relay {
+                relayed.synced = true;
+            }
+        }
+    }
+
+    fn disconnect_from_source(&mut self, id: usize) {
+        if let Some((server, _)) = self.server_and_data(id) {
+            server.connection = None;
+            server.receiver = ReceiverState::Connecting;
+        }
+    }
+
+    pub(crate) fn receive_ack(&mut self, id: usize, run: u64, from: Ordinal, upto: usize) {
+        if self.running_server(id, run).is_none() {
+            return;
+        }
+        let Some(source) = self.process(id).map(|process| process.ordinal) else {
+            return;
+        };
+        if !self.is_reachable(
+            NetworkEndpoint::Instance(from),
+            NetworkEndpoint::Instance(source),
+        ) {
+            return;
+        }
+        // Nobody reads what a dump thread that was killed would have brought.
+        if !self.is_account_unlocked(id, from) {
+            return;
+        }
+        self.check_ack_sender(id, from, upto);
+        if let Some((server, _)) = self.server_and_data(id) {
+            for waiting in &mut server.waiting {
+                if waiting.index <= upto {
+                    waiting.acks.insert(from);
+                }
+            }
+        }
+        if !self.is_suspended(id) {
+            self.release(id);
+        }
+    }
+
+    /// Completes the commits that have enough acknowledgements.
+    pub(crate) fn release(&mut self, id: usize) {
+        let Some((server, data)) = self.server_and_data(id) else {
+            return;
+        };
+        let (uuid, k) = (data.uuid, server.k.unwrap_or(0) as usize);
+        let released = server.release();
+        if released.is_empty() {
+            return;
+        }
+        for waiting in &released {
+            if waiting.writer == CommitOrigin::Account
+                && let Some((server, _)) = self.server_and_data(id)
+            {
+                server.app_ready = true;
+            }
+        }
+        for waiting in released {
+            let proved = waiting.acks.len() >= k && k > 0;
+            match waiting.writer {
+                CommitOrigin::Client | CommitOrigin::Account | CommitOrigin::Nudge => {
+                    self.check_commit(id, uuid, waiting.tx, proved);
+                }
+                // Whoever wrote it was answered by its source.
+                CommitOrigin::Applier => {}
+            }
+        }
+    }
+
+    /// Records a successful commit. `proved` means that k replicas acknowledged it.
+    pub(crate) fn record_commit(&mut self, tx: crate::disk::TransactionId, proved: bool) {
+        if proved {
+            self.counters.increment("acknowledged writes");
+            insert_gtid(&mut self.acknowledged, tx);
+        } else {
+            self.counters.increment("commits without acknowledgement");
+            insert_gtid(&mut self.unacknowledged_commits, tx);
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! Catalogue faults that the simulator does not model.
+
+/// A fault and the test or lint that covers it outside the simulator.
+#[derive(Debug, Clone, Copy)]
+pub struct UnmodeledFault {
+    /// Its number.
+    pub number: u16,
+    /// Its name.
+    pub name: &'static str,
+    /// The file that shows it, from the root of the project.
+    pub file: &'static str,
+    /// What is found there: the test, or the rule.
+    pub text: &'static str,
+}
+
+const fn unmodeled(
+    number: u16,
+    name: &'static str,
+    file: &'static str,
+    text: &'static str,
+) -> UnmodeledFault {
+    UnmodeledFault {
+        number,
+        name,
+        file,
+        text,
+    }
+}
+
+const API_FAULT_TEST_FILE: &str = "crates/operator/tests/operator_loop/storms.rs";
+const API_FAULT_TEST: &str = "fn cluster_recovers_from_fault_storms";
+
+/// All unmodeled faults. A test checks that each reference exists.
+pub const UNMODELED_FAULTS: &[UnmodeledFault] = &[
+    unmodeled(
+        49,
+        "StaleCache",
+        "crates/operator/tests/operator_loop/stale_cache.rs",
+        "fn stale_deletion_does_not_affect_recreated_cluster",
+    ),
+    unmodeled(51, "WatchGap", API_FAULT_TEST_FILE, API_FAULT_TEST),
+    unmodeled(52, "ConflictStorm", API_FAULT_TEST_FILE, API_FAULT_TEST),
+    unmodeled(
+        53,
+        "SecretDeleted",
+        "testing/e2e/tests/e2e/deletion.rs",
+        "fn c6_recreates_deleted_objects_under_load",
+    ),
+    unmodeled(
+        60,
+        "SuperReadOnlyTamper",
+        "crates/agent/tests/mysqld/settings.rs",
+        "fn reports_and_reverts_manual_changes",
+    ),
+    // It knows ages by its own steady clock; the wall clock is in no decision.
+    unmodeled(
+        64,
+        "ClockSkew",
+        "crates/core/clippy.toml",
+        "std::time::SystemTime",
+    ),
+];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn referenced_tests_exist() {
+        let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+        for one in UNMODELED_FAULTS {
+            let text = std::fs::read_to_string(root.join(one.file)).unwrap();
+            assert!(text.contains(one.text), "{}: {}", one.number, one.text);
+        }
+    }
+}

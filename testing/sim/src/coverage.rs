@@ -1,0 +1,128 @@
+//! Coverage counters, which show that the runs exercised the behavior that the invariants check.
+
+use std::collections::BTreeMap;
+
+use katazuke_core::Situation;
+
+/// Events that must occur at least once in a default run.
+pub const REQUIRED_COUNTERS: [&str; 53] = [
+    "acknowledged writes",
+    "writes to unblock waiting commits",
+    "writes blocked by waiting commits",
+    "failovers",
+    "failovers aborted",
+    "switchovers",
+    "switchovers aborted",
+    "resumed in place",
+    "autonomous resumes",
+    "autonomous resumes declined",
+    "cold starts",
+    "rejoined by binlog truncation",
+    "rollbacks interrupted",
+    "crash recoveries interrupted",
+    "binlog truncations that failed verification",
+    "rejoined by re-clone (Discard)",
+    "relay logs discarded",
+    "new volume generations",
+    "clones completed",
+    "clones failed",
+    "semi-sync replicas replaced",
+    "semi-sync replicas fenced at the source",
+    "scale ups",
+    "scale downs",
+    "manual fences",
+    "passes with a fenced instance",
+    "semi-sync replicas added",
+    "durability level raised",
+    "durability level lowered",
+    "semi-sync disabled (k = 0)",
+    "unprotected (Continue)",
+    "reads enabled early (Available)",
+    "blocked",
+    "writes waiting",
+    "disk full",
+    "failovers due to a full disk",
+    "errant transactions possibly acknowledged",
+    "acknowledged data uncertain",
+    "data loss approvals",
+    "discard approvals",
+    "stale approvals",
+    "stale commands rejected",
+    "commands rejected",
+    "actions delayed by operator pause",
+    "HA record conflicts",
+    "responses lost",
+    "commits without acknowledgement",
+    "mysqld killed",
+    "power lost",
+    "unsynced relay logs lost",
+    "disks lost",
+    "Pods force-deleted",
+    "volume locked by a previous agent",
+];
+
+/// Returns the counter name for a situation.
+pub(crate) fn situation_counter(situation: Situation) -> &'static str {
+    match situation {
+        Situation::Blocked => "blocked",
+        Situation::DiskFull => "disk full",
+        Situation::WritesWaiting => "writes waiting",
+        Situation::Unprotected => "unprotected (Continue)",
+        Situation::AckedDataMissing => "acknowledged data missing",
+        Situation::AckedDataUncertain => "acknowledged data uncertain",
+        Situation::Diverged => "diverged",
+        Situation::PrimaryUnclear => "primary unclear",
+        Situation::Resuming => "resumed in place",
+        Situation::Deleting
+        | Situation::StatusBehind
+        | Situation::Paused
+        | Situation::Offline
+        | Situation::Bootstrapping
+        | Situation::FailingOver
+        | Situation::SwitchingOver
+        | Situation::Promoting
+        | Situation::ApplierBroken
+        | Situation::Opening
+        | Situation::Degraded
+        | Situation::Healthy => "other changes of situation",
+    }
+}
+
+/// Event counts, sorted by name.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct EventCounters {
+    counts: BTreeMap<String, u64>,
+}
+
+impl EventCounters {
+    pub(crate) fn increment(&mut self, what: &str) {
+        *self.counts.entry(what.to_owned()).or_default() += 1;
+    }
+
+    /// Returns the value of a counter.
+    pub fn get(&self, what: &str) -> u64 {
+        self.counts.get(what).copied().unwrap_or(0)
+    }
+
+    /// Adds the counts of another run.
+    pub fn merge(&mut self, other: &EventCounters) {
+        for (what, count) in &other.counts {
+            *self.counts.entry(what.clone()).or_default() += count;
+        }
+    }
+
+    /// Returns the required events that never occurred.
+    pub fn missing(&self) -> Vec<&'static str> {
+        REQUIRED_COUNTERS
+            .into_iter()
+            .filter(|what| self.get(what) == 0)
+            .collect()
+    }
+
+    /// Formats one line per counter.
+    pub fn lines(&self) -> impl Iterator<Item = String> {
+        self.counts
+            .iter()
+            .map(|(what, count)| format!("{count:>9}  {what}"))
+    }
+}

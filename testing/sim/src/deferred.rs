@@ -1,0 +1,54 @@
+//! Agent steps that complete after a short delay and are lost if the agent dies first.
+
+use crate::world::Simulation;
+
+impl Simulation {
+    /// Marks the epoch as not strict, if the agent is still alive.
+    pub(crate) fn record_clean_exit(&mut self, id: usize, epoch: u64) {
+        if self.process(id).is_none() || !self.owns_volume(id) {
+            return;
+        }
+        if let Some(volume) = self.volume_of_mut(id) {
+            volume.noted.not_strict.insert(epoch);
+            volume.noted.not_strict.insert(volume.noted.epoch);
+        }
+    }
+
+    /// Disabling semi-sync releases waiting commits (fact 6), so the agent marks the epoch as not
+    /// strict.
+    pub(crate) fn disable_semi_sync_manually(&mut self, id: usize) {
+        let Some((server, _)) = self.server_and_data(id) else {
+            return;
+        };
+        server.k = None;
+        server.by_hand = true;
+        let serving = server.serving;
+        self.release(id);
+        if let Some(epoch) = serving {
+            self.record_clean_exit(id, epoch);
+        }
+    }
+
+    /// Stops the receiver and only then replies, so that the reported GTID set is final.
+    pub(crate) fn finish_fence(&mut self, id: usize, run: u64) {
+        if self.running_server(id, run).is_none() {
+            return;
+        }
+        if self.is_suspended(id) {
+            // The agent's own bound: SIGKILL, a fresh boot acknowledges nothing.
+            self.kill_mysqld(id);
+            return;
+        }
+        let Some((server, _)) = self.server_and_data(id) else {
+            return;
+        };
+        let Some(asked) = server.fencing.take() else {
+            return;
+        };
+        server.stop_receiver();
+        server.acks_on = false;
+        self.trace(|| format!("shop-{} ran Fence v={}", asked.ordinal, asked.version));
+        self.mark_applied(id, asked.version);
+        self.send_reply(&asked, id);
+    }
+}

@@ -1,0 +1,183 @@
+//! A bounded model checker. It visits every state reachable within a budget of faults, delayed
+//! actions and stale observations, breadth first, so the first counterexample is a shortest one.
+//! The real `judge` and `plan` decide, and their actions can arrive after the operator has died.
+//!
+//! Time, clones, binlog truncation and Pods are modeled only in `crate::world`.
+
+mod commands;
+mod invariants;
+mod observe;
+mod state;
+mod step;
+
+use std::collections::{BTreeMap, HashMap};
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+pub use state::SearchBudget;
+use state::{InternTables, ModelState};
+use step::{Step, Successor, describe_step, successors};
+
+const fn budget(faults: u8, late: u8, stale: u8, writes: u8, requests: u8) -> SearchBudget {
+    SearchBudget {
+        faults,
+        late,
+        stale,
+        writes,
+        requests,
+        versions: 12,
+    }
+}
+
+/// The budgets checked on every change.
+pub const DEFAULT_BUDGETS: [SearchBudget; 4] = [
+    budget(2, 0, 0, 1, 0),
+    budget(1, 1, 0, 1, 0),
+    budget(1, 0, 0, 2, 1),
+    budget(1, 0, 1, 1, 0),
+];
+
+/// Larger budgets for long runs.
+pub const EXTENDED_BUDGETS: [SearchBudget; 4] = [
+    budget(2, 0, 0, 2, 0),
+    budget(1, 1, 0, 1, 1),
+    budget(1, 1, 0, 2, 0),
+    budget(2, 1, 0, 1, 0),
+];
+
+/// Checks each budget on its own thread, at most `threads` at a time.
+pub fn check_budgets(
+    budgets: &[SearchBudget],
+    states_max: usize,
+    threads: usize,
+) -> Vec<ModelCheckReport> {
+    let mut all = Vec::new();
+    for some in budgets.chunks(threads.max(1)) {
+        std::thread::scope(|scope| {
+            let parts: Vec<_> = some
+                .iter()
+                .map(|budget| scope.spawn(move || check_model(*budget, states_max)))
+                .collect();
+            for part in parts {
+                match part.join() {
+                    Ok(part) => all.push(part),
+                    // Somebody has to hear of it, and not as a run that went well.
+                    Err(panic) => std::panic::resume_unwind(panic),
+                }
+            }
+        });
+    }
+    all
+}
+
+/// The result of checking one budget.
+#[derive(Debug, Clone)]
+pub struct ModelCheckReport {
+    /// What could go wrong.
+    pub budget: SearchBudget,
+    /// Different states.
+    pub states: usize,
+    /// Steps between them.
+    pub steps: u64,
+    /// Longest of the shortest paths.
+    pub depth: u32,
+    /// Whether everything within the budget was seen.
+    pub complete: bool,
+    /// Situations that were judged, in how many states.
+    pub situations: BTreeMap<String, u64>,
+    /// The invariant that broke, with its sentence.
+    pub broken: Option<String>,
+    /// The steps to it, in words.
+    pub path: Vec<String>,
+}
+
+/// Maps a state's hash to the state and step from which it was first reached.
+type Predecessors = HashMap<u64, (u64, Step)>;
+
+/// Visits every state within the budget, stopping once `states_max` is reached.
+pub fn check_model(budget: SearchBudget, states_max: usize) -> ModelCheckReport {
+    let mut tables = InternTables::default();
+    let begin = ModelState::healthy(&mut tables, budget);
+    let mut parents = Predecessors::new();
+    parents.insert(state_hash(&begin), (0, Step::PassAll));
+    let mut found = ModelCheckReport {
+        budget,
+        states: 0,
+        steps: 0,
+        depth: 0,
+        complete: false,
+        situations: BTreeMap::new(),
+        broken: None,
+        path: Vec::new(),
+    };
+    let mut row = vec![begin.clone()];
+    while !row.is_empty() && parents.len() < states_max {
+        found.depth += 1;
+        let mut after = Vec::new();
+        for state in &row {
+            let from = state_hash(state);
+            let (situation, next) = successors(state, &mut tables);
+            *found
+                .situations
+                .entry(format!("{situation:?}"))
+                .or_default() += 1;
+            for Successor { step, state } in next {
+                found.steps += 1;
+                let state = state.and_then(|state| state.check_after_step(&tables).map(|()| state));
+                match state {
+                    Ok(state) => {
+                        let to = state_hash(&state);
+                        parents.entry(to).or_insert_with(|| {
+                            after.push(state);
+                            (from, step)
+                        });
+                    }
+                    Err(broken) => {
+                        found.states = parents.len();
+                        found.path = replay_path(begin, &parents, from, step, &mut tables);
+                        found.broken = Some(broken);
+                        return found;
+                    }
+                }
+            }
+        }
+        row = after;
+    }
+    found.states = parents.len();
+    found.complete = row.is_empty();
+    found
+}
+
+fn state_hash(state: &ModelState) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    state.hash(&mut hasher);
+    hasher.finish()
+}
+
+/// Replays and describes the steps that lead to a violation.
+fn replay_path(
+    begin: ModelState,
+    parents: &Predecessors,
+    mut to: u64,
+    last: Step,
+    tables: &mut InternTables,
+) -> Vec<String> {
+    let mut steps = vec![last];
+    while let Some((from, step)) = parents.get(&to).filter(|(from, _)| *from != 0) {
+        steps.push(*step);
+        to = *from;
+    }
+    let mut state = begin;
+    let mut lines = Vec::new();
+    for step in steps.into_iter().rev() {
+        lines.push(describe_step(step, &state, tables));
+        let (_, next) = successors(&state, tables);
+        let then = next.into_iter().find(|next| next.step == step);
+        if let Some(Successor {
+            state: Ok(then), ..
+        }) = then
+        {
+            state = then;
+        }
+    }
+    lines
+}

@@ -1,0 +1,195 @@
+//! Builds core's `Observed` from a model checker state. An unreachable instance has always exceeded
+//! the detection timeout.
+
+use katazuke_core::observed::{
+    Agent, BinlogCoordinates, BinlogSummary, DataDirState, DeferredChanges, Instance, ManualFences,
+    Mysqld, ObservationFailure, Observed, OperatingMode, Pod, Pvc, ReadPolicy, RebuildPolicy,
+    RejectedCommand, RelayLogDurability, ReplicaShortagePolicy, Replication, ScaleDownPolicy, Seen,
+    Server, Spec, StoredRecord, SwitchoverRequest, Volume, WaitDurations,
+};
+use katazuke_core::record::DurabilityLevel;
+use katazuke_core::storage::disk_space::DiskSpace;
+
+use super::state::{
+    InternTables, ModelState, NODE_COUNT, Node, ServerState, incarnation_id, ordinal, uuid,
+};
+
+const DETECTION_TIMEOUT_MS: u64 = 5_000;
+const LONG_ELAPSED_MS: u64 = 60_000;
+
+impl ModelState {
+    pub(super) fn observe(&self, tables: &InternTables) -> Observed {
+        let record = tables.records[usize::from(self.record)].clone();
+        let instances = (0..NODE_COUNT).map(|node| (ordinal(node), self.instance(node)));
+        Observed {
+            namespace: "db".to_owned(),
+            approvals: Vec::new(),
+            manual_fences: ManualFences::default(),
+            cluster: "shop".to_owned(),
+            spec: Spec {
+                replicas: 3,
+                acknowledge: DurabilityLevel::Received,
+                silence_milliseconds: DETECTION_TIMEOUT_MS,
+                rebuild: RebuildPolicy::Auto,
+                on_scale_down: ScaleDownPolicy::Retain,
+                keep_old_volume_seconds: 0,
+                keep_archive_seconds: 0,
+                adopts: false,
+                mode: OperatingMode::Run,
+                when_short: ReplicaShortagePolicy::Block,
+                reads: ReadPolicy::Strict,
+            },
+            deferred: DeferredChanges::default(),
+            instances: instances.collect(),
+            unused_pvcs: Seen::Present(Vec::new()),
+            request: self.requested.then(|| SwitchoverRequest {
+                id: "r".to_owned(),
+                to: Some(ordinal(1)),
+            }),
+            invalid_request: None,
+            unknown_annotations: Vec::new(),
+            primary_endpoints: None,
+            is_rolling_out: false,
+            record,
+            waits: WaitDurations::default(),
+        }
+    }
+
+    fn instance(&self, index: usize) -> Instance {
+        let node = &self.nodes[index];
+        let agent = match self.is_reachable(index, None) {
+            true => Seen::Present(self.agent(index, node)),
+            false => Seen::Unknown(ObservationFailure {
+                milliseconds: LONG_ELAPSED_MS,
+                reason: "no answer".to_owned(),
+            }),
+        };
+        Instance {
+            pod: Seen::Present(Pod {
+                uid: format!("p{index}"),
+                deleting: false,
+                terminated: false,
+                role: None,
+                outdated: false,
+                problem: None,
+                problem_reason: None,
+            }),
+            pvc: Seen::Present(Pvc {
+                uid: format!("c{index}"),
+                generation: 0,
+                served: true,
+                retained: false,
+                marked: false,
+                deleting: false,
+            }),
+            agent,
+            rejection: (node.refused > 0).then(|| RejectedCommand {
+                command: "Freeze".to_owned(),
+                version: node.refused,
+                message: "commits are waiting".to_owned(),
+            }),
+        }
+    }
+
+    fn agent(&self, index: usize, node: &Node) -> Agent {
+        let said = node.said.as_deref().or(node.data.as_ref());
+        let gated = || Mysqld::Stopped {
+            failed_starts: 0,
+            message: None,
+        };
+        Agent {
+            incarnation: incarnation_id(node.life),
+            seen_version: node.seen,
+            self_fenced: node.self_fenced,
+            not_strict: (0..8).filter(|e| node.not_strict & (1 << e) != 0).collect(),
+            volume: match said {
+                None => Volume::Empty,
+                Some(body) => Volume::Data(self.on_disk(index, body)),
+            },
+            mysqld: match said.filter(|body| body.runs) {
+                Some(body) => Mysqld::Running(self.server(index, body)),
+                None => gated(),
+            },
+            terminating: false,
+            disk_space: DiskSpace::Sufficient,
+            fsync_latency: None,
+            archives: Vec::new(),
+            resumed_autonomously: None,
+            stored_record: StoredRecord::NotReported,
+            job: None,
+            job_failure: None,
+            unchanged_milliseconds: LONG_ELAPSED_MS,
+            unresponsive_milliseconds: 0,
+            source_silent_milliseconds: self.source_idle_ms(index),
+        }
+    }
+
+    /// Returns the time since the receiver last received data from its source.
+    fn source_idle_ms(&self, index: usize) -> Option<u64> {
+        let (source, _) = self.running_server(index)?.source?;
+        let hears = self.running_server(source).is_some() && self.is_reachable(index, Some(source));
+        Some(if hears { 0 } else { LONG_ELAPSED_MS })
+    }
+
+    fn on_disk(&self, index: usize, body: &ServerState) -> DataDirState {
+        DataDirState {
+            uuid: Some(uuid(index)),
+            binlog: self.gtids(body.log),
+            relay: self.gtids(body.relay),
+            last_binlogs: vec![BinlogSummary {
+                gtids: self.gtids(body.log),
+                order: Vec::new(),
+                // Recovered, so that nothing is ever cut off here: what is proved is discarded.
+                in_use: false,
+                stopped: false,
+            }],
+            rollback: None,
+        }
+    }
+
+    fn server(&self, index: usize, body: &ServerState) -> Server {
+        Server {
+            as_of_version: body.obeyed,
+            uuid: uuid(index),
+            version: (9, 7, 4),
+            executed: self.gtids(body.executed()),
+            last_binlog: self.gtids(body.log),
+            binlog_end: binlog_position(body.position_after(body.log)),
+            access: body.access,
+            semi_sync: (body.k > 0).then_some(body.k),
+            relay_log: RelayLogDurability::Written,
+            has_waiting_commits: body.waiting != 0,
+            stalled: body.waiting != 0,
+            replication: body.source.map(|(_, source)| Replication {
+                source: Some(uuid(source)),
+                receiver: body.receiver,
+                applier: body.applier,
+                retrieved: self.gtids(body.retrieved),
+                position: binlog_position(body.position),
+                semi_sync_enabled: body.acks_on,
+                semi_sync_active: body.active,
+                lag_seconds: Some(0),
+                applier_lock_wait: None,
+                receiver_error: None,
+                applier_error: None,
+            }),
+            drift: Vec::new(),
+            filtered: None,
+            external_replica_accounts: Vec::new(),
+            app_ready: true,
+            unlocked_accounts: Some(
+                (0..NODE_COUNT)
+                    .filter(|n| body.peers & (1 << n) != 0)
+                    .map(ordinal)
+                    .collect(),
+            ),
+        }
+    }
+}
+
+fn binlog_position(offset: u8) -> BinlogCoordinates {
+    BinlogCoordinates {
+        file: u64::from(offset > 0),
+        offset: u64::from(offset),
+    }
+}

@@ -1,0 +1,156 @@
+//! Builds core's `Observed` from a simulated operator's caches. As in the real operator, missing
+//! information is unknown and durations use the operator's clock.
+
+use katazuke_core::conditions;
+use katazuke_core::observed::{
+    Agent, DeferredChanges, Instance, ObservationFailure, Observed, OperatingMode,
+    Pod as ObservedPod, Pvc, RebuildPolicy, ScaleDownPolicy, Seen, Spec,
+};
+use katazuke_core::record::{Ordinal, Record};
+
+use crate::world::Simulation;
+
+const DETECTION_TIMEOUT_MS: u64 = 5_000;
+const STREAM_TIMEOUT_MS: u64 = 1_000;
+
+impl Simulation {
+    /// Returns the status message of the first `ErrantUnproven` instance.
+    pub(crate) fn errant_unproven_message(&self) -> Option<String> {
+        let observed = self.observe(self.api.lease.0, self.api.record.clone());
+        conditions::instance_reports(&observed)
+            .into_iter()
+            .find(|line| line.situation == "ErrantUnproven")
+            .map(|line| line.message)
+    }
+
+    pub(crate) fn observe(&self, operator: usize, record: Record) -> Observed {
+        let mut ordinals: std::collections::BTreeSet<Ordinal> =
+            (0..self.config.replicas).map(Ordinal).collect();
+        ordinals.extend(self.operators[operator].pods.keys());
+        ordinals.extend(record.primary_ordinal());
+        ordinals.extend(record.ackers.iter().map(|acker| acker.ordinal));
+        let instances = ordinals
+            .into_iter()
+            .map(|ordinal| (ordinal, self.observe_instance(operator, ordinal, &record)))
+            .collect();
+        Observed {
+            cluster: "shop".to_owned(),
+            namespace: "db".to_owned(),
+            spec: Spec {
+                replicas: self.config.replicas,
+                acknowledge: self.config.acknowledge,
+                when_short: self.config.when_short,
+                reads: self.config.reads,
+                silence_milliseconds: DETECTION_TIMEOUT_MS,
+                rebuild: RebuildPolicy::Auto,
+                on_scale_down: ScaleDownPolicy::Retain,
+                keep_old_volume_seconds: 0,
+                keep_archive_seconds: 0,
+                adopts: false,
+                mode: OperatingMode::Run,
+            },
+            deferred: DeferredChanges::default(),
+            record,
+            instances,
+            unused_pvcs: Seen::Present(Vec::new()),
+            request: self.api.request.clone(),
+            invalid_request: None,
+            unknown_annotations: Vec::new(),
+            primary_endpoints: None,
+            is_rolling_out: false,
+            approvals: self.api.consents.clone(),
+            manual_fences: self.api.by_hand.clone(),
+            waits: self.operators[operator].waits.elapsed(self.now),
+        }
+    }
+
+    fn observe_instance(&self, operator: usize, ordinal: Ordinal, record: &Record) -> Instance {
+        let mind = &self.operators[operator];
+        let wanted = record.generation(ordinal);
+        let pod = match mind.pods.get(&ordinal) {
+            None if mind.synced => Seen::Absent,
+            None => Seen::Unknown(ObservationFailure {
+                milliseconds: 0,
+                reason: "the watch is not synced yet".to_owned(),
+            }),
+            Some(pod) => Seen::Present(ObservedPod {
+                uid: pod.uid.clone(),
+                deleting: pod.deleting,
+                terminated: false,
+                role: pod.role,
+                outdated: pod.generation != wanted,
+                problem: None,
+                problem_reason: None,
+            }),
+        };
+        let pvc = match self.api.claims.contains(&(ordinal, wanted)) {
+            true => Seen::Present(Pvc {
+                uid: format!("c{ordinal}-{wanted}"),
+                generation: wanted,
+                served: true,
+                // The mark is for people; who deletes volumes is the tests of the real loop's.
+                retained: self.config.replicas <= ordinal.0,
+                marked: self.config.replicas <= ordinal.0,
+                deleting: false,
+            }),
+            false => Seen::Absent,
+        };
+        let rejection = mind
+            .refusals
+            .get(&ordinal)
+            .filter(|r| r.version == record.version)
+            .cloned();
+        Instance {
+            pod,
+            pvc,
+            agent: self.observe_agent(operator, ordinal),
+            rejection,
+        }
+    }
+
+    fn observe_agent(&self, operator: usize, ordinal: Ordinal) -> Seen<Agent> {
+        let mind = &self.operators[operator];
+        let silent = |milliseconds: u64, why: &str| {
+            Seen::Unknown(ObservationFailure {
+                milliseconds,
+                reason: why.to_owned(),
+            })
+        };
+        let Some(pod) = mind.pods.get(&ordinal).filter(|pod| pod.process.is_some()) else {
+            // The link to the Pod before it stays until there is another to dial.
+            let since = mind
+                .heard
+                .get(&ordinal)
+                .map_or(self.now, |heard| heard.last);
+            return silent(self.now - since, "its Pod has no IP address");
+        };
+        let began = mind
+            .began
+            .get(&ordinal)
+            .map_or(self.now, |(_, began)| *began);
+        match mind
+            .heard
+            .get(&ordinal)
+            .filter(|heard| heard.pod == pod.uid)
+        {
+            None => silent(self.now - began, "not connected yet"),
+            Some(heard) if self.now - heard.last > STREAM_TIMEOUT_MS => {
+                silent(self.now - heard.last, "its state stream timed out")
+            }
+            Some(heard) => Seen::Present(Agent {
+                unchanged_milliseconds: self.now - heard.changed,
+                ..heard.agent.clone()
+            }),
+        }
+    }
+}
+
+/// Compares agent states, ignoring timers that advance while idle.
+pub(crate) fn is_state_unchanged(a: &Agent, b: &Agent) -> bool {
+    let still = |agent: &Agent| Agent {
+        unresponsive_milliseconds: 0,
+        source_silent_milliseconds: None,
+        ..agent.clone()
+    };
+    still(a) == still(b)
+}

@@ -1,0 +1,124 @@
+//! Script steps and results shared by the model and the real servers.
+
+/// The index of a server, displayed as a letter: 0 is `a`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ServerId(pub u32);
+
+impl std::fmt::Display for ServerId {
+    fn fmt(&self, to: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match char::from_u32(u32::from('a') + self.0) {
+            Some(letter) => write!(to, "{letter}"),
+            None => write!(to, "{}", self.0),
+        }
+    }
+}
+
+/// One step of a script.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Step {
+    /// A client begins a transaction and waits for its answer, on a connection of its own.
+    Write(ServerId),
+    /// KILL of the connection of the n-th write, counted from 1.
+    KillClient(usize),
+    /// To the process.
+    Process(ServerId, ProcessControl),
+    /// To a running server, on a connection that was opened before.
+    Statement(ServerId, Statement),
+    /// To the data of a server that does not run.
+    Disk(ServerId, FileChange),
+    /// Everything of `to` is replaced by what `from` has.
+    Clone {
+        /// The recipient.
+        to: ServerId,
+        /// The donor.
+        from: ServerId,
+    },
+}
+
+/// A way to start or signal mysqld.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ProcessControl {
+    /// SIGKILL.
+    Kill,
+    /// SIGTERM.
+    Terminate,
+    /// A start, with everything closed and nothing running.
+    Boot,
+    /// The same with relay_log_recovery=ON.
+    BootRecovering,
+    /// SIGSTOP.
+    Pause,
+}
+
+/// An administrative SQL operation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Statement {
+    /// super_read_only, read_only and offline_mode off.
+    Open,
+    /// offline_mode.
+    Offline(Switch),
+    /// super_read_only, given up after a second.
+    Freeze,
+    /// super_read_only without a bound.
+    FreezeWithoutTimeout,
+    /// Semi-sync of the source; `None` is off.
+    SemiSync(Option<u32>),
+    /// k alone.
+    AckCount(u32),
+    /// CHANGE REPLICATION SOURCE.
+    Source(ServerId),
+    /// The receiver thread.
+    Receiver(Switch),
+    /// The applier threads.
+    Applier(Switch),
+    /// Somebody holds a lock that the applier needs: it runs and applies nothing.
+    Stall(Switch),
+    /// Semi-sync of the replica: a variable that the receiver reads when it attaches.
+    Acks(Switch),
+    /// RESET REPLICA ALL.
+    Reset,
+    /// The replication account of an instance: open, or locked and cut off.
+    Account(ServerId, Switch),
+    /// The redo log is flushed, as the server does by itself every second.
+    FlushEngine,
+}
+
+/// A modification of a stopped server's files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FileChange {
+    /// The last n received transactions are not in the relay log.
+    TruncateRelayLog(usize),
+    /// The last event of the relay log is torn.
+    TearRelayLog,
+    /// The binlog ends before its last n transactions.
+    TruncateBinlog(usize),
+    /// auto.cnf is removed.
+    RemoveAutoCnf,
+}
+
+/// On or off.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Switch {
+    /// On.
+    On,
+    /// Off.
+    Off,
+}
+
+impl Switch {
+    /// Whether it is on.
+    pub fn is_on(self) -> bool {
+        self == Switch::On
+    }
+}
+
+/// A server's response to a step.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StepResult {
+    /// Done.
+    Done,
+    /// An error, and nothing changed.
+    Refused,
+    /// Not answered yet.
+    Pending,
+}

@@ -1,0 +1,104 @@
+//! Runs seeds until an invariant is violated, for mutation testing. The lowest failing seed of a
+//! batch is reported, so the result is independent of the thread count.
+
+use katazuke_core::record::DurabilityLevel;
+
+use crate::run::RunConfig;
+use crate::shrink::{Counterexample, shrink};
+
+const BATCH_SIZE: u64 = 16;
+
+/// The seeds to run and the invariants to look for.
+#[derive(Debug, Clone, Default)]
+pub struct SearchOptions {
+    /// So many seeds at most.
+    pub seeds: u64,
+    /// The first of them.
+    pub first: u64,
+    /// So many instances in every world.
+    pub replicas: Option<u32>,
+    /// This level in every world.
+    pub acknowledge: Option<DurabilityLevel>,
+    /// This row of faults in every world (testing/sim/src/fault_sequences.rs).
+    pub story: Option<u32>,
+    /// Numbers of the invariants that count (`I1`); all, if none are named.
+    pub invariants: Vec<String>,
+}
+
+/// The result of a search.
+#[derive(Debug, Clone)]
+pub struct SearchResult {
+    /// Seeds that were run.
+    pub seeds: u64,
+    /// Violations of invariants that do not count here, each with its first seed.
+    pub others: Vec<(u64, String)>,
+    /// The counterexample.
+    pub caught: Option<Counterexample>,
+}
+
+/// Runs seeds until one violates a target invariant, then shrinks that run.
+pub fn find_violation(quarry: &SearchOptions, threads: u64) -> SearchResult {
+    let mut hunt = SearchResult {
+        seeds: 0,
+        others: Vec::new(),
+        caught: None,
+    };
+    while hunt.seeds < quarry.seeds {
+        let from = quarry.first + hunt.seeds;
+        let count = BATCH_SIZE.min(quarry.seeds - hunt.seeds);
+        hunt.seeds += count;
+        for (seed, broken) in run_batch(quarry, from, count, threads.max(1)) {
+            if is_target_invariant(quarry, &broken) {
+                hunt.seeds = seed - quarry.first + 1;
+                hunt.caught = shrink(&run_config(quarry, seed));
+                return hunt;
+            }
+            if hunt.others.iter().all(|(_, known)| *known != broken) {
+                hunt.others.push((seed, broken));
+            }
+        }
+    }
+    hunt
+}
+
+fn run_config(quarry: &SearchOptions, seed: u64) -> RunConfig {
+    RunConfig {
+        replicas: quarry.replicas,
+        acknowledge: quarry.acknowledge,
+        story: quarry.story,
+        ..RunConfig::from_seed(seed)
+    }
+}
+
+fn is_target_invariant(quarry: &SearchOptions, broken: &str) -> bool {
+    let number = broken.split(' ').next().unwrap_or_default();
+    quarry.invariants.is_empty() || quarry.invariants.iter().any(|wanted| wanted == number)
+}
+
+/// Returns the violations in a batch, sorted by seed.
+fn run_batch(quarry: &SearchOptions, from: u64, count: u64, threads: u64) -> Vec<(u64, String)> {
+    let some = |part: u64| {
+        let seeds = (from..from + count).filter(move |seed| seed % threads == part);
+        seeds
+            .filter_map(|seed| {
+                let end = run_config(quarry, seed).run().end;
+                Some((seed, end.violated_invariant()?.to_owned()))
+            })
+            .collect::<Vec<_>>()
+    };
+    let mut broken = Vec::new();
+    std::thread::scope(|scope| {
+        let parts: Vec<_> = (0..threads)
+            .map(|part| scope.spawn(move || some(part)))
+            .collect();
+        for part in parts {
+            match part.join() {
+                Ok(part) => broken.extend(part),
+                // Somebody has to hear of it, and not as a run that went well.
+                Err(panic) => std::panic::resume_unwind(panic),
+            }
+        }
+    });
+    broken.sort();
+    broken
+}

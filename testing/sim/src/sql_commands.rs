@@ -1,0 +1,280 @@
+//! Models the agent commands that run SQL. Each checks its precondition when it executes.
+
+use gtid::{GtidSet, Uuid};
+use katazuke_core::AgentCommand;
+use katazuke_core::observed::{ReadPolicy, ReceiverState};
+use katazuke_core::record::Ordinal;
+
+use crate::agent::{Outcome, PendingCommand};
+use crate::disk::SourceConfig;
+use crate::mysqld::{AfterFreeze, CommitOrigin};
+use crate::world::Simulation;
+
+impl Simulation {
+    pub(crate) fn execute_sql_command(&mut self, order: &PendingCommand) -> Outcome {
+        let id = order.process;
+        match &order.directive {
+            AgentCommand::Follow {
+                source,
+                source_uuid,
+                within,
+            } => self.start_replication(id, *source, *source_uuid, within),
+            AgentCommand::Admit { source_uuid } => self.enable_acks(id, *source_uuid),
+            AgentCommand::Promote { until, k } => self.promote(id, until, *k),
+            AgentCommand::SemiSync { k } => self.set_semi_sync(id, *k),
+            AgentCommand::Open { k } => self.enable_writes(order, *k),
+            AgentCommand::Freeze {
+                wait_milliseconds, ..
+            } => self.begin_freeze(
+                id,
+                AfterFreeze::Answer(order.asked.clone()),
+                *wait_milliseconds,
+            ),
+            AgentCommand::DiscardRelayLogs { kept } => self.discard_relay_logs(id, kept),
+            AgentCommand::CatchUp => {
+                if let Some((server, data)) = self.server_and_data(id) {
+                    server.applier = data.source.is_some();
+                }
+                Outcome::Done
+            }
+            AgentCommand::OpenReads => self.enable_reads(id),
+            AgentCommand::ServeReads | AgentCommand::CloseReads => {
+                let serve = matches!(order.directive, AgentCommand::ServeReads);
+                let Some((server, data)) = self.server_and_data(id) else {
+                    return Outcome::Failed;
+                };
+                if serve && !(data.source.is_some() && server.applier && server.read_only) {
+                    return Outcome::Refused("not replicating".to_owned());
+                }
+                server.offline = !serve;
+                Outcome::Done
+            }
+            AgentCommand::EnsureApp => self.ensure_app_account(id),
+            AgentCommand::Enforce | AgentCommand::PutBack { .. } => Outcome::Done,
+            AgentCommand::Initialize
+            | AgentCommand::DropArchive { .. }
+            | AgentCommand::Clone { .. }
+            | AgentCommand::Boot
+            | AgentCommand::Resume
+            | AgentCommand::RenewUuid
+            | AgentCommand::Fence
+            | AgentCommand::FenceSelf
+            | AgentCommand::Stop
+            | AgentCommand::Trim { .. }
+            | AgentCommand::Discard { .. } => Outcome::Failed,
+        }
+    }
+
+    fn enable_reads(&mut self, id: usize) -> Outcome {
+        if self.config.reads == ReadPolicy::Strict {
+            let why = "reads were enabled early although the read policy is Strict".to_owned();
+            self.report_violation("I9 StrictReadsWait", why);
+        }
+        let Some((server, data)) = self.server_and_data(id) else {
+            return Outcome::Failed;
+        };
+        if data.source.is_some() || !server.read_only {
+            return Outcome::Refused("the server is a replica or is writable".to_owned());
+        }
+        server.offline = false;
+        self.counters.increment("reads enabled early (Available)");
+        Outcome::Done
+    }
+
+    fn ensure_app_account(&mut self, id: usize) -> Outcome {
+        let Some((server, data)) = self.server_and_data(id) else {
+            return Outcome::Failed;
+        };
+        if server.read_only {
+            return Outcome::Refused("the server is read-only".to_owned());
+        }
+        let waits = server
+            .waiting
+            .iter()
+            .any(|waiting| waiting.writer == CommitOrigin::Account);
+        if !waits && !server.app_ready {
+            let tx = server.write(data, CommitOrigin::Account);
+            self.check_gtid_unique(tx);
+        }
+        self.release(id);
+        Outcome::Done
+    }
+
+    fn start_replication(
+        &mut self,
+        id: usize,
+        source: Ordinal,
+        uuid: Uuid,
+        within: &GtidSet,
+    ) -> Outcome {
+        let now = self.now;
+        let Some((server, data)) = self.server_and_data(id) else {
+            return Outcome::Failed;
+        };
+        if !server.read_only || data.uuid == uuid {
+            return Outcome::Refused("the server is writable or is the source".to_owned());
+        }
+        let errant = server.received(data).subtract(within);
+        if !errant.is_empty() {
+            return Outcome::Refused(format!(
+                "GTIDs not covered: {}",
+                Simulation::format_gtids(&errant)
+            ));
+        }
+        let same = data
+            .source
+            .is_some_and(|s| s.ordinal == source && s.uuid == Some(uuid));
+        if same && server.receiver == ReceiverState::Yes && server.applier && !server.acks_on {
+            return Outcome::Done;
+        }
+        // A source that becomes a replica stops being one, which answers OK to waiters.
+        if data.source.is_none() && !server.waiting.is_empty() {
+            return Outcome::Refused("commits are waiting for acknowledgements".to_owned());
+        }
+        server.stop_receiver();
+        server.acks_on = false;
+        server.applier = data.source.is_some();
+        let known = data
+            .source
+            .filter(|former| former.ordinal == source)
+            .and_then(|former| former.uuid);
+        let source = SourceConfig {
+            ordinal: source,
+            uuid: known,
+            wanted: uuid,
+            ordered: now,
+        };
+        server.change_source(data, source);
+        server.applier = true;
+        server.start_receiver(now);
+        self.connect(id);
+        Outcome::Done
+    }
+
+    fn enable_acks(&mut self, id: usize, uuid: Uuid) -> Outcome {
+        let now = self.now;
+        let Some((server, data)) = self.server_and_data(id) else {
+            return Outcome::Failed;
+        };
+        let attached = data.source.is_some_and(|source| source.uuid == Some(uuid));
+        if !attached || server.receiver != ReceiverState::Yes {
+            return Outcome::Refused("not connected to that source".to_owned());
+        }
+        if server.acks_on && server.connection.as_ref().is_some_and(|c| c.acknowledges) {
+            return Outcome::Done;
+        }
+        server.acks_on = true;
+        server.stop_receiver();
+        server.start_receiver(now);
+        self.connect(id);
+        Outcome::Done
+    }
+
+    fn promote(&mut self, id: usize, until: &GtidSet, k: u32) -> Outcome {
+        let Some((server, data)) = self.server_and_data(id) else {
+            return Outcome::Failed;
+        };
+        if !server.read_only {
+            return Outcome::Refused("the server is already writable".to_owned());
+        }
+        if !server.executed(data).contains(until) {
+            return Outcome::Refused("not applied yet".to_owned());
+        }
+        if data.source.is_some() {
+            if server.receiver != ReceiverState::No {
+                return Outcome::Refused("the receiver is not stopped".to_owned());
+            }
+            if !data.relay.is_empty() {
+                return Outcome::Refused("received and not applied".to_owned());
+            }
+            server.reset_replica(data);
+        }
+        self.set_semi_sync(id, k)
+    }
+
+    pub(crate) fn set_semi_sync(&mut self, id: usize, k: u32) -> Outcome {
+        let Some((server, _)) = self.server_and_data(id) else {
+            return Outcome::Failed;
+        };
+        server.k = (k > 0).then_some(k);
+        server.by_hand = false;
+        let serves = server.serving;
+        if k == 0
+            && let (Some(epoch), Some(volume)) = (serves, self.volume_of_mut(id))
+        {
+            // Noted before it is off (fo-5).
+            volume.noted.not_strict.insert(epoch);
+            volume.noted.not_strict.insert(volume.noted.epoch);
+        }
+        let noted = self.volume_of(id).map_or(0, |volume| volume.noted.epoch);
+        if let Some((server, _)) = self.server_and_data(id)
+            && server.serving.is_some()
+        {
+            server.serving = Some(noted);
+        }
+        self.release(id);
+        Outcome::Done
+    }
+
+    fn enable_writes(&mut self, order: &PendingCommand, k: u32) -> Outcome {
+        self.enable_writes_at_version(order.process, order.asked.version, order.epoch, k)
+    }
+
+    /// Shared by the command and by autonomous resume, which uses the last known version.
+    pub(crate) fn enable_writes_at_version(
+        &mut self,
+        id: usize,
+        version: u64,
+        epoch: u64,
+        k: u32,
+    ) -> Outcome {
+        if self.is_self_fenced(id, version) {
+            return Outcome::Refused("the instance is self-fenced".to_owned());
+        }
+        if self.process(id).is_some_and(|process| process.terminating) {
+            return Outcome::Refused("the Pod is being deleted".to_owned());
+        }
+        let Some((server, data)) = self.server_and_data(id) else {
+            return Outcome::Failed;
+        };
+        if data.source.is_some() || server.k != (k > 0).then_some(k) {
+            return Outcome::Refused(
+                "the server is a replica or enforces a different k".to_owned(),
+            );
+        }
+        let first = server.read_only;
+        if k == 0
+            && let Some(volume) = self.volume_of_mut(id)
+        {
+            volume.noted.not_strict.insert(epoch);
+        }
+        let Some((server, _)) = self.server_and_data(id) else {
+            return Outcome::Failed;
+        };
+        server.serving = Some(epoch);
+        server.read_only = false;
+        server.offline = false;
+        if first {
+            self.check_writes_enabled(id, version);
+        }
+        Outcome::Done
+    }
+
+    fn discard_relay_logs(&mut self, id: usize, kept: &GtidSet) -> Outcome {
+        let Some((server, data)) = self.server_and_data(id) else {
+            return Outcome::Failed;
+        };
+        if !server.executed(data).subtract(kept).is_empty() {
+            return Outcome::Refused("the transactions are already applied".to_owned());
+        }
+        let relayed = data.relay_log_gtids();
+        if data.source.is_none() || server.retrieved.subtract(kept).is_empty() {
+            return Outcome::Done;
+        }
+        server.reset_replica(data);
+        self.check_discard(id, &relayed, kept);
+        self.renew_incarnation(id);
+        self.counters.increment("relay logs discarded");
+        Outcome::Done
+    }
+}

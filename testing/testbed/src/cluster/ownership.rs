@@ -1,0 +1,128 @@
+//! Allows one cluster per machine and one command per cluster at a time.
+//!
+//! The owner file is valid while the state directory it names exists. It also stores the host state
+//! to restore, because that directory may be deleted while the cluster runs.
+
+use std::fs::{File, OpenOptions, TryLockError};
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use serde::{Deserialize, Serialize};
+
+use crate::host::{HostError, create_folder, remove_file};
+
+use super::ClusterError;
+use super::host_changes::SavedHostState;
+use super::layout::{Layout, OWNER_FILE};
+
+/// A forked child of a killed command keeps the lock until it calls exec.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Held while a command changes the cluster. Released when the process exits.
+#[derive(Debug)]
+pub(super) struct StateLock {
+    _lock: File,
+}
+
+impl StateLock {
+    pub(super) fn acquire(layout: &Layout) -> Result<Self, ClusterError> {
+        create_folder(&layout.state)?;
+        let path = layout.lock();
+        let failed = |source| HostError::File {
+            operation: "lock",
+            path: path.clone(),
+            source,
+        };
+        let lock = OpenOptions::new()
+            .create(true)
+            .truncate(false)
+            .write(true)
+            .open(&path)
+            .map_err(failed)?;
+        let deadline = Instant::now() + LOCK_TIMEOUT;
+        loop {
+            match lock.try_lock() {
+                Ok(()) => return Ok(Self { _lock: lock }),
+                Err(TryLockError::Error(source)) => return Err(failed(source).into()),
+                Err(TryLockError::WouldBlock) if Instant::now() > deadline => {
+                    return Err(ClusterError::Busy {
+                        folder: layout.state.clone(),
+                    });
+                }
+                Err(TryLockError::WouldBlock) => std::thread::sleep(Duration::from_millis(10)),
+            }
+        }
+    }
+}
+
+/// The owner of the cluster on this machine.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Owner {
+    Unowned,
+    ThisCheckout,
+    OtherCheckout(PathBuf),
+    /// The state directory was deleted, so any checkout may clean up.
+    Abandoned,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct OwnerRecord {
+    folder: PathBuf,
+    before: SavedHostState,
+}
+
+fn read_owner_record() -> Option<OwnerRecord> {
+    serde_json::from_str(&std::fs::read_to_string(OWNER_FILE).ok()?).ok()
+}
+
+pub(super) fn owner(layout: &Layout) -> Owner {
+    match read_owner_record() {
+        // A claim that was never finished: nothing was changed under it.
+        None if Path::new(OWNER_FILE).exists() => Owner::Abandoned,
+        None => Owner::Unowned,
+        Some(claim) if claim.folder == layout.state => Owner::ThisCheckout,
+        Some(claim) if claim.folder.exists() => Owner::OtherCheckout(claim.folder),
+        Some(_) => Owner::Abandoned,
+    }
+}
+
+/// The host state that was saved before the cluster started.
+pub(super) fn saved_host_state() -> Option<SavedHostState> {
+    read_owner_record().map(|claim| claim.before)
+}
+
+/// Fails if another checkout's cluster is running.
+pub(super) fn check_no_other_owner(layout: &Layout) -> Result<(), ClusterError> {
+    match owner(layout) {
+        Owner::Unowned | Owner::ThisCheckout | Owner::Abandoned => Ok(()),
+        Owner::OtherCheckout(folder) => Err(ClusterError::OwnedByOtherCheckout { folder }),
+    }
+}
+
+/// Creates the owner file. Call before changing the host, so that changes can be reverted.
+pub(super) fn record_owner(layout: &Layout, before: SavedHostState) -> Result<(), ClusterError> {
+    let folder = layout.state.clone();
+    let text = serde_json::to_string_pretty(&OwnerRecord { folder, before })?;
+    let mut options = OpenOptions::new();
+    let created = options.write(true).create_new(true).open(OWNER_FILE);
+    created
+        .and_then(|mut file| file.write_all(text.as_bytes()))
+        .map_err(|source| {
+            // Somebody may have been faster since we looked.
+            check_no_other_owner(layout).err().unwrap_or_else(|| {
+                let path = OWNER_FILE.into();
+                let operation = "create";
+                HostError::File {
+                    operation,
+                    path,
+                    source,
+                }
+                .into()
+            })
+        })
+}
+
+pub(super) fn release() -> Result<(), ClusterError> {
+    Ok(remove_file(Path::new(OWNER_FILE))?)
+}

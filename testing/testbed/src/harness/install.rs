@@ -1,0 +1,166 @@
+//! Installs Katazuke with kubectl from `deploy/`.
+
+use std::path::Path;
+
+use k8s_openapi::api::apps::v1::Deployment;
+use manifests::labels::{GAME_DAYS, GAME_DAYS_ALLOWED};
+use manifests::{GAME_DAYS_VARIABLE, OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT, game_days};
+use wire::operator_fault;
+
+use super::{HarnessError, MysqlClusterName, TestHarness, WaitOptions};
+use crate::host::project_root;
+use crate::image::{load_release, release_manifests};
+use crate::terminal::Terminal;
+
+const ROLLOUT_TIMEOUT_SECONDS: u64 = 120;
+
+impl TestHarness {
+    /// Applies `deploy/` and waits until both operator Pods are available.
+    pub fn install(&self, terminal: &mut Terminal) -> Result<(), HarnessError> {
+        self.apply(&project_root().join("deploy"))?;
+        self.wait_for_operators(2, terminal)
+    }
+
+    /// Installs the last release and waits until both operators are available.
+    pub fn install_release(&self, terminal: &mut Terminal) -> Result<(), HarnessError> {
+        load_release(&self.cluster)?;
+        self.apply_text(&release_manifests()?)?;
+        self.wait_for_operators(2, terminal)
+    }
+
+    /// Installs and enables game days, and waits for the rollout. Game days of the listed clusters
+    /// may also inject operator faults.
+    pub fn install_game_days(
+        &self,
+        may_break_operators: &[MysqlClusterName],
+        terminal: &mut Terminal,
+    ) -> Result<(), HarnessError> {
+        self.apply(&project_root().join("deploy/game-days"))?;
+        let armed = format!("{GAME_DAYS_VARIABLE}=true");
+        let clusters: Vec<String> = may_break_operators
+            .iter()
+            .map(MysqlClusterName::to_string)
+            .collect();
+        let too = format!("{}={}", operator_fault::ENV_VAR, clusters.join(","));
+        self.kubectl_operator_deployment(&["set", "env"], &[&armed, &too])?;
+        self.wait_for_operators(2, terminal)?;
+        self.wait_for_rollout(game_days::SERVICE_ACCOUNT, 1, terminal)
+    }
+
+    /// Adds the RBAC objects and namespace label that allow game days on this cluster. Its spec
+    /// still limits the faults.
+    pub fn allow_game_days(&self, of: &MysqlClusterName) -> Result<(), HarnessError> {
+        let MysqlClusterName { namespace, name } = of;
+        for object in game_days::namespace_rbac(namespace, name)? {
+            self.apply_text(&object.to_string())?;
+        }
+        let allowed = format!("{GAME_DAYS}={GAME_DAYS_ALLOWED}");
+        self.cluster
+            .kubectl(["label", "--overwrite", "namespace", namespace, &allowed])?;
+        Ok(())
+    }
+
+    /// Applies a file or the files of a folder.
+    pub fn apply(&self, path: &Path) -> Result<(), HarnessError> {
+        let mut kubectl = self.cluster.kubectl_command();
+        kubectl
+            .args(["apply", "--server-side", "--filename"])
+            .arg(path);
+        crate::host::run(&mut kubectl)?;
+        Ok(())
+    }
+
+    /// Creates a namespace if it does not exist.
+    pub fn ensure_namespace(&self, name: &str) -> Result<(), HarnessError> {
+        let kind = "{\"apiVersion\":\"v1\",\"kind\":\"Namespace\"";
+        let text = format!("{kind},\"metadata\":{{\"name\":\"{name}\"}}}}");
+        self.apply_text(&text)
+    }
+
+    /// Applies a manifest.
+    pub fn apply_text(&self, text: &str) -> Result<(), HarnessError> {
+        let file = write_temp_file(text)?;
+        self.apply(file.path())
+    }
+
+    /// Applies a manifest as another field manager, forcing conflicts.
+    pub fn apply_as(&self, manager: &str, text: &str) -> Result<(), HarnessError> {
+        let file = write_temp_file(text)?;
+        let mut kubectl = self.cluster.kubectl_command();
+        kubectl
+            .args(["apply", "--server-side", "--force-conflicts"])
+            .args(["--field-manager", manager, "--filename"])
+            .arg(file.path());
+        crate::host::run(&mut kubectl)?;
+        Ok(())
+    }
+
+    /// Restarts the operator Pods with the currently loaded image.
+    pub fn restart_operators(&self, terminal: &mut Terminal) -> Result<(), HarnessError> {
+        self.kubectl_operator_deployment(&["rollout", "restart"], &[])?;
+        self.wait_for_operators(2, terminal)
+    }
+
+    /// Scales the operator and waits for the rollout.
+    pub fn scale_operator(&self, count: i32, terminal: &mut Terminal) -> Result<(), HarnessError> {
+        self.kubectl_operator_deployment(&["scale"], &[&format!("--replicas={count}")])?;
+        self.wait_for_operators(count, terminal)
+    }
+
+    /// Runs `kubectl <verb> deployment/<operator> <more>`.
+    fn kubectl_operator_deployment(
+        &self,
+        verb: &[&str],
+        more: &[&str],
+    ) -> Result<(), HarnessError> {
+        let operators = format!("deployment/{OPERATOR_SERVICE_ACCOUNT}");
+        let namespace = ["--namespace", OPERATOR_NAMESPACE];
+        let words = [&namespace[..], verb, &[&operators], more].concat();
+        self.cluster.kubectl(words)?;
+        Ok(())
+    }
+
+    fn wait_for_operators(&self, count: i32, terminal: &mut Terminal) -> Result<(), HarnessError> {
+        self.wait_for_rollout(OPERATOR_SERVICE_ACCOUNT, count, terminal)
+    }
+
+    /// Waits until exactly `count` Pods exist, all updated and available.
+    fn wait_for_rollout(
+        &self,
+        name: &str,
+        count: i32,
+        terminal: &mut Terminal,
+    ) -> Result<(), HarnessError> {
+        let about = MysqlClusterName::new(OPERATOR_NAMESPACE, name);
+        let what = format!("{count} Pods of {name} to be available");
+        let wait = WaitOptions {
+            what: &what,
+            seconds_max: ROLLOUT_TIMEOUT_SECONDS,
+        };
+        self.wait(&wait, terminal, &about, |stage| {
+            let deployment: Deployment = stage.get(&about.namespace, &about.name)?;
+            let status = deployment.status.unwrap_or_default();
+            let is_seen = status.observed_generation == deployment.metadata.generation;
+            let pods = [
+                status.replicas,
+                status.updated_replicas,
+                status.available_replicas,
+            ];
+            let is_so = is_seen && pods.iter().all(|pods| pods.unwrap_or(0) == count);
+            Ok(is_so.then_some(()))
+        })
+    }
+}
+
+fn write_temp_file(text: &str) -> Result<tempfile::NamedTempFile, HarnessError> {
+    let file = tempfile::NamedTempFile::new().map_err(|source| {
+        let path = std::env::temp_dir();
+        crate::host::HostError::File {
+            operation: "create a file in",
+            path,
+            source,
+        }
+    })?;
+    crate::host::write(file.path(), text)?;
+    Ok(file)
+}

@@ -1,0 +1,73 @@
+//! Polls for a condition with a timeout.
+
+use std::time::{Duration, Instant};
+
+use super::{Environment, HarnessError, MysqlClusterName, StatusSnapshot, TestHarness};
+use crate::terminal::Terminal;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The description and timeout of a wait.
+#[derive(Debug)]
+pub struct WaitOptions<'a> {
+    /// A sentence: "shop to be Ready".
+    pub what: &'a str,
+    /// The deadline.
+    pub seconds_max: u64,
+}
+
+impl<C: Environment> TestHarness<C> {
+    /// Polls until `found` returns a value, retrying API errors. A timeout includes diagnostics for
+    /// the cluster `about`.
+    pub fn wait<T>(
+        &self,
+        wait: &WaitOptions<'_>,
+        terminal: &mut Terminal,
+        about: &MysqlClusterName,
+        mut found: impl FnMut(&Self) -> Result<Option<T>, HarnessError>,
+    ) -> Result<T, HarnessError> {
+        let deadline = Instant::now() + Duration::from_secs(wait.seconds_max);
+        loop {
+            if self.cluster.is_interrupted() {
+                return Err(HarnessError::Interrupted);
+            }
+            let (trouble, sentence) = match found(self) {
+                Ok(Some(value)) => return Ok(value),
+                Ok(None) => (None, self.status_summary(about)),
+                Err(error @ HarnessError::Api { .. }) => (Some(error), String::new()),
+                Err(other) => return Err(other),
+            };
+            if Instant::now() > deadline {
+                return Err(trouble.unwrap_or_else(|| HarnessError::Timeout {
+                    what: wait.what.to_owned(),
+                    seconds: wait.seconds_max,
+                    diagnostics: self.describe_cluster(about),
+                }));
+            }
+            let detail = trouble.map_or(sentence, |error| error.to_string());
+            terminal.show_waiting(&format!("{} ({detail})", wait.what));
+            std::thread::sleep(POLL_INTERVAL);
+        }
+    }
+
+    fn status_summary(&self, about: &MysqlClusterName) -> String {
+        match self.snapshot(about) {
+            Ok(Some(picture)) => picture.summary(),
+            Ok(None) => format!("{about} does not exist"),
+            Err(error) => error.to_string(),
+        }
+    }
+
+    /// Waits until the cluster's status satisfies the predicate.
+    pub fn wait_until(
+        &self,
+        wait: &WaitOptions<'_>,
+        terminal: &mut Terminal,
+        about: &MysqlClusterName,
+        mut is_so: impl FnMut(&StatusSnapshot) -> bool,
+    ) -> Result<StatusSnapshot, HarnessError> {
+        self.wait(wait, terminal, about, |stage| {
+            Ok(stage.snapshot(about)?.filter(|picture| is_so(picture)))
+        })
+    }
+}
