@@ -63,8 +63,9 @@ pub fn run_seeds(first: u64, count: u64, threads: u64) -> Report {
             .map(|part| scope.spawn(move || run_shard(first, count, (part, threads))))
             .collect();
         for part in parts {
-            if let Ok(part) = part.join() {
-                report.merge(part);
+            match part.join() {
+                Ok(part) => report.merge(part),
+                Err(panic) => std::panic::resume_unwind(panic),
             }
         }
     });

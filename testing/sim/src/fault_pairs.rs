@@ -53,8 +53,9 @@ pub fn run_fault_pairs(threads: u64) -> Report {
             .map(|part| scope.spawn(move || run_shard(part, threads)))
             .collect();
         for part in parts {
-            if let Ok(part) = part.join() {
-                report.merge(part);
+            match part.join() {
+                Ok(part) => report.merge(part),
+                Err(panic) => std::panic::resume_unwind(panic),
             }
         }
     });
