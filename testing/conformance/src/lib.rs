@@ -13,4 +13,4 @@ mod servers;
 pub use runner::{CaseFailure, run};
 pub use script::{Case, ScriptLine, ServerCheck, parse};
 pub use servers::RealServers;
-pub use sim::scripted::ServerId as Server;
+pub use sim::scripted::ServerId;

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
-use nix::sys::signal::Signal as Unix;
+use nix::sys::signal::Signal;
 use sim::scripted::{
     FileChange, ProcessControl, ServerId, Statement, Step, StepResult, Switch, UuidAliases,
 };
@@ -109,11 +109,11 @@ impl RealServers {
             ProcessControl::Boot => server.boot(&[]).await?,
             ProcessControl::BootRecovering => server.boot(&["--relay-log-recovery=ON"]).await?,
             ProcessControl::Pause => {
-                server.mysqld.signal(Unix::SIGSTOP)?;
+                server.mysqld.signal(Signal::SIGSTOP)?;
                 server.paused = true;
             }
-            ProcessControl::Kill => server.terminate(Unix::SIGKILL).await?,
-            ProcessControl::Terminate => server.terminate(Unix::SIGTERM).await?,
+            ProcessControl::Kill => server.terminate(Signal::SIGKILL).await?,
+            ProcessControl::Terminate => server.terminate(Signal::SIGTERM).await?,
         }
         Ok(StepResult::Done)
     }
@@ -262,7 +262,7 @@ impl TestServer {
         Ok(())
     }
 
-    async fn terminate(&mut self, how: Unix) -> Result<()> {
+    async fn terminate(&mut self, how: Signal) -> Result<()> {
         self.mysqld.signal(how)?;
         self.mysqld.wait_for_exit().await?;
         self.paused = false;

@@ -10,7 +10,7 @@
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 
-use conformance::{RealServers, Server};
+use conformance::{RealServers, ServerId};
 use gtid::{Expected, GtidSet, NUMBER_MAX};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed, TestRunner};
@@ -120,7 +120,7 @@ impl ReferenceServer {
         let mut lab = self.lab.borrow_mut();
         let answer = self
             .runtime
-            .block_on(lab.try_query_value(Server(0), &statement));
+            .block_on(lab.try_query_value(ServerId(0), &statement));
         match answer.unwrap_or_else(|why| panic!("{why}")) {
             Ok(value) => Some(value),
             // ER_MALFORMED_GTID_SET_SPECIFICATION

@@ -16,11 +16,11 @@ impl ClusterFixture {
     /// `status.why`.
     pub fn wait_for_explanation(&self, words: &[&str]) -> String {
         let what = format!("status.why of {} to name {words:?}", self.name);
-        let picture = self.wait(&what, REPORT_SECONDS_MAX, |picture| {
-            words.iter().all(|word| picture.message().contains(word))
+        let snapshot = self.wait(&what, REPORT_SECONDS_MAX, |snapshot| {
+            words.iter().all(|word| snapshot.message().contains(word))
         });
-        println!("{}", picture.summary());
-        let sentence = picture.message().to_owned();
+        println!("{}", snapshot.summary());
+        let sentence = snapshot.message().to_owned();
         // It shows this very moment, in which an order may be on its way.
         let what = format!(
             "kubectl katazuke explain of {} to name {words:?}",

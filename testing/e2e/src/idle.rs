@@ -20,8 +20,8 @@ impl ClusterFixture {
             what: "the operator to stop writing",
             seconds_max: SETTLED_SECONDS_MAX,
         };
-        let found = |stage: &TestHarness| -> Result<Option<()>, HarnessError> {
-            if !operator_writes(stage, fields, since.0)?.is_empty() {
+        let found = |harness: &TestHarness| -> Result<Option<()>, HarnessError> {
+            if !operator_writes(harness, fields, since.0)?.is_empty() {
                 since = (audit_log_position(), Instant::now());
             }
             Ok((since.1.elapsed() >= IDLE_PERIOD).then_some(()))
@@ -63,11 +63,11 @@ pub fn audit_log_position() -> u64 {
 }
 
 fn operator_writes(
-    stage: &TestHarness,
+    harness: &TestHarness,
     fields: &[&ClusterFixture],
     since: u64,
 ) -> Result<Vec<OperatorWrite>, HarnessError> {
-    let mut writes = stage.operator_writes(since)?;
+    let mut writes = harness.operator_writes(since)?;
     writes.retain(|write| {
         fields
             .iter()

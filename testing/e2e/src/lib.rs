@@ -49,21 +49,21 @@ pub fn bare_test_bed() -> TestHarness {
 /// A local Kubernetes with Katazuke on it, installed once.
 pub fn test_bed() -> &'static TestHarness {
     TEST_BED.get_or_init(|| {
-        let stage = bare_test_bed();
-        stage.install(&mut Terminal::new()).unwrap();
-        stage
+        let harness = bare_test_bed();
+        harness.install(&mut Terminal::new()).unwrap();
+        harness
     })
 }
 
-/// Installs the last release; [`stage`] then does not install this checkout.
+/// Installs the last release; [`harness`] then does not install this checkout.
 pub fn install_release() {
-    let stage = bare_test_bed();
+    let harness = bare_test_bed();
     let crd = api::MySQLCluster::crd_name();
-    let installed = stage
+    let installed = harness
         .cluster
         .kubectl(["get", "crd", crd, "--ignore-not-found"]);
     assert!(
-        installed.unwrap().is_empty() && TEST_BED.set(stage).is_ok(),
+        installed.unwrap().is_empty() && TEST_BED.set(harness).is_ok(),
         "Katazuke is already installed, but the upgrade test must run alone on a fresh \
          cluster: cargo xtask test --tier upgrade"
     );
@@ -140,21 +140,21 @@ impl ClusterFixture {
     pub fn wait_until(
         &self,
         what: &str,
-        is_so: impl FnMut(&StatusSnapshot) -> bool,
+        predicate: impl FnMut(&StatusSnapshot) -> bool,
     ) -> StatusSnapshot {
-        self.wait(what, HEALTHY_SECONDS_MAX, is_so)
+        self.wait(what, HEALTHY_SECONDS_MAX, predicate)
     }
 
     fn wait(
         &self,
         what: &str,
         seconds_max: u64,
-        is_so: impl FnMut(&StatusSnapshot) -> bool,
+        predicate: impl FnMut(&StatusSnapshot) -> bool,
     ) -> StatusSnapshot {
         let mut terminal = self.terminal.lock().unwrap_or_else(PoisonError::into_inner);
         let wait = WaitOptions { what, seconds_max };
-        match test_bed().wait_until(&wait, &mut terminal, &self.name, is_so) {
-            Ok(picture) => picture,
+        match test_bed().wait_until(&wait, &mut terminal, &self.name, predicate) {
+            Ok(snapshot) => snapshot,
             Err(error) => panic_with(&error.to_string()),
         }
     }
@@ -187,9 +187,9 @@ impl ClusterFixture {
         self.wait(
             &format!("{} to report {words:?}", self.name),
             REPORT_SECONDS_MAX,
-            |picture| {
-                let text = status_text(picture);
-                words.iter().all(|word| text.contains(word)) && !picture.is_condition_true("Ready")
+            |snapshot| {
+                let text = status_text(snapshot);
+                words.iter().all(|word| text.contains(word)) && !snapshot.is_condition_true("Ready")
             },
         );
     }
@@ -204,8 +204,8 @@ impl ClusterFixture {
             seconds_max,
         };
         let mut terminal = self.terminal.lock().unwrap_or_else(PoisonError::into_inner);
-        let gone = |stage: &TestHarness| {
-            let there = stage.api_request("read the namespace", namespaces.get_opt(name))?;
+        let gone = |harness: &TestHarness| {
+            let there = harness.api_request("read the namespace", namespaces.get_opt(name))?;
             Ok(there.is_none().then_some(()))
         };
         test_bed()
@@ -278,9 +278,9 @@ impl ClusterFixture {
             what: "all objects to be deleted",
             seconds_max: DELETE_SECONDS_MAX,
         };
-        let waited = test_bed().wait(&wait, &mut terminal, &self.name, |stage| {
-            left = stage.leftovers(&self.name, uid, retained)?;
-            left.extend(stage.orphaned_mysqlds()?);
+        let waited = test_bed().wait(&wait, &mut terminal, &self.name, |harness| {
+            left = harness.leftovers(&self.name, uid, retained)?;
+            left.extend(harness.orphaned_mysqlds()?);
             Ok(left.is_empty().then_some(()))
         });
         assert!(waited.is_ok(), "left behind: {left:#?}\n{waited:?}");
@@ -343,9 +343,9 @@ impl Drop for ClusterFixture {
 }
 
 /// All reasons and messages in the status.
-pub fn status_text(picture: &StatusSnapshot) -> String {
-    let mut text = picture.summary();
-    let status = picture.resource.status.clone().unwrap_or_default();
+pub fn status_text(snapshot: &StatusSnapshot) -> String {
+    let mut text = snapshot.summary();
+    let status = snapshot.resource.status.clone().unwrap_or_default();
     for condition in status.conditions {
         text = format!("{text}\n{} {}", condition.reason, condition.message);
     }

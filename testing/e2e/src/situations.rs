@@ -23,16 +23,18 @@ pub fn create_unhealthy_clusters(test: &str) -> Vec<ClusterFixture> {
     cpu.wait_for_problem(&["Insufficient cpu"]);
     paused.wait_until_healthy();
     paused.apply_spec(&json!({"paused": true}));
-    paused.wait_until("it to be paused", |picture| picture.situation() == "Paused");
+    paused.wait_until("it to be paused", |snapshot| {
+        snapshot.situation() == "Paused"
+    });
     offline.wait_until_healthy();
     offline.apply_spec(&json!({"offline": true}));
-    offline.wait_until("it to be offline", |picture| {
-        picture.situation() == "Offline"
+    offline.wait_until("it to be offline", |snapshot| {
+        snapshot.situation() == "Offline"
     });
     lost.wait_until_healthy();
     lost.kubectl(&["delete", "--wait=false", "pvc/data-shop-0-0", "pod/shop-0"]);
-    lost.wait_until("its data to be lost", |picture| {
-        picture.situation() == "AckedDataUncertain"
+    lost.wait_until("its data to be lost", |snapshot| {
+        snapshot.situation() == "AckedDataUncertain"
     });
     let before = failing.wait_until_healthy();
     let primary = before.primary().unwrap().to_owned();

@@ -329,7 +329,7 @@ impl Store {
         };
         let is_protected =
             |object: &Value| object["metadata"]["labels"]["mysql.katazuke.dev/protected"] == "true";
-        // Deleted by somebody while a Pod used it.
+        // Deleted while a Pod used it.
         let was_deleted = |place: &ObjectKey, object: &Value| {
             place.plural == "persistentvolumeclaims"
                 && !object["metadata"]["deletionTimestamp"].is_null()

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use katazuke_core::autonomous::{
-    AutonomousStep, LocalDataDir, LocalInstance, LocalMysqld, LocalServer as Running,
+    AutonomousStep, LocalDataDir, LocalInstance, LocalMysqld, LocalServer,
     OPERATOR_TIMEOUT_MILLISECONDS, PeerReplication, PeerReport, decide, peers_to_query,
 };
 use katazuke_core::observed::{Mysqld as ObservedMysqld, Volume as ObservedVolume};
@@ -255,7 +255,7 @@ impl Simulation {
                     return None;
                 }
                 let told = mysqld::query_state(server, data, 0);
-                LocalMysqld::Running(Running {
+                LocalMysqld::Running(LocalServer {
                     uuid: data.uuid,
                     written: told.written(),
                     source: data.source.map(|source| source.wanted.to_string()),

@@ -384,7 +384,7 @@ impl Simulation {
         ) {
             return;
         }
-        // Nobody reads what a dump thread that was killed would have brought.
+        // Discard events from a killed dump thread.
         if !self.is_account_unlocked(id, from) {
             return;
         }

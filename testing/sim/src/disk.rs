@@ -96,7 +96,7 @@ pub(crate) struct DataDir {
 /// Replication's configuration; survives a restart.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct SourceConfig {
-    /// Its name: whoever runs there is attached to.
+    /// The source instance, regardless of which server currently runs there.
     pub(crate) ordinal: Ordinal,
     /// Who it was when last attached.
     pub(crate) uuid: Option<Uuid>,

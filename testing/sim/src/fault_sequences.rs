@@ -17,7 +17,7 @@ impl Simulation {
         let other = Ordinal(self.rng.u32(0..self.config.replicas));
         let primary = self.api.record.primary_ordinal().unwrap_or(Ordinal(0));
         let row = match number {
-            // OKs that lie, then a failover because nobody hears of them (fact 5).
+            // Unreported commits without acknowledgement, then a failover (fact 5).
             0 => vec![
                 (0, Fault::Isolate(None, Direction::Both, time)),
                 (1_500, Fault::Sigterm(Some(primary))),
@@ -28,7 +28,7 @@ impl Simulation {
                 (0, Fault::StallApplier(other, time + 20_000)),
                 (0, Fault::Partition(1 << primary.0 | 1 << other.0, time)),
             ],
-            // Acknowledgements get lost, then the primary, then whoever undoes its tail.
+            // Acknowledgements are lost, the primary fails, and its rollback is interrupted.
             2 => vec![
                 (0, Fault::Isolate(None, Direction::To, time)),
                 (700, Fault::KillMysqld(Some(primary))),
@@ -94,7 +94,7 @@ impl Simulation {
                 (soon * 5, Fault::NodeDies(None, time)),
                 (soon * 5, Fault::NodeDies(None, time)),
             ],
-            // OKs that lie, and nobody lives who could note it.
+            // Commits without acknowledgement while no agent is alive to record them.
             8 => vec![
                 (0, Fault::Isolate(Some(primary), Direction::Both, time)),
                 (1_500, Fault::Sigterm(Some(primary))),
@@ -106,10 +106,10 @@ impl Simulation {
                 (0, Fault::ForceDelete(Some(other))),
                 (soon * 7, Fault::NodeDies(Some(primary), time)),
             ],
-            // Nobody can be elected, so what waits is recovered, but not to the end;
-            // then somebody can (fact 2).
+            // No replica is electable, so the primary starts to recover waiting commits;
+            // a replica becomes electable before recovery ends (fact 2).
             10 => self.interrupted_recovery(primary),
-            // Nobody leads, and the primary's mysqld dies: it resumes by itself.
+            // The primary's mysqld dies with no operator leader and resumes autonomously.
             11 => vec![
                 (0, Fault::OperatorsDie(time + 12_000)),
                 (time / 4, Fault::KillMysqld(None)),
@@ -121,7 +121,7 @@ impl Simulation {
                 (9_000, Fault::CutFromOperators(None, Direction::Both, time)),
                 (400, Fault::KillMysqld(Some(other))),
             ],
-            // Nobody is left who could acknowledge, and the primary starts again.
+            // The primary restarts with no semi-sync replica available.
             13 => self.restart_without_replicas(primary, time / 4),
             // Gone for so long that it is fenced at the source, while it acknowledges still,
             14 => vec![
@@ -161,7 +161,7 @@ impl Simulation {
         let soon = self.random_between(400, 3_000);
         let cut = |of: Ordinal| Fault::CutLink(Some(of), primary, Direction::Both, time);
         match number {
-            // Acknowledged by one that has not applied it, and nobody else has it.
+            // The only replica with an acknowledged transaction has not applied it.
             17 => vec![
                 (0, Fault::StallApplier(one, time)),
                 (0, cut(other)),
@@ -188,7 +188,7 @@ impl Simulation {
                 (36_000, Fault::OperatorsDie(60_000)),
                 (300, Fault::KillMysqld(Some(primary))),
             ],
-            // Received, not applied, and attached anew while the primary does not send.
+            // A replica with unapplied relay logs is reattached to a stalled primary.
             21 => vec![
                 (0, Fault::StallApplier(one, time)),
                 (0, cut(other)),

@@ -94,13 +94,8 @@ impl Simulation {
             Fault::AllNodesDie(time) => self.power_off_all_nodes(time),
             Fault::LoseDisk(victim, time) => self.lose_disk(victim, time),
             Fault::CutLink(from, to, way, time) => {
-                let from = self.resolve_target(from);
-                self.cut_link(
-                    NetworkEndpoint::Instance(from),
-                    NetworkEndpoint::Instance(to),
-                    way,
-                    time,
-                );
+                let from = NetworkEndpoint::Instance(self.resolve_target(from));
+                self.cut_link(from, NetworkEndpoint::Instance(to), way, time);
             }
             Fault::Isolate(victim, way, time) => self.isolate(victim, way, time),
             Fault::CutFromOperators(victim, way, time) => {
@@ -172,7 +167,7 @@ impl Simulation {
                 self.operators[operator].pauses_next = Some(time);
             }
             Fault::ApiDown(time) => self.api.down_until = now + time,
-            // A single instance has nobody to hand over to, and says so for ever.
+            // A single instance has no switchover target, so the request would never end.
             Fault::Switchover(_) if self.config.replicas == 1 => {}
             Fault::Switchover(to) => {
                 let id = format!("r{}", self.next_id());

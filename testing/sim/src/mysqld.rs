@@ -61,7 +61,7 @@ pub(crate) enum AfterFreeze {
     Answer(crate::agent::ReplyTarget),
     /// A clean shutdown; at the bound SIGKILL.
     Shutdown(Option<crate::agent::ReplyTarget>),
-    /// Nobody asked for more.
+    /// No further action was requested.
     Nothing,
 }
 
@@ -99,7 +99,7 @@ pub(crate) struct Server {
     pub(crate) stalled_until: u64,
     /// Opened in this epoch.
     pub(crate) serving: Option<u64>,
-    /// Somebody switched its semi-sync off: no rule of the cluster is broken by that.
+    /// Semi-sync was disabled manually, which is not an invariant violation.
     pub(crate) by_hand: bool,
     pub(crate) freezing: Option<PendingFreeze>,
     /// The receiver is being stopped, on this order.
@@ -291,7 +291,7 @@ pub(crate) struct Process {
     pub(crate) answered: u64,
     /// When the last frame to each operator arrives: streams keep their order.
     pub(crate) arrives: [u64; 2],
-    /// When whoever leads last followed its stream.
+    /// When the operator leader last read its state stream.
     pub(crate) followed: u64,
     /// It asks the others (section 12).
     pub(crate) questions: Option<crate::autonomous::PeerPoll>,

@@ -284,7 +284,7 @@ fn is_explained_by_faults(world: &Simulation, situation: Situation) -> bool {
         | Situation::AckedDataMissing
         | Situation::AckedDataUncertain
         | Situation::Diverged => disk_lost,
-        // A tail that somebody may have been told OK for stays (re-4).
+        // Transactions that may have been confirmed to a client are retained (re-4).
         Situation::Degraded
         | Situation::Promoting
         | Situation::Opening

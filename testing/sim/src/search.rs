@@ -94,7 +94,7 @@ fn run_batch(quarry: &SearchOptions, from: u64, count: u64, threads: u64) -> Vec
         for part in parts {
             match part.join() {
                 Ok(part) => broken.extend(part),
-                // Somebody has to hear of it, and not as a run that went well.
+                // A panicked worker must fail the run.
                 Err(panic) => std::panic::resume_unwind(panic),
             }
         }

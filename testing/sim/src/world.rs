@@ -56,7 +56,7 @@ pub(crate) struct Simulation {
     pub(crate) acknowledged: GtidSet,
     /// Answered OK without (facts 5 and 6).
     pub(crate) unacknowledged_commits: GtidSet,
-    /// Rows that somebody read on an open primary.
+    /// Transactions that clients read on a serving primary.
     pub(crate) read: GtidSet,
     /// What a human let go on one server.
     pub(crate) approved_discards: GtidSet,
@@ -76,7 +76,7 @@ pub(crate) struct Simulation {
     pub(crate) disks_lost: u32,
     /// Hashes of the pictures that were judged, if they are counted.
     pub(crate) states: Option<std::collections::BTreeSet<u64>>,
-    /// The last pass of whoever leads.
+    /// The last reconciliation pass of the operator leader.
     pub(crate) last: Option<crate::operator::LastPass>,
     pub(crate) external: Option<crate::external::ExternalOperator>,
 }

@@ -22,7 +22,7 @@ pub enum GenerateError {
     /// A file could not be written.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// Something is in a generated folder that nobody generates.
+    /// A generated directory contains a file that no generator produces.
     #[error("unexpected file {path} in a generated directory; move or delete it")]
     UnexpectedFile {
         /// Which.

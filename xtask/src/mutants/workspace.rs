@@ -16,7 +16,7 @@ const WORKSPACE_FILES: [&str; 3] = ["Cargo.toml", "Cargo.lock", "rust-toolchain.
 #[derive(Debug)]
 pub(super) struct ScratchWorkspace {
     folder: PathBuf,
-    /// The texts as they were at the beginning, whoever edits them meanwhile.
+    /// The file contents at the start of the run, unaffected by later edits.
     originals: BTreeMap<String, String>,
     /// Files that differ from the original now.
     changed: Vec<String>,

@@ -75,7 +75,11 @@ fn quick(tier: Tier) -> Vec<Step> {
         Tier::Sim => vec![step("300 seeds", 10, Xtask("sim --seeds 300"))],
         Tier::Mysqld => vec![
             step("agent", 15, mysqld("mysqld", QUICK_AGENT_TESTS, 2)),
-            step("verify", 10, mysqld("lost_writes", &["loses_writes"], 2)),
+            step(
+                "verify",
+                10,
+                mysqld("lost_writes", &["detects_lost_writes"], 2),
+            ),
         ],
         Tier::Conformance => vec![step("GTID sets", 10, mysqld("gtid", &[], 1))],
         Tier::Alerts => {

@@ -93,11 +93,11 @@ fn sleeps_in_tests(file: &File) -> Vec<Finding> {
         .collect()
 }
 
-/// `crates/<crate>/tests/…`
+/// Whether the file is in a package's `tests` directory. `xtask/src/tests` is the test runner.
 fn is_in_tests(path: &Path) -> bool {
     path.components()
-        .nth(2)
-        .is_some_and(|part| part.as_os_str() == "tests")
+        .take_while(|part| part.as_os_str() != "src")
+        .any(|part| part.as_os_str() == "tests")
 }
 
 #[cfg(test)]
@@ -148,10 +148,14 @@ mod tests {
             messages("src/a.rs", &format!("//! A.\n#[cfg(test)]\n{call}")).len(),
             1
         );
-        assert_eq!(
-            messages("crates/a/tests/a.rs", &format!("//! A.\n{call}")).len(),
-            1
-        );
+        for (path, count) in [
+            ("crates/a/tests/a.rs", 1),
+            ("xtask/tests/a.rs", 1),
+            ("xtask/src/tests/a.rs", 0),
+        ] {
+            let findings = messages(path, &format!("//! A.\n{call}"));
+            assert_eq!(findings.len(), count, "{path}");
+        }
         let pause = format!("//! A.\nassert!(Instant::now() < deadline);\n{call}");
         assert!(messages("crates/a/tests/a.rs", &pause).is_empty());
     }

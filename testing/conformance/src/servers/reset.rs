@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use nix::sys::signal::Signal as Unix;
+use nix::sys::signal::Signal;
 use sim::scripted::{ServerId, UuidAliases};
 
 use super::{RealServers, Result, TestServer};
@@ -72,7 +72,7 @@ impl TestServer {
         self.mysqld.peers = names.iter().copied().collect();
         let hurt = self.paused || self.cloning.take().is_some();
         if hurt && self.mysqld.is_running() {
-            self.terminate(Unix::SIGKILL).await?;
+            self.terminate(Signal::SIGKILL).await?;
         }
         // Of a clone that was broken off.
         let _none = std::fs::remove_dir_all(self.mysqld.clone_dir());

@@ -44,8 +44,8 @@ impl BenchScenario {
 /// Runs the selected scenarios.
 pub fn bench(parts: &[BenchScenario]) -> Result<Vec<FaultTimings>, DemoError> {
     let mut terminal = Terminal::new();
-    let stage = start_test_bed(BuildProfile::Release, &mut terminal)?;
-    let mut play = start_demo(&stage, MysqlImage::default(), &mut terminal)?;
+    let harness = start_test_bed(BuildProfile::Release, &mut terminal)?;
+    let mut play = start_demo(&harness, MysqlImage::default(), &mut terminal)?;
     let played = parts
         .iter()
         .try_for_each(|part| measure(*part, &mut play, &mut terminal));
@@ -87,16 +87,16 @@ fn place_primary(
     wanted: LeaderLocation,
     terminal: &mut Terminal,
 ) -> Result<(), DemoError> {
-    let stage = play.stage;
-    let leader = stage.node_of(&stage.leader()?)?;
-    let primary = stage.snapshot(&play.name)?;
+    let harness = play.harness;
+    let leader = harness.node_of(&harness.leader()?)?;
+    let primary = harness.snapshot(&play.name)?;
     let primary = primary
         .as_ref()
-        .and_then(|picture| picture.primary())
+        .and_then(|snapshot| snapshot.primary())
         .unwrap_or_default();
     let mut fitting = Vec::new();
-    for pod in stage.pods(&play.name)? {
-        let is_with_leader = stage.node_of(&pod)? == leader;
+    for pod in harness.pods(&play.name)? {
+        let is_with_leader = harness.node_of(&pod)? == leader;
         if is_with_leader == (wanted == LeaderLocation::OnCrashedNode) {
             fitting.extend(pod.metadata.name);
         }

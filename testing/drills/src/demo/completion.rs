@@ -59,16 +59,16 @@ pub(super) enum Decision<'a> {
 }
 
 impl Snapshot {
-    pub(super) fn of(picture: &StatusSnapshot, pods: &[Pod]) -> Self {
+    pub(super) fn of(snapshot: &StatusSnapshot, pods: &[Pod]) -> Self {
         let ready = pods.iter().filter(|pod| pod_is_ready(pod));
         Self {
-            primary: primary(picture),
-            epoch: picture.epoch(),
-            version: picture.version(),
-            available: picture.is_condition_true("Available"),
-            healthy: picture.is_condition_true("Healthy"),
-            health_changed_micros: picture.last_transition_micros("Healthy"),
-            handled_request: picture.handled_request().map(str::to_owned),
+            primary: primary(snapshot),
+            epoch: snapshot.epoch(),
+            version: snapshot.version(),
+            available: snapshot.is_condition_true("Available"),
+            healthy: snapshot.is_condition_true("Healthy"),
+            health_changed_micros: snapshot.last_transition_micros("Healthy"),
+            handled_request: snapshot.handled_request().map(str::to_owned),
             ready_pods: ready
                 .map(|pod| (pod.name_any(), pod.uid().unwrap_or_default()))
                 .collect(),
@@ -86,11 +86,11 @@ impl Snapshot {
     }
 }
 
-fn primary(picture: &StatusSnapshot) -> Option<Primary> {
-    let ha = picture.resource.status.as_ref()?.ha.as_ref()?;
+fn primary(snapshot: &StatusSnapshot) -> Option<Primary> {
+    let ha = snapshot.resource.status.as_ref()?.ha.as_ref()?;
     let recorded = ha.primary.as_ref()?;
-    let pod = manifests::names::instance(&picture.resource.name_any(), recorded.ordinal);
-    (ha.transition.is_none() && picture.primary() == Some(&pod)).then(|| Primary {
+    let pod = manifests::names::instance(&snapshot.resource.name_any(), recorded.ordinal);
+    (ha.transition.is_none() && snapshot.primary() == Some(&pod)).then(|| Primary {
         pod,
         server_uuid: recorded.uuid.clone(),
     })

@@ -16,7 +16,7 @@ const READY_SECONDS_MAX: u64 = 600;
 
 /// Returns the seconds until the cluster was Healthy.
 pub(super) fn create<C: Environment>(
-    stage: &TestHarness<C>,
+    harness: &TestHarness<C>,
     name: &MysqlClusterName,
     mysql_image: &str,
     terminal: &mut Terminal,
@@ -29,8 +29,8 @@ pub(super) fn create<C: Environment>(
         "creating MySQLCluster {name} from examples/shop.yaml with {mysql_image}"
     ));
     let started = terminal.seconds();
-    let clusters = Api::namespaced(stage.client(), &name.namespace);
-    stage.api_request(
+    let clusters = Api::namespaced(harness.client(), &name.namespace);
+    harness.api_request(
         format!("create {name}"),
         clusters.create(&PostParams::default(), &cluster),
     )?;
@@ -39,13 +39,13 @@ pub(super) fn create<C: Environment>(
         what: &what,
         seconds_max: STATUS_SECONDS_MAX,
     };
-    stage.wait_until(&wait, terminal, name, StatusSnapshot::is_current)?;
+    harness.wait_until(&wait, terminal, name, StatusSnapshot::is_current)?;
     let what = format!("{name} to be Healthy");
     let wait = WaitOptions {
         what: &what,
         seconds_max: READY_SECONDS_MAX,
     };
-    stage.wait_until(&wait, terminal, name, StatusSnapshot::is_ready_and_healthy)?;
+    harness.wait_until(&wait, terminal, name, StatusSnapshot::is_ready_and_healthy)?;
     let seconds = terminal.seconds() - started;
     terminal.log(&format!("{name} is Healthy after {seconds:.1} s"));
     Ok(seconds)

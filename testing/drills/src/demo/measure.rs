@@ -26,7 +26,7 @@ pub(super) trait Workload {
 /// Measures the steps of one run.
 #[derive(Debug)]
 pub(super) struct StepRunner<'a, C> {
-    stage: &'a TestHarness<C>,
+    harness: &'a TestHarness<C>,
     name: MysqlClusterName,
     goal: Goal,
     first_epoch: Option<u64>,
@@ -49,12 +49,12 @@ struct StepEnd {
 
 impl<'a, C: Environment> StepRunner<'a, C> {
     pub(super) fn new(
-        stage: &'a TestHarness<C>,
+        harness: &'a TestHarness<C>,
         name: MysqlClusterName,
         ready_seconds: f64,
     ) -> Self {
         Self {
-            stage,
+            harness,
             name,
             goal: Goal::Healthy,
             first_epoch: None,
@@ -114,7 +114,7 @@ impl<'a, C: Environment> StepRunner<'a, C> {
         }
         Err(DemoError::SwitchoverRefused {
             requests: SWITCHOVER_REQUESTS_MAX,
-            details: self.stage.describe_cluster(&self.name),
+            details: self.harness.describe_cluster(&self.name),
         })
     }
 
@@ -129,7 +129,7 @@ impl<'a, C: Environment> StepRunner<'a, C> {
             seconds_max: STEP_SECONDS_MAX,
         };
         let mut stable = None;
-        self.stage.wait(&wait, terminal, &self.name, |_| {
+        self.harness.wait(&wait, terminal, &self.name, |_| {
             let snapshot = self.snapshot()?;
             let history = workload.history()?;
             let Some(primary) = snapshot.stable_primary(self.goal) else {
@@ -170,7 +170,7 @@ impl<'a, C: Environment> StepRunner<'a, C> {
             before: &start.snapshot,
         };
         let mut recovered: Option<(Instant, u64)> = None;
-        self.stage.wait(&wait, terminal, &self.name, |_| {
+        self.harness.wait(&wait, terminal, &self.name, |_| {
             let now = self.snapshot()?;
             let history = workload.history()?;
             match step.decide(&now, history, recovered.map(|(_, micros)| micros)) {
@@ -193,8 +193,8 @@ impl<'a, C: Environment> StepRunner<'a, C> {
 
     fn snapshot(&self) -> Result<Snapshot, HarnessError> {
         // Pods first, so that the status is at least as recent as they are.
-        let pods = self.stage.pods(&self.name)?;
-        let picture = self.stage.snapshot(&self.name)?;
+        let pods = self.harness.pods(&self.name)?;
+        let picture = self.harness.snapshot(&self.name)?;
         let picture = picture.ok_or_else(|| HarnessError::MissingField {
             what: format!("namespace {}", self.name.namespace),
             field: "MySQLCluster",

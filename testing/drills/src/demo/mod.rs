@@ -64,12 +64,12 @@ pub fn demo(
 ) -> Result<DemoReport, DemoError> {
     mysql.check_available()?;
     let mut terminal = Terminal::new();
-    let stage = start_test_bed(BuildProfile::Debug, &mut terminal)?;
+    let harness = start_test_bed(BuildProfile::Debug, &mut terminal)?;
     let nuisance = match operator {
         OperatorDisruption::Undisturbed => None,
         OperatorDisruption::KilledRepeatedly => Some(OperatorKiller::start()),
     };
-    let mut play = start_demo(&stage, mysql, &mut terminal)?;
+    let mut play = start_demo(&harness, mysql, &mut terminal)?;
     let played = run_steps(&mut play, &mut terminal);
     let history = play.stop_writer(&mut terminal)?;
     if let Some(nuisance) = nuisance {
@@ -91,9 +91,9 @@ pub fn finish_demo(
     teardown::verify_data(&mut play, history, terminal)?;
     teardown::check_logs(&mut play, terminal)?;
     match at_the_end {
-        CleanupPolicy::Keep => teardown::print_usage(play.stage, &play.name)?,
+        CleanupPolicy::Keep => teardown::print_usage(play.harness, &play.name)?,
         CleanupPolicy::Delete => {
-            delete_cluster(play.stage, &play.name, terminal)?;
+            delete_cluster(play.harness, &play.name, terminal)?;
             stop_test_bed(terminal)?;
         }
     }
@@ -118,32 +118,32 @@ pub fn start_test_bed(
     })?;
     load_katazuke(&cluster, build)?;
     terminal.log("loaded the Katazuke image into every node");
-    let stage = TestHarness::new(cluster)?;
-    stage.install(terminal)?;
+    let harness = TestHarness::new(cluster)?;
+    harness.install(terminal)?;
     terminal.log("installed Katazuke from deploy/; both operator Pods are available");
-    Ok(stage)
+    Ok(harness)
 }
 
 /// Creates the MySQLCluster and starts the writer.
 pub fn start_demo<'a>(
-    stage: &'a TestHarness,
+    harness: &'a TestHarness,
     mysql: MysqlImage,
     terminal: &mut Terminal,
 ) -> Result<DemoRun<'a>, DemoError> {
     let name = demo_cluster_name();
-    stage.ensure_namespace(&name.namespace)?;
-    let ready_seconds = example::create(stage, &name, mysql.reference(), terminal)?;
-    let writer = Writer::start(CLIENT_NAMESPACE, &writer_arguments(stage, &name)?)?;
+    harness.ensure_namespace(&name.namespace)?;
+    let ready_seconds = example::create(harness, &name, mysql.reference(), terminal)?;
+    let writer = Writer::start(CLIENT_NAMESPACE, &writer_arguments(harness, &name)?)?;
     terminal.log("started the writer: four clients and a probe use Service shop-primary");
-    Ok(DemoRun::new(stage, name, writer, ready_seconds))
+    Ok(DemoRun::new(harness, name, writer, ready_seconds))
 }
 
 fn writer_arguments(
-    stage: &TestHarness,
+    harness: &TestHarness,
     name: &MysqlClusterName,
 ) -> Result<RunArguments, DemoError> {
     Ok(RunArguments {
-        target: stage.primary_target(name, TABLE)?,
+        target: harness.primary_target(name, TABLE)?,
         record: history_path(),
         clients: 4,
         // Three servers on two slow cores apply about a hundred writes a second. A replica

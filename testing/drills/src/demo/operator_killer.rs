@@ -26,22 +26,24 @@ impl OperatorKiller {
 
     /// Stops the thread and returns the number of kills.
     pub(super) fn stop(self) -> Result<u32, HarnessError> {
-        // It has ended by itself where nobody listens.
+        // Sending fails if the thread has already exited.
         let _ = self.stop.send(());
-        self.thread.join().unwrap_or(Ok(0))
+        self.thread
+            .join()
+            .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     }
 }
 
 fn kill_until_stopped(stopped: &Receiver<()>) -> Result<u32, HarnessError> {
-    let stage = TestHarness::new(Cluster::attach()?)?;
+    let harness = TestHarness::new(Cluster::attach()?)?;
     let mut killed = 0;
     for pause in PAUSES_MILLISECONDS.into_iter().cycle() {
         match stopped.recv_timeout(Duration::from_millis(pause)) {
             Ok(()) | Err(RecvTimeoutError::Disconnected) => return Ok(killed),
             Err(RecvTimeoutError::Timeout) => {}
         }
-        // Between two leaders there is nobody to kill.
-        if stage.kill_operator().is_ok() {
+        // This fails while there is no leader.
+        if harness.kill_operator().is_ok() {
             killed += 1;
         }
     }

@@ -60,7 +60,7 @@ impl Workload for Writer {
 #[derive(Debug)]
 pub struct DemoRun<'a> {
     /// The stage.
-    pub stage: &'a TestHarness,
+    pub harness: &'a TestHarness,
     /// The cluster.
     pub name: MysqlClusterName,
     writer: Option<Writer>,
@@ -72,14 +72,14 @@ pub struct DemoRun<'a> {
 
 impl<'a> DemoRun<'a> {
     pub(super) fn new(
-        stage: &'a TestHarness,
+        harness: &'a TestHarness,
         name: MysqlClusterName,
         writer: Writer,
         ready_seconds: f64,
     ) -> Self {
         Self {
-            stage,
-            steps: StepRunner::new(stage, name.clone(), ready_seconds),
+            harness,
+            steps: StepRunner::new(harness, name.clone(), ready_seconds),
             name,
             writer: Some(writer),
             logs: LogScan::default(),
@@ -89,27 +89,27 @@ impl<'a> DemoRun<'a> {
 
     /// Injects a fault and measures the recovery.
     pub fn measure(&mut self, fault: &Fault, terminal: &mut Terminal) -> Result<(), DemoError> {
-        let (stage, name) = (self.stage, &self.name);
+        let (harness, name) = (self.harness, &self.name);
         let writer = self.writer.as_mut().ok_or(DemoError::WriterStopped)?;
         self.steps.measure(fault, writer, terminal, |primary| {
             match fault {
-                Fault::KillMysqld => stage.kill_mysqld(&name.namespace, primary)?,
-                Fault::ForceDeletePod => stage.force_delete(&name.namespace, primary)?,
+                Fault::KillMysqld => harness.kill_mysqld(&name.namespace, primary)?,
+                Fault::ForceDeletePod => harness.force_delete(&name.namespace, primary)?,
                 Fault::CrashNode => {
-                    let node = stage.node_of(&stage.get(&name.namespace, primary)?)?;
-                    return crash_node(stage, self.node_down.insert(node));
+                    let node = harness.node_of(&harness.get(&name.namespace, primary)?)?;
+                    return crash_node(harness, self.node_down.insert(node));
                 }
                 Fault::SwitchOver { to } => {
-                    stage.switch_over(name, &switchover_id(), to.as_deref())?;
+                    harness.switch_over(name, &switchover_id(), to.as_deref())?;
                 }
                 Fault::StartNode => {
                     let node = self.node_down.take().ok_or(DemoError::NoNodeDown)?;
-                    stage.cluster.node(&node)?.start()?;
+                    harness.cluster.node(&node)?.start()?;
                 }
             }
             Ok(None)
         })?;
-        Ok(self.logs.scan(stage)?)
+        Ok(self.logs.scan(harness)?)
     }
 
     /// Stops the writer; checks that no two servers acknowledged at once.
@@ -137,10 +137,10 @@ impl<'a> DemoRun<'a> {
 }
 
 /// Returns where the leading operator ran, if there was one.
-fn crash_node(stage: &TestHarness, node: &str) -> Result<Option<LeaderLocation>, DemoError> {
-    let leader = stage.find_leader()?;
-    let leader = leader.map(|pod| stage.node_of(&pod)).transpose()?;
-    stage.cluster.node(node)?.crash()?;
+fn crash_node(harness: &TestHarness, node: &str) -> Result<Option<LeaderLocation>, DemoError> {
+    let leader = harness.find_leader()?;
+    let leader = leader.map(|pod| harness.node_of(&pod)).transpose()?;
+    harness.cluster.node(node)?.crash()?;
     Ok(leader.map(|leader| match leader == node {
         true => LeaderLocation::OnCrashedNode,
         false => LeaderLocation::Elsewhere,

@@ -17,8 +17,8 @@ pub(super) fn verify_data(
     history: &WriteHistory,
     terminal: &mut Terminal,
 ) -> Result<(), DemoError> {
-    let (stage, name) = (play.stage, play.name.clone());
-    let agreement = stage.check_consistency(&name, TABLE, history, terminal)?;
+    let (harness, name) = (play.harness, play.name.clone());
+    let agreement = harness.check_consistency(&name, TABLE, history, terminal)?;
     let executed = agreement
         .copies
         .first()
@@ -42,7 +42,7 @@ pub(super) fn verify_data(
 
 /// Fails if an operator or agent logged an unexpected error.
 pub(super) fn check_logs(play: &mut DemoRun<'_>, terminal: &mut Terminal) -> Result<(), DemoError> {
-    play.logs.scan(play.stage)?;
+    play.logs.scan(play.harness)?;
     let found: Vec<_> = play.logs.errors().iter().cloned().collect();
     if !found.is_empty() {
         return Err(DemoError::LogErrors { found });
@@ -53,16 +53,16 @@ pub(super) fn check_logs(play: &mut DemoRun<'_>, terminal: &mut Terminal) -> Res
 
 /// Deletes the MySQLCluster and checks for leftovers.
 pub fn delete_cluster(
-    stage: &TestHarness,
+    harness: &TestHarness,
     name: &MysqlClusterName,
     terminal: &mut Terminal,
 ) -> Result<(), DemoError> {
-    let uid = stage
+    let uid = harness
         .snapshot(name)?
-        .and_then(|picture| picture.resource.metadata.uid);
+        .and_then(|snapshot| snapshot.resource.metadata.uid);
     let began = terminal.seconds();
-    let clusters: Api<api::MySQLCluster> = Api::namespaced(stage.client(), &name.namespace);
-    stage.api_request("delete the cluster", async {
+    let clusters: Api<api::MySQLCluster> = Api::namespaced(harness.client(), &name.namespace);
+    harness.api_request("delete the cluster", async {
         clusters
             .delete(&name.name, &kube::api::DeleteParams::default())
             .await
@@ -74,9 +74,9 @@ pub fn delete_cluster(
         seconds_max: DELETE_SECONDS_MAX,
     };
     let mut left = Vec::new();
-    let gone = stage.wait(&wait, terminal, name, |stage| {
-        left = stage.leftovers(name, &uid, false)?;
-        left.extend(stage.orphaned_mysqlds()?);
+    let gone = harness.wait(&wait, terminal, name, |harness| {
+        left = harness.leftovers(name, &uid, false)?;
+        left.extend(harness.orphaned_mysqlds()?);
         Ok(left.is_empty().then_some(()))
     });
     if !left.is_empty() {
@@ -102,8 +102,8 @@ pub fn stop_test_bed(terminal: &mut Terminal) -> Result<(), DemoError> {
 }
 
 /// Prints example commands for a cluster that is left running.
-pub(super) fn print_usage(stage: &TestHarness, name: &MysqlClusterName) -> Result<(), DemoError> {
-    let login = stage.app_credentials(name)?;
+pub(super) fn print_usage(harness: &TestHarness, name: &MysqlClusterName) -> Result<(), DemoError> {
+    let login = harness.app_credentials(name)?;
     let service = manifests::names::primary_service(&name.name);
     let secret = manifests::names::app_secret(&name.name);
     let instance = manifests::names::instance(&name.name, 0);
@@ -124,7 +124,7 @@ faults     cargo xtask cluster node kz-1 crash; cargo xtask cluster node kz-1 st
            kubectl --namespace {namespace} annotate mysqlcluster {name} --overwrite mysql.katazuke.dev/switchover=manual-1
 clean up   cargo xtask cluster down
 ",
-        kubeconfig = stage.cluster.kubeconfig().display(),
+        kubeconfig = harness.cluster.kubeconfig().display(),
         programs = binary_dir(BuildProfile::Debug).display(),
         user = login.user,
         database = login.database,

@@ -32,7 +32,7 @@ const REQUIRED_PROBES: usize = 12;
 
 /// A drill's cluster, writer and active faults.
 pub(super) struct DrillContext<'a> {
-    pub(super) stage: &'a TestHarness,
+    pub(super) harness: &'a TestHarness,
     pub(super) name: MysqlClusterName,
     pub(super) terminal: &'a mut Terminal,
     pub(super) writer: Writer,
@@ -54,14 +54,14 @@ pub(super) struct DrillContext<'a> {
 
 impl<'a> DrillContext<'a> {
     pub(super) fn new(
-        stage: &'a TestHarness,
+        harness: &'a TestHarness,
         name: MysqlClusterName,
         terminal: &'a mut Terminal,
         (writer, passwords): (Writer, &'a AgentPasswordWatcher),
         initial: StatusSnapshot,
     ) -> Self {
         Self {
-            stage,
+            harness,
             name,
             terminal,
             writer,
@@ -84,9 +84,9 @@ impl<'a> DrillContext<'a> {
 
     /// The Pod that takes writes.
     pub(super) fn primary(&self) -> Result<String, DrillError> {
-        let picture = self.snapshot()?;
-        let primary = picture.primary().map(str::to_owned);
-        primary.ok_or_else(|| DrillError::Assertion(format!("no primary: {}", picture.summary())))
+        let snapshot = self.snapshot()?;
+        let primary = snapshot.primary().map(str::to_owned);
+        primary.ok_or_else(|| DrillError::Assertion(format!("no primary: {}", snapshot.summary())))
     }
 
     /// All other instances, by name.
@@ -107,26 +107,26 @@ impl<'a> DrillContext<'a> {
     }
 
     pub(super) fn pods(&self) -> Result<Vec<Pod>, DrillError> {
-        Ok(self.stage.pods(&self.name)?)
+        Ok(self.harness.pods(&self.name)?)
     }
 
     pub(super) fn snapshot(&self) -> Result<StatusSnapshot, DrillError> {
-        let picture = self.stage.snapshot(&self.name)?;
-        picture.ok_or_else(|| DrillError::Assertion(format!("{} does not exist", self.name)))
+        let snapshot = self.harness.snapshot(&self.name)?;
+        snapshot.ok_or_else(|| DrillError::Assertion(format!("{} does not exist", self.name)))
     }
 
     pub(super) fn node_of(&self, pod: &str) -> Result<Node, DrillError> {
-        let pod: Pod = self.stage.get(self.namespace(), pod)?;
-        let node = self.stage.node_of(&pod)?;
-        Ok(self.stage.cluster.node(&node)?)
+        let pod: Pod = self.harness.get(self.namespace(), pod)?;
+        let node = self.harness.node_of(&pod)?;
+        Ok(self.harness.cluster.node(&node)?)
     }
 
     /// The name and UID of each PVC.
     pub(super) fn pvcs(&self) -> Result<BTreeSet<(String, String)>, DrillError> {
         let claims: Api<PersistentVolumeClaim> =
-            Api::namespaced(self.stage.client(), self.namespace());
+            Api::namespaced(self.harness.client(), self.namespace());
         let all = ListParams::default();
-        let list = self.stage.api_request("list PVCs", claims.list(&all))?;
+        let list = self.harness.api_request("list PVCs", claims.list(&all))?;
         let names = list
             .items
             .into_iter()
@@ -141,7 +141,7 @@ impl<'a> DrillContext<'a> {
     }
 
     pub(super) fn processes(&self, pod: &str) -> Result<PodProcesses, DrillError> {
-        Ok(self.stage.processes(self.namespace(), pod)?)
+        Ok(self.harness.processes(self.namespace(), pod)?)
     }
 
     pub(super) fn kill_mysqld(&self, pod: &str) -> Result<(), DrillError> {
@@ -151,7 +151,7 @@ impl<'a> DrillContext<'a> {
 
     pub(super) fn force_delete(&self, pod: &str) -> Result<(), DrillError> {
         self.record_fault_time();
-        Ok(self.stage.force_delete(self.namespace(), pod)?)
+        Ok(self.harness.force_delete(self.namespace(), pod)?)
     }
 
     /// Sends SIGSTOP to mysqld only.
@@ -224,7 +224,7 @@ impl<'a> DrillContext<'a> {
             &ns,
         ];
         let words = words.into_iter().chain(nodes.iter().map(String::as_str));
-        self.stage.cluster.kubectl(words)?;
+        self.harness.cluster.kubectl(words)?;
         Ok(())
     }
 
@@ -248,14 +248,14 @@ impl<'a> DrillContext<'a> {
             deployment,
             &to,
         ];
-        self.stage.cluster.kubectl(words)?;
+        self.harness.cluster.kubectl(words)?;
         Ok(())
     }
 
     pub(super) fn admin(&self, pod: &str) -> Result<AdminSession<'a>, DrillError> {
         self.record_fault_time();
         Ok(self
-            .stage
+            .harness
             .admin_session(&self.name.namespace, pod, self.passwords)?)
     }
 
@@ -263,11 +263,11 @@ impl<'a> DrillContext<'a> {
         self.record_fault_time();
         let here = ["--namespace", self.namespace()];
         let words = here.iter().chain(words);
-        Ok(self.stage.cluster.kubectl(words)?)
+        Ok(self.harness.cluster.kubectl(words)?)
     }
 
     pub(super) fn undo_faults(&mut self) -> Result<(), DrillError> {
-        undo(self.stage, &mut self.undo_stack)
+        undo(self.harness, &mut self.undo_stack)
     }
 
     // Waiting
@@ -282,29 +282,31 @@ impl<'a> DrillContext<'a> {
     pub(super) fn wait_until(
         &mut self,
         what: &str,
-        is_so: impl FnMut(&StatusSnapshot) -> bool,
+        predicate: impl FnMut(&StatusSnapshot) -> bool,
     ) -> Result<StatusSnapshot, DrillError> {
-        self.wait_with_timeout(HEALTHY_SECONDS_MAX, what, is_so)
+        self.wait_with_timeout(HEALTHY_SECONDS_MAX, what, predicate)
     }
 
     /// Waits up to a minute for the status to match.
     pub(super) fn wait_for_status(
         &mut self,
         what: &str,
-        is_so: impl FnMut(&StatusSnapshot) -> bool,
+        predicate: impl FnMut(&StatusSnapshot) -> bool,
     ) -> Result<StatusSnapshot, DrillError> {
-        self.wait_with_timeout(REPORT_SECONDS_MAX, what, is_so)
+        self.wait_with_timeout(REPORT_SECONDS_MAX, what, predicate)
     }
 
     fn wait_with_timeout(
         &mut self,
         seconds_max: u64,
         what: &str,
-        is_so: impl FnMut(&StatusSnapshot) -> bool,
+        predicate: impl FnMut(&StatusSnapshot) -> bool,
     ) -> Result<StatusSnapshot, DrillError> {
         let wait = WaitOptions { what, seconds_max };
         let name = self.name.clone();
-        Ok(self.stage.wait_until(&wait, self.terminal, &name, is_so)?)
+        Ok(self
+            .harness
+            .wait_until(&wait, self.terminal, &name, predicate)?)
     }
 
     /// Waits until a primary other than the initial one is available.
@@ -314,10 +316,10 @@ impl<'a> DrillContext<'a> {
             self.initial.primary().map(str::to_owned),
         );
         // The record is written first, the conditions after it.
-        self.wait_until("a failover", |picture| {
-            picture.epoch() > epoch
-                && picture.primary() != former.as_deref()
-                && picture.is_condition_true("Available")
+        self.wait_until("a failover", |snapshot| {
+            snapshot.epoch() > epoch
+                && snapshot.primary() != former.as_deref()
+                && snapshot.is_condition_true("Available")
         })
     }
 
@@ -330,7 +332,7 @@ impl<'a> DrillContext<'a> {
             seconds_max: REPORT_SECONDS_MAX,
         };
         let name = self.name.clone();
-        self.stage.wait(&wait, self.terminal, &name, |_| {
+        self.harness.wait(&wait, self.terminal, &name, |_| {
             Ok((!processes.is_mysqld_running()).then_some(()))
         })?;
         Ok(())
@@ -344,13 +346,13 @@ impl<'a> DrillContext<'a> {
             seconds_max: HEALTHY_SECONDS_MAX,
         };
         let name = self.name.clone();
-        let found = self.stage.wait(&wait, self.terminal, &name, |stage| {
-            let pods = stage.pods(&name)?;
-            let picture = stage
+        let found = self.harness.wait(&wait, self.terminal, &name, |harness| {
+            let pods = harness.pods(&name)?;
+            let snapshot = harness
                 .snapshot(&name)?
                 .filter(StatusSnapshot::is_ready_and_healthy);
             let all = pods.len() == INSTANCES && pods.iter().all(pod_is_ready);
-            Ok(picture.filter(|_| all && leader_reports_healthy(stage, &name)))
+            Ok(snapshot.filter(|_| all && leader_reports_healthy(harness, &name)))
         })?;
         Ok(found)
     }
@@ -363,8 +365,8 @@ impl<'a> DrillContext<'a> {
             seconds_max: HEALTHY_SECONDS_MAX,
         };
         let name = self.name.clone();
-        let (stage, writer) = (self.stage, &mut self.writer);
-        stage.wait(&wait, self.terminal, &name, |_| {
+        let (harness, writer) = (self.harness, &mut self.writer);
+        harness.wait(&wait, self.terminal, &name, |_| {
             let good = writer.history()?.successful_probes_since(now);
             Ok((good >= REQUIRED_PROBES).then_some(()))
         })?;
@@ -404,8 +406,8 @@ impl<'a> DrillContext<'a> {
             seconds_max: REPORT_SECONDS_MAX,
         };
         let (name, passwords) = (self.name.clone(), self.passwords);
-        self.stage.wait(&wait, self.terminal, &name, |stage| {
-            let asked = stage.admin_session(&name.namespace, pod, passwords);
+        self.harness.wait(&wait, self.terminal, &name, |harness| {
+            let asked = harness.admin_session(&name.namespace, pod, passwords);
             // A server that has just been killed does not answer: not yet.
             let value = asked.and_then(|mut admin| admin.query_value(query));
             Ok(value.is_ok_and(|value| value == wanted).then_some(()))
@@ -421,10 +423,10 @@ impl<'a> DrillContext<'a> {
             seconds_max: REPORT_SECONDS_MAX,
         };
         let (since, name) = (self.began_micros, self.name.clone());
-        let events: Api<Event> = Api::namespaced(self.stage.client(), self.namespace());
-        self.stage.wait(&wait, self.terminal, &name, |stage| {
+        let events: Api<Event> = Api::namespaced(self.harness.client(), self.namespace());
+        self.harness.wait(&wait, self.terminal, &name, |harness| {
             let all = ListParams::default();
-            let list = stage.api_request("list events", events.list(&all))?;
+            let list = harness.api_request("list events", events.list(&all))?;
             let heard = list.items.iter().any(|event| {
                 event.reason.as_deref() == Some(reason) && last_observed_micros(event) >= since
             });

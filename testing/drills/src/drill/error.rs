@@ -41,7 +41,7 @@ pub enum DrillError {
     /// Something is not as the drill needs it.
     #[error("{0}")]
     Assertion(String),
-    /// Acknowledged writes are gone, or rows that nobody wrote are there.
+    /// Acknowledged writes are missing, or unexpected rows exist.
     #[error(
         "data verification failed: {} writes acknowledged, {} lost: {:?}; unexpected rows: {:?}",
         .0.acknowledged, .0.lost.len(), .0.lost, .0.unexpected

@@ -215,9 +215,13 @@ const ALL: &[(u16, &str, ExpectedSignals)] = &[
     (43, "FailoverTwice", FAILS_OVER),
     (46, "OperatorCrash", FAILOVER_COMPLETES),
     (47, "TwoOperators", FAILS_OVER),
-    (48, "ApiServerDown", operator_log("the lease ran out")),
+    (
+        48,
+        "ApiServerDown",
+        operator_log("lost leadership: the Lease expired"),
+    ),
     (49, "StaleCache", FAILS_OVER),
-    (50, "NoOperator", operator_log("leading")),
+    (50, "NoOperator", operator_log("acquired the leader Lease")),
     (52, "ConflictStorm", FAILS_OVER),
     (53, "SecretDeleted", repaired("ObjectCreated", "secrets")),
     (54, "ChildrenDeleted", OBJECT_RECREATED),
@@ -241,7 +245,7 @@ const ALL: &[(u16, &str, ExpectedSignals)] = &[
 /// The expected signals of a drill.
 pub(super) fn for_drill(number: u16) -> Option<&'static ExpectedSignals> {
     let found = ALL.iter().find(|(of, _, _)| *of == number);
-    found.map(|(_, _, voice)| voice)
+    found.map(|(_, _, expected)| expected)
 }
 
 #[cfg(test)]
@@ -253,16 +257,19 @@ mod tests {
     #[test]
     fn signals_match_drill_catalog() {
         let drills = all().iter().map(|drill| (drill.number, drill.name));
-        let voices = ALL.iter().map(|(number, name, _)| (*number, *name));
-        assert_eq!(voices.collect::<Vec<_>>(), drills.collect::<Vec<_>>());
+        let expected_drills = ALL.iter().map(|(number, name, _)| (*number, *name));
+        assert_eq!(
+            expected_drills.collect::<Vec<_>>(),
+            drills.collect::<Vec<_>>()
+        );
     }
 
     /// Reads the source file because this crate must not depend on the operator.
     #[test]
     fn expected_events_exist_in_operator() {
         let catalogue = read(&project_root().join("crates/operator/src/events.rs")).unwrap();
-        for (_, fault, voice) in ALL {
-            let events = match voice {
+        for (_, fault, expected) in ALL {
+            let events = match expected {
                 ExpectedSignals::Unhealthy { events, .. } => *events,
                 ExpectedSignals::Repaired { event, .. }
                 | ExpectedSignals::Rejected { event, .. } => std::slice::from_ref(event),

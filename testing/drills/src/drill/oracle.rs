@@ -50,7 +50,7 @@ pub(super) struct DrillObservers<'a> {
 
 /// Undoes the faults and runs all checks.
 pub(super) fn verify_drill(
-    mut scene: DrillContext<'_>,
+    mut context: DrillContext<'_>,
     table: &str,
     witness: DrillObservers<'_>,
 ) -> Result<DrillMeasurement, DrillError> {
@@ -60,24 +60,25 @@ pub(super) fn verify_drill(
         recorder,
         expected_signals,
     } = witness;
-    let settled = verify_recovery(&mut scene, &pvcs, logs);
-    let heard = save_recording(&scene, table, recorder);
+    let settled = verify_recovery(&mut context, &pvcs, logs);
+    let heard = save_recording(&context, table, recorder);
     let (last, healthy_seconds) = settled?;
     let heard = heard?;
-    let changes = last.epoch().saturating_sub(scene.initial.epoch());
-    let began = scene.began_micros;
+    let changes = last.epoch().saturating_sub(context.initial.epoch());
+    let began = context.began_micros;
     let DrillContext {
-        stage,
+        harness,
         name,
         terminal,
         writer,
         loss_accepted,
         ..
-    } = scene;
+    } = context;
     let history = writer.stop()?;
     verify_single_primary(&history, changes)?;
-    let accepted_losses = verify_writes(stage, &name, (table, &history), loss_accepted, terminal)?;
-    let signals = verify_signals(stage, table, (&heard, expected_signals), &history)?;
+    let accepted_losses =
+        verify_writes(harness, &name, (table, &history), loss_accepted, terminal)?;
+    let signals = verify_signals(harness, table, (&heard, expected_signals), &history)?;
     Ok(DrillMeasurement {
         gap_milliseconds: write_gap(&history, began, wall_micros()).map(|gap| gap.milliseconds()),
         healthy_seconds,
@@ -91,30 +92,30 @@ pub(super) fn verify_drill(
 /// Checks that the cluster becomes Healthy, Ready and idle, with all PVCs and no logged errors.
 /// Returns its state and the recovery time in seconds.
 fn verify_recovery(
-    scene: &mut DrillContext<'_>,
+    context: &mut DrillContext<'_>,
     claims: &BTreeSet<(String, String)>,
     logs: &mut LogScan,
 ) -> Result<(StatusSnapshot, f64), DrillError> {
-    logs.scan(scene.stage)?;
-    scene.undo_faults()?;
+    logs.scan(context.harness)?;
+    context.undo_faults()?;
     let healed = wall_micros();
-    scene.wait_for_writes()?;
-    let last = scene.wait_until_healthy()?;
+    context.wait_for_writes()?;
+    let last = context.wait_until_healthy()?;
     let healthy_seconds = Duration::from_micros(wall_micros() - healed).as_secs_f64();
-    let MysqlClusterName { namespace, name } = &scene.name;
+    let MysqlClusterName { namespace, name } = &context.name;
     let (here, which) = (["--namespace", namespace], format!("mysqlcluster/{name}"));
     let wait = ["wait", &which, "--for=condition=Ready", READY_TIMEOUT_FLAG];
     // The context's kubectl would record a fault time.
-    scene.stage.cluster.kubectl(here.iter().chain(&wait))?;
-    verify_idle(scene)?;
-    let now = scene.pvcs()?;
+    context.harness.cluster.kubectl(here.iter().chain(&wait))?;
+    verify_idle(context)?;
+    let now = context.pvcs()?;
     let gone = claims.difference(&now);
-    let gone = gone.filter(|claim| !scene.deleted_pvcs.contains(claim));
+    let gone = gone.filter(|claim| !context.deleted_pvcs.contains(claim));
     let gone: Vec<String> = gone.map(|(name, _)| name.clone()).collect();
     if !gone.is_empty() {
         return Err(DrillError::PvcsDeleted(gone.join(", ")));
     }
-    logs.scan(scene.stage)?;
+    logs.scan(context.harness)?;
     match logs.errors().is_empty() {
         true => Ok((last, healthy_seconds)),
         false => Err(DrillError::LogErrors(
@@ -125,15 +126,15 @@ fn verify_recovery(
 
 /// Stops the recorder and saves the timeline, which outlives the cluster.
 pub(super) fn save_recording(
-    scene: &DrillContext<'_>,
+    context: &DrillContext<'_>,
     table: &str,
     listener: SignalRecorder,
 ) -> Result<SignalRecording, DrillError> {
     let heard = listener.finish(
-        scene.stage,
+        context.harness,
         (
-            scene.fault_times.borrow().clone(),
-            scene.stale_routing.clone(),
+            context.fault_times.borrow().clone(),
+            context.stale_routing.clone(),
         ),
     )?;
     write(&timeline_path(table), heard.timeline())?;
@@ -146,14 +147,14 @@ fn timeline_path(table: &str) -> PathBuf {
 
 /// Checks that the recorded signals are complete and accurate.
 fn verify_signals(
-    stage: &TestHarness,
+    harness: &TestHarness,
     table: &str,
-    (heard, voice): (&SignalRecording, Option<&ExpectedSignals>),
+    (heard, expected): (&SignalRecording, Option<&ExpectedSignals>),
     history: &WriteHistory,
 ) -> Result<ObservedSignals, DrillError> {
-    let (mut violations, spoken) = check_signals(voice, heard);
+    let (mut violations, spoken) = check_signals(expected, heard);
     violations.extend(check_available_condition(heard, history));
-    let judged = stage.cluster.kstatus(&kstatus_input(heard))?;
+    let judged = harness.cluster.kstatus(&kstatus_input(heard))?;
     violations.extend(check_kstatus(heard, &judged));
     match violations.is_empty() {
         true => Ok(spoken),
@@ -175,13 +176,13 @@ fn verify_single_primary(history: &WriteHistory, changes: u64) -> Result<(), Dri
 /// Fails on unexpected rows, and on lost writes unless the loss was approved. Returns the number of
 /// lost writes.
 fn verify_writes(
-    stage: &TestHarness,
+    harness: &TestHarness,
     name: &MysqlClusterName,
     (table, history): (&str, &WriteHistory),
     loss_accepted: bool,
     terminal: &mut Terminal,
 ) -> Result<usize, DrillError> {
-    let verdict = stage
+    let verdict = harness
         .check_consistency(name, table, history, terminal)?
         .verdict;
     match verdict.is_consistent() || (loss_accepted && verdict.unexpected.is_empty()) {
@@ -191,12 +192,12 @@ fn verify_writes(
 }
 
 /// Checks that the audit log shows no operator writes, except events.
-fn verify_idle(scene: &mut DrillContext<'_>) -> Result<(), DrillError> {
+fn verify_idle(context: &mut DrillContext<'_>) -> Result<(), DrillError> {
     // What a change of health still has to write (status, labels of claims).
-    scene.hold_fault(IDLE_PERIOD);
-    let position = scene.stage.cluster.audit_log().position()?;
-    scene.hold_fault(IDLE_PERIOD);
-    let mut writes = scene.stage.operator_writes(position)?;
+    context.hold_fault(IDLE_PERIOD);
+    let position = context.harness.cluster.audit_log().position()?;
+    context.hold_fault(IDLE_PERIOD);
+    let mut writes = context.harness.operator_writes(position)?;
     writes.retain(|write| !write.is_event());
     match writes.first() {
         None => Ok(()),

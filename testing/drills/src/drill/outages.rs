@@ -41,11 +41,11 @@ impl DrillContext<'_> {
 
     fn drop_packets(&mut self, cut: LinkCut) -> Result<(), DrillError> {
         self.register_fault(Undo::RestoreLink(cut));
-        Ok(self.stage.cluster.cut_link(cut)?)
+        Ok(self.harness.cluster.cut_link(cut)?)
     }
 
     fn pod(&self, name: &str) -> Result<Pod, DrillError> {
-        Ok(self.stage.get(self.namespace(), name)?)
+        Ok(self.harness.get(self.namespace(), name)?)
     }
 
     /// Drops all packets between two Pods.
@@ -64,7 +64,7 @@ impl DrillContext<'_> {
     /// Drops all packets between a Pod and the operators.
     pub(super) fn partition_from_operators(&mut self, pod: &str) -> Result<(), DrillError> {
         let pod = address(&self.pod(pod)?)?;
-        for operator in self.stage.operator_pods()? {
+        for operator in self.harness.operator_pods()? {
             let mut cuts = LinkCut::between(address(&operator)?, pod).into_iter();
             cuts.try_for_each(|cut| self.drop_packets(cut))?;
         }
@@ -73,29 +73,29 @@ impl DrillContext<'_> {
 
     pub(super) fn kill_api_server(&mut self) -> Result<(), DrillError> {
         self.register_fault(Undo::ApiServer);
-        Ok(self.stage.cluster.api_server_kill()?)
+        Ok(self.harness.cluster.api_server_kill()?)
     }
 
     /// Kills etcd and leaves the API server running.
     pub(super) fn kill_etcd(&mut self) -> Result<(), DrillError> {
         self.register_fault(Undo::Etcd);
-        Ok(self.stage.cluster.etcd_kill()?)
+        Ok(self.harness.cluster.etcd_kill()?)
     }
 
     /// Freezes the Kubernetes controllers, so EndpointSlices stop tracking Pod labels.
     pub(super) fn freeze_controllers(&mut self) -> Result<(), DrillError> {
         self.register_fault(Undo::Controllers);
-        Ok(self.stage.cluster.controllers_freeze()?)
+        Ok(self.harness.cluster.controllers_freeze()?)
     }
 
     pub(super) fn kill_dns(&mut self) -> Result<(), DrillError> {
         self.register_fault(Undo::Dns);
-        Ok(self.stage.cluster.dns_kill()?)
+        Ok(self.harness.cluster.dns_kill()?)
     }
 
     pub(super) fn freeze_leader(&mut self) -> Result<(), DrillError> {
-        let leader = self.stage.leader()?.metadata.name.unwrap_or_default();
-        let processes = self.stage.processes(OPERATOR_NAMESPACE, &leader)?;
+        let leader = self.harness.leader()?.metadata.name.unwrap_or_default();
+        let processes = self.harness.processes(OPERATOR_NAMESPACE, &leader)?;
         self.register_fault(Undo::Continue(processes.clone()));
         Ok(processes.signal_agent(Signal::SIGSTOP)?)
     }

@@ -29,66 +29,72 @@ type InjectFault = fn(&mut DrillContext<'_>, &str) -> Result<(), DrillError>;
 
 /// Faults that affect one instance or its node.
 const INSTANCE_FAULTS: &[(&str, InjectFault)] = &[
-    ("kill mysqld", |scene, pod| scene.kill_mysqld(pod)),
-    ("force-delete the Pod", |scene, pod| scene.force_delete(pod)),
-    ("freeze mysqld", |scene, pod| scene.freeze_mysqld(pod)),
-    ("freeze agent and mysqld", |scene, pod| {
-        scene.freeze_agent_and_mysqld(pod).map(drop)
+    ("kill mysqld", |context, pod| context.kill_mysqld(pod)),
+    ("force-delete the Pod", |context, pod| {
+        context.force_delete(pod)
     }),
-    ("fill the disk", |scene, pod| {
-        scene.fill_disk(pod, NEARLY_FULL).map(drop)
+    ("freeze mysqld", |context, pod| context.freeze_mysqld(pod)),
+    ("freeze agent and mysqld", |context, pod| {
+        context.freeze_agent_and_mysqld(pod).map(drop)
     }),
-    ("crash the node", |scene, pod| {
-        let node = scene.node_of(pod)?;
-        scene.crash_node(&node)
+    ("fill the disk", |context, pod| {
+        context.fill_disk(pod, NEARLY_FULL).map(drop)
     }),
-    ("power off the node", |scene, pod| {
-        let node = scene.node_of(pod)?;
-        scene.power_loss(&node)
+    ("crash the node", |context, pod| {
+        let node = context.node_of(pod)?;
+        context.crash_node(&node)
     }),
-    ("freeze the node", |scene, pod| {
-        let node = scene.node_of(pod)?;
-        scene.freeze_node(&node)
+    ("power off the node", |context, pod| {
+        let node = context.node_of(pod)?;
+        context.power_loss(&node)
     }),
-    ("isolate the node", |scene, pod| {
-        let node = scene.node_of(pod)?;
-        scene.isolate_node(&node)
+    ("freeze the node", |context, pod| {
+        let node = context.node_of(pod)?;
+        context.freeze_node(&node)
     }),
-    ("add 100 ms node latency", |scene, pod| {
-        let node = scene.node_of(pod)?;
-        scene.slow_node(&node)
+    ("isolate the node", |context, pod| {
+        let node = context.node_of(pod)?;
+        context.isolate_node(&node)
     }),
-    ("partition from peers", |scene, pod| {
-        let others = scene.other_instances(pod)?;
-        others.iter().try_for_each(|o| scene.partition_pods(pod, o))
+    ("add 100 ms node latency", |context, pod| {
+        let node = context.node_of(pod)?;
+        context.slow_node(&node)
     }),
-    ("drop packets to peers", |scene, pod| {
-        let others = scene.other_instances(pod)?;
+    ("partition from peers", |context, pod| {
+        let others = context.other_instances(pod)?;
         others
             .iter()
-            .try_for_each(|o| scene.partition_one_way(pod, o))
+            .try_for_each(|o| context.partition_pods(pod, o))
     }),
-    ("drop packets from peers", |scene, pod| {
-        let others = scene.other_instances(pod)?;
+    ("drop packets to peers", |context, pod| {
+        let others = context.other_instances(pod)?;
         others
             .iter()
-            .try_for_each(|o| scene.partition_one_way(o, pod))
+            .try_for_each(|o| context.partition_one_way(pod, o))
     }),
-    ("partition from operators", |scene, pod| {
-        scene.partition_from_operators(pod)
+    ("drop packets from peers", |context, pod| {
+        let others = context.other_instances(pod)?;
+        others
+            .iter()
+            .try_for_each(|o| context.partition_one_way(o, pod))
+    }),
+    ("partition from operators", |context, pod| {
+        context.partition_from_operators(pod)
     }),
 ];
 
 /// At most one per injection. It goes last because other faults need the API server to find their
 /// targets.
 const CONTROL_PLANE_FAULTS: &[(&str, InjectFault)] = &[
-    ("kill the operator leader", |scene, _| {
-        Ok(scene.stage.kill_operator()?)
+    ("kill the operator leader", |context, _| {
+        Ok(context.harness.kill_operator()?)
     }),
-    ("kill the API server", |scene, _| scene.kill_api_server()),
-    ("kill etcd", |scene, _| scene.kill_etcd()),
-    ("freeze kube-controller-manager", |scene, _| {
-        scene.freeze_controllers()
+    ("kill the API server", |context, _| {
+        context.kill_api_server()
+    }),
+    ("kill etcd", |context, _| context.kill_etcd()),
+    ("freeze kube-controller-manager", |context, _| {
+        context.freeze_controllers()
     }),
 ];
 
@@ -146,7 +152,7 @@ pub struct InjectionResult {
     pub titles: Vec<&'static str>,
     /// How often the primary changed.
     pub failovers: u64,
-    /// The longest time without an acknowledged write; `None`: nobody knows.
+    /// The longest time without an acknowledged write, if known.
     pub gap_milliseconds: Option<u64>,
 }
 
@@ -176,9 +182,9 @@ impl SeedResult {
 /// Runs one seed. After a failure, the cluster is left running for inspection.
 pub fn run_random(blows: u32, seed: u64) -> Result<SeedResult, DrillError> {
     let mut terminal = Terminal::new();
-    let stage = start_test_bed(BuildProfile::Debug, &mut terminal)?;
+    let harness = start_test_bed(BuildProfile::Debug, &mut terminal)?;
     let passwords = AgentPasswordWatcher::start();
-    let mut hall = DrillRunner::new(&stage, &passwords);
+    let mut hall = DrillRunner::new(&harness, &passwords);
     let round = run_seed(&mut hall, blows, seed, &mut terminal)?;
     if round.result.is_ok() {
         cluster::down()?;
@@ -198,14 +204,17 @@ pub(super) fn run_seed(
         expected_signals: None,
     };
     terminal.log(&format!("seed {seed}"));
-    let scene = hall.prepare_context(ClusterSetup::Three, &plot.table, terminal)?;
+    let context = hall.prepare_context(ClusterSetup::Three, &plot.table, terminal)?;
     let mut rng = fastrand::Rng::with_seed(seed);
     let mut completed = Vec::new();
-    let result = run_and_verify(scene, &plot, |scene, logs| {
+    let result = run_and_verify(context, &plot, |context, logs| {
         for _ in 0..injections {
-            completed.push(inject_and_recover(scene, &FaultInjection::draw(&mut rng))?);
+            completed.push(inject_and_recover(
+                context,
+                &FaultInjection::draw(&mut rng),
+            )?);
             // They go with their Pods.
-            logs.scan(scene.stage)?;
+            logs.scan(context.harness)?;
         }
         Ok(())
     });
@@ -218,12 +227,12 @@ pub(super) fn run_seed(
 }
 
 fn inject_and_recover(
-    scene: &mut DrillContext<'_>,
+    context: &mut DrillContext<'_>,
     blow: &FaultInjection,
 ) -> Result<InjectionResult, DrillError> {
-    let mut instances = vec![scene.primary()?];
-    instances.extend(scene.replicas()?);
-    let before = scene.snapshot()?.epoch();
+    let mut instances = vec![context.primary()?];
+    instances.extend(context.replicas()?);
+    let before = context.snapshot()?.epoch();
     let (began, at) = (Instant::now(), wall_micros());
     let mut titles = Vec::new();
     for (fault, whom) in &blow.faults {
@@ -231,37 +240,37 @@ fn inject_and_recover(
         let ((title, break_it), pod) =
             found.ok_or_else(|| DrillError::Assertion("an instance is missing".to_owned()))?;
         match is_control_plane_fault(*fault) {
-            true => scene.print_progress(title),
-            false => scene.print_progress(&format!("{title} ({pod})")),
+            true => context.print_progress(title),
+            false => context.print_progress(&format!("{title} ({pod})")),
         }
-        break_it(scene, pod)?;
+        break_it(context, pod)?;
         titles.push(*title);
     }
-    scene.hold_fault(Duration::from_secs(blow.seconds));
+    context.hold_fault(Duration::from_secs(blow.seconds));
     let is_api_away = |undo: &Undo| matches!(undo, Undo::ApiServer | Undo::Etcd);
-    let was_api_away = scene.undo_stack.iter().any(is_api_away);
-    scene.undo_faults()?;
+    let was_api_away = context.undo_stack.iter().any(is_api_away);
+    context.undo_faults()?;
     if was_api_away {
-        scene.wait_for_kube_proxy(at)?;
+        context.wait_for_kube_proxy(at)?;
     }
-    scene.wait_for_writes()?;
-    let after = scene.wait_until_healthy()?.epoch();
+    context.wait_for_writes()?;
+    let after = context.wait_until_healthy()?.epoch();
     let healthy_seconds = began.elapsed().as_secs_f64();
-    scene.wait_for_operators()?;
-    let gap = write_gap(scene.writer.history()?, at, wall_micros());
+    context.wait_for_operators()?;
+    let gap = write_gap(context.writer.history()?, at, wall_micros());
     if blow
         .faults
         .iter()
         .any(|(fault, _)| is_control_plane_fault(*fault))
     {
-        scene.wait_for_endpoint_controller()?;
+        context.wait_for_endpoint_controller()?;
     }
     let survived = InjectionResult {
         titles,
         failovers: after.saturating_sub(before),
         gap_milliseconds: gap.map(|gap| gap.milliseconds()),
     };
-    scene.print_progress(&format!(
+    context.print_progress(&format!(
         "undone after {} s; write gap {}; Healthy after {healthy_seconds:.1} s",
         blow.seconds,
         seconds(survived.gap_milliseconds)

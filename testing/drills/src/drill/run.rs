@@ -44,9 +44,9 @@ pub struct DrillReport {
 /// Brings a local Kubernetes up and runs these drills on it.
 pub fn run(drills: &[&Drill]) -> Result<Vec<DrillReport>, DrillError> {
     let mut terminal = Terminal::new();
-    let stage = start_test_bed(BuildProfile::Debug, &mut terminal)?;
+    let harness = start_test_bed(BuildProfile::Debug, &mut terminal)?;
     let passwords = AgentPasswordWatcher::start();
-    let mut hall = DrillRunner::new(&stage, &passwords);
+    let mut hall = DrillRunner::new(&harness, &passwords);
     let mut reports = Vec::new();
     for drill in drills {
         reports.push(hall.run_drill(drill, &mut terminal));
@@ -62,16 +62,16 @@ pub(super) fn drill_cluster_name() -> MysqlClusterName {
 
 /// Runs drills and reuses the MySQLCluster when possible.
 pub(super) struct DrillRunner<'a> {
-    stage: &'a TestHarness,
+    harness: &'a TestHarness,
     passwords: &'a AgentPasswordWatcher,
     current_setup: Option<ClusterSetup>,
     runs: u32,
 }
 
 impl<'a> DrillRunner<'a> {
-    pub(super) fn new(stage: &'a TestHarness, passwords: &'a AgentPasswordWatcher) -> Self {
+    pub(super) fn new(harness: &'a TestHarness, passwords: &'a AgentPasswordWatcher) -> Self {
         Self {
-            stage,
+            harness,
             passwords,
             current_setup: None,
             runs: 0,
@@ -108,8 +108,8 @@ impl<'a> DrillRunner<'a> {
             table: format!("drill_{}_{}", drill.number, self.runs),
             expected_signals: expected_signals::for_drill(drill.number),
         };
-        let scene = self.prepare_context(drill.setup, &plot.table, terminal)?;
-        run_and_verify(scene, &plot, |scene, _| (drill.script)(scene))
+        let context = self.prepare_context(drill.setup, &plot.table, terminal)?;
+        run_and_verify(context, &plot, |context, _| (drill.script)(context))
     }
 
     /// Makes the next drill recreate the cluster.
@@ -132,20 +132,25 @@ impl<'a> DrillRunner<'a> {
         if self.current_setup != Some(setup) {
             self.recreate_cluster(&name, setup, terminal)?;
         }
-        let first = wait_until_healthy(self.stage, &name, terminal)?;
+        let first = wait_until_healthy(self.harness, &name, terminal)?;
         let record = history_path(table);
         let arguments = RunArguments {
-            target: self.stage.primary_target(&name, table)?,
+            target: self.harness.primary_target(&name, table)?,
             record,
             clients: 4,
             pause_milliseconds: 10,
             seconds_max: WRITER_SECONDS_MAX,
         };
         let writer = Writer::start(CLIENT_NAMESPACE, &arguments)?;
-        let mut scene =
-            DrillContext::new(self.stage, name, terminal, (writer, self.passwords), first);
-        scene.wait_for_writes()?;
-        Ok(scene)
+        let mut context = DrillContext::new(
+            self.harness,
+            name,
+            terminal,
+            (writer, self.passwords),
+            first,
+        );
+        context.wait_for_writes()?;
+        Ok(context)
     }
 
     fn recreate_cluster(
@@ -154,8 +159,8 @@ impl<'a> DrillRunner<'a> {
         setup: ClusterSetup,
         terminal: &mut Terminal,
     ) -> Result<(), DrillError> {
-        let (stage, namespace) = (self.stage, &name.namespace);
-        let namespaces: Api<k8s_openapi::api::core::v1::Namespace> = Api::all(stage.client());
+        let (harness, namespace) = (self.harness, &name.namespace);
+        let namespaces: Api<k8s_openapi::api::core::v1::Namespace> = Api::all(harness.client());
         let delete = async {
             match namespaces
                 .delete(namespace, &DeleteParams::background())
@@ -165,17 +170,17 @@ impl<'a> DrillRunner<'a> {
                 other => other.map(drop),
             }
         };
-        stage.api_request("delete the namespace of the last drill", delete)?;
+        harness.api_request("delete the namespace of the last drill", delete)?;
         let wait = WaitOptions {
             what: "the previous drill's namespace to be deleted",
             seconds_max: HEALTHY_SECONDS_MAX,
         };
-        stage.wait(&wait, terminal, name, |stage| {
-            let found = stage.api_request("read the namespace", namespaces.get_opt(namespace))?;
+        harness.wait(&wait, terminal, name, |harness| {
+            let found = harness.api_request("read the namespace", namespaces.get_opt(namespace))?;
             Ok(found.is_none().then_some(()))
         })?;
-        stage.ensure_namespace(namespace)?;
-        stage.apply_text(&cluster_manifest(name, setup).to_string())?;
+        harness.ensure_namespace(namespace)?;
+        harness.apply_text(&cluster_manifest(name, setup).to_string())?;
         self.current_setup = Some(setup);
         Ok(())
     }
@@ -191,33 +196,33 @@ pub(super) struct RunSpec {
 
 /// Runs a script, undoes its faults and verifies the result. Saves diagnostics on failure.
 pub(super) fn run_and_verify(
-    mut scene: DrillContext<'_>,
+    mut context: DrillContext<'_>,
     plot: &RunSpec,
     script: impl FnOnce(&mut DrillContext<'_>, &mut LogScan) -> Result<(), DrillError>,
 ) -> Result<DrillMeasurement, DrillError> {
-    let (stage, name) = (scene.stage, scene.name.clone());
+    let (harness, name) = (context.harness, context.name.clone());
     let mut logs = LogScan::default();
     // What was said before is not this drill's.
-    logs.skip_existing(stage)?;
+    logs.skip_existing(harness)?;
     let witness = DrillObservers {
-        pvcs: scene.pvcs()?,
+        pvcs: context.pvcs()?,
         logs: &mut logs,
-        recorder: SignalRecorder::start(stage, &name)?,
+        recorder: SignalRecorder::start(harness, &name)?,
         expected_signals: plot.expected_signals,
     };
-    let played = script(&mut scene, witness.logs);
-    let healed = scene.undo_faults();
+    let played = script(&mut context, witness.logs);
+    let healed = context.undo_faults();
     let result = match played.and(healed) {
-        Ok(()) => oracle::verify_drill(scene, &plot.table, witness),
+        Ok(()) => oracle::verify_drill(context, &plot.table, witness),
         Err(error) => {
             // The failure is the script's, whatever becomes of the story.
-            let _ = oracle::save_recording(&scene, &plot.table, witness.recorder);
+            let _ = oracle::save_recording(&context, &plot.table, witness.recorder);
             Err(error)
         }
     };
     if result.is_err() {
         // As well.
-        let _ = stage.save_diagnostics(&name, &diagnostics_path(&plot.table));
+        let _ = harness.save_diagnostics(&name, &diagnostics_path(&plot.table));
     }
     result
 }
@@ -228,7 +233,7 @@ pub(super) fn diagnostics_path(table: &str) -> PathBuf {
 }
 
 fn wait_until_healthy(
-    stage: &TestHarness,
+    harness: &TestHarness,
     name: &MysqlClusterName,
     terminal: &mut Terminal,
 ) -> Result<StatusSnapshot, HarnessError> {
@@ -236,7 +241,7 @@ fn wait_until_healthy(
         what: "the cluster to be Healthy before the drill",
         seconds_max: HEALTHY_SECONDS_MAX,
     };
-    stage.wait_until(&wait, terminal, name, StatusSnapshot::is_ready_and_healthy)
+    harness.wait_until(&wait, terminal, name, StatusSnapshot::is_ready_and_healthy)
 }
 
 fn history_path(table: &str) -> PathBuf {

@@ -134,14 +134,14 @@ mod tests {
             seed_result(1, one, measured()),
             seed_result(2, other, measured()),
         ]);
-        let picture = "\
+        let snapshot = "\
             fault           times  failovers  median write gap  worst write gap\n\
             ───────────────────────────────────────────────────────────────────\n\
             kill mysqld         3          2             0.5 s            1.0 s\n\
             crash the node      1          1             4.0 s            4.0 s\n\
             two at once         1          2             9.0 s            9.0 s\n\
             all                 5          5             2.5 s            9.0 s\n";
-        assert_eq!(table.to_string(), picture);
+        assert_eq!(table.to_string(), snapshot);
         assert_eq!(median(&[]), None);
     }
 

@@ -21,7 +21,7 @@ const PROBE_PORT: u16 = 8080;
 impl DrillContext<'_> {
     /// Waits until a Service routes to a newly labeled Pod.
     pub(super) fn wait_for_endpoint_controller(&mut self) -> Result<(), DrillError> {
-        let operators = self.stage.operator_pods()?;
+        let operators = self.harness.operator_pods()?;
         let Some(pod) = operators.first().map(ResourceExt::name_any) else {
             return Err(DrillError::Assertion("no operator Pod exists".to_owned()));
         };
@@ -42,7 +42,7 @@ impl DrillContext<'_> {
         let field = |path: &str| {
             let output = format!("--output=jsonpath={{{path}}}");
             let api = ["get", "endpointslice", "kubernetes", "--namespace=default"];
-            self.stage
+            self.harness
                 .cluster
                 .kubectl(api.iter().copied().chain([output.as_str()]))
         };
@@ -63,7 +63,7 @@ impl DrillContext<'_> {
             "endpoints": [{"addresses": [address.trim()]}],
             "ports": [{"port": port}],
         });
-        self.stage.cluster.apply(&slice.to_string())?;
+        self.harness.cluster.apply(&slice.to_string())?;
         self.wait_for_service(
             "kube-proxy to apply a new EndpointSlice",
             &json!({"ports": [{"port": port}]}),
@@ -80,7 +80,7 @@ impl DrillContext<'_> {
             "metadata": {"name": SERVICE, "namespace": OPERATOR_NAMESPACE},
             "spec": spec,
         });
-        self.stage.cluster.apply(&service.to_string())?;
+        self.harness.cluster.apply(&service.to_string())?;
         let address = [
             "get",
             "service",
@@ -93,8 +93,8 @@ impl DrillContext<'_> {
             seconds_max: HEALTHY_SECONDS_MAX,
         };
         let about = MysqlClusterName::new(OPERATOR_NAMESPACE, SERVICE);
-        self.stage.wait(&wait, self.terminal, &about, |stage| {
-            let knocked = can_connect(stage.cluster.on_client_host(), address.trim(), port);
+        self.harness.wait(&wait, self.terminal, &about, |harness| {
+            let knocked = can_connect(harness.cluster.on_client_host(), address.trim(), port);
             Ok(knocked.then_some(()))
         })?;
         self.kubectl_in_operator_namespace(&["delete", "service", SERVICE])?;
@@ -103,7 +103,7 @@ impl DrillContext<'_> {
 
     fn kubectl_in_operator_namespace(&self, words: &[&str]) -> Result<String, DrillError> {
         let all = ["--namespace", OPERATOR_NAMESPACE].iter().chain(words);
-        Ok(self.stage.cluster.kubectl(all)?)
+        Ok(self.harness.cluster.kubectl(all)?)
     }
 }
 

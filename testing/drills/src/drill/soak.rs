@@ -32,13 +32,13 @@ pub struct SoakReport {
 pub fn soak(minutes: u64, first: u64) -> Result<SoakReport, DrillError> {
     let kept = parse_seeds(&read(&seeds_path())?);
     let mut terminal = Terminal::new();
-    let stage = start_test_bed(BuildProfile::Debug, &mut terminal)?;
+    let harness = start_test_bed(BuildProfile::Debug, &mut terminal)?;
     let end = Instant::now() + Duration::from_secs(60 * minutes);
     let new = (first..).filter(|seed| !kept.contains(seed));
     let new = new.take_while(|_| Instant::now() < end);
     let mut rounds = Vec::new();
     let played = run_seeds(
-        &stage,
+        &harness,
         kept.iter().copied().chain(new),
         &mut rounds,
         &mut terminal,
@@ -51,13 +51,13 @@ pub fn soak(minutes: u64, first: u64) -> Result<SoakReport, DrillError> {
 }
 
 fn run_seeds(
-    stage: &TestHarness,
+    harness: &TestHarness,
     seeds: impl Iterator<Item = u64>,
     rounds: &mut Vec<SeedResult>,
     terminal: &mut Terminal,
 ) -> Result<(), DrillError> {
     let passwords = AgentPasswordWatcher::start();
-    let mut hall = DrillRunner::new(stage, &passwords);
+    let mut hall = DrillRunner::new(harness, &passwords);
     let mut well = 0;
     for seed in seeds {
         let round = run_seed(&mut hall, INJECTIONS_PER_SEED, seed, terminal)?;
@@ -75,14 +75,14 @@ fn run_seeds(
         }
         rounds.push(round);
         if well == SEEDS_PER_CLUSTER {
-            delete_cluster(stage, &drill_cluster_name(), terminal)?;
+            delete_cluster(harness, &drill_cluster_name(), terminal)?;
             hall.discard_cluster();
             well = 0;
         }
     }
     match well {
         0 => Ok(()),
-        _ => Ok(delete_cluster(stage, &drill_cluster_name(), terminal)?),
+        _ => Ok(delete_cluster(harness, &drill_cluster_name(), terminal)?),
     }
 }
 

@@ -48,9 +48,9 @@ impl DrillContext<'_> {
     /// Routes both operators' API requests through a proxy.
     pub(super) fn start_api_proxy(&mut self) -> Result<Arc<StaleApi>, DrillError> {
         let log = project_root().join("target/e2e/stale-api.log");
-        let proxy = Arc::new(StaleApi::start(&self.stage.cluster, &log)?);
+        let proxy = Arc::new(StaleApi::start(&self.harness.cluster, &log)?);
         self.undo_stack.push(Undo::RemoveProxy(proxy.clone()));
-        set_api_server_address(self.stage, Some(proxy.address))?;
+        set_api_server_address(self.harness, Some(proxy.address))?;
         Ok(proxy)
     }
 
@@ -61,8 +61,8 @@ impl DrillContext<'_> {
             seconds_max: HEALTHY_SECONDS_MAX,
         };
         let about = MysqlClusterName::new(OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT);
-        let found = self.stage.wait(&wait, self.terminal, &about, |stage| {
-            let (all, leader) = (operators(stage)?, leader(stage)?);
+        let found = self.harness.wait(&wait, self.terminal, &about, |harness| {
+            let (all, leader) = (operators(harness)?, leader(harness)?);
             let (mut leads, mut stands_by): (Vec<_>, Vec<_>) = all
                 .into_iter()
                 .partition(|operator| Some(&operator.pod) == leader.as_ref());
@@ -80,8 +80,8 @@ impl DrillContext<'_> {
             seconds_max: HEALTHY_SECONDS_MAX,
         };
         let about = MysqlClusterName::new(OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT);
-        self.stage.wait(&wait, self.terminal, &about, |stage| {
-            let leads = leader(stage)?.as_ref() == Some(&operator.pod);
+        self.harness.wait(&wait, self.terminal, &about, |harness| {
+            let leads = leader(harness)?.as_ref() == Some(&operator.pod);
             Ok(leads.then_some(()))
         })?;
         Ok(())
@@ -89,7 +89,7 @@ impl DrillContext<'_> {
 
     /// Fails if leadership moved, which would make the drill ineffective.
     pub(super) fn check_is_leader(&self, operator: &OperatorPod) -> Result<(), DrillError> {
-        let leader = leader(self.stage)?;
+        let leader = leader(self.harness)?;
         match leader.as_ref() == Some(&operator.pod) {
             true => Ok(()),
             false => Err(DrillError::Assertion(format!(
@@ -101,15 +101,15 @@ impl DrillContext<'_> {
     }
 
     pub(super) fn undo_last_fault(&mut self) -> Result<(), DrillError> {
-        undo_last(self.stage, &mut self.undo_stack)
+        undo_last(self.harness, &mut self.undo_stack)
     }
 
     /// Deletes an instance's PVC and Pod and waits until both are recreated.
     pub(super) fn recreate_instance(&mut self, pod: &str) -> Result<RecreatedInstance, DrillError> {
         let namespace = self.name.namespace.clone();
-        let uids = |stage: &TestHarness, claim: &str| -> Result<_, HarnessError> {
-            let found: Pod = stage.get(&namespace, pod)?;
-            let claim: PersistentVolumeClaim = stage.get(&namespace, claim)?;
+        let uids = |harness: &TestHarness, claim: &str| -> Result<_, HarnessError> {
+            let found: Pod = harness.get(&namespace, pod)?;
+            let claim: PersistentVolumeClaim = harness.get(&namespace, claim)?;
             let anew = found.metadata.uid.zip(claim.metadata.uid);
             Ok(anew.map(|(pod_uid, pvc_uid)| RecreatedInstance {
                 pod: pod.to_owned(),
@@ -117,17 +117,17 @@ impl DrillContext<'_> {
                 pvc_uid,
             }))
         };
-        let found: Pod = self.stage.get(&namespace, pod)?;
+        let found: Pod = self.harness.get(&namespace, pod)?;
         let claim =
             pvc_name(&found).ok_or_else(|| DrillError::Assertion(format!("{pod} has no PVC")))?;
-        let before = uids(self.stage, &claim)?
+        let before = uids(self.harness, &claim)?
             .ok_or_else(|| DrillError::Assertion(format!("{pod} or {claim} has no uid")))?;
         let lost = (claim.clone(), before.pvc_uid.clone());
         self.deleted_pvcs.insert(lost);
         self.kubectl(&["delete", "pvc", &claim, "--wait=false"])?;
         self.force_delete(pod)?;
         self.wait_until_healthy()?;
-        let after = uids(self.stage, &claim)?;
+        let after = uids(self.harness, &claim)?;
         after
             .filter(|after| after.pod_uid != before.pod_uid && after.pvc_uid != before.pvc_uid)
             .ok_or_else(|| DrillError::Assertion(format!("{pod} and {claim} were not recreated")))
@@ -138,9 +138,9 @@ impl DrillContext<'_> {
         &self,
         reason: &str,
     ) -> Result<BTreeSet<(String, String)>, DrillError> {
-        let events: Api<Event> = Api::namespaced(self.stage.client(), &self.name.namespace);
+        let events: Api<Event> = Api::namespaced(self.harness.client(), &self.name.namespace);
         let all = ListParams::default();
-        let list = self.stage.api_request("list events", events.list(&all))?;
+        let list = self.harness.api_request("list events", events.list(&all))?;
         let told = list.items.into_iter();
         let told = told.filter(|event| event.reason.as_deref() == Some(reason));
         Ok(told
@@ -155,7 +155,7 @@ impl DrillContext<'_> {
         position: u64,
         untold: &StalenessReport,
     ) -> Result<(), DrillError> {
-        let mut deletions = self.stage.operator_deletions(position)?;
+        let mut deletions = self.harness.operator_deletions(position)?;
         deletions.retain(|deletion| deletion.what.namespace == self.name.namespace);
         let wrong = deletions
             .iter()
@@ -184,7 +184,7 @@ fn deletion_violation(deletion: &OperatorDeletion, untold: &StalenessReport) -> 
 
 /// Sets the operators' API server address. `None` restores the in-cluster default.
 pub(super) fn set_api_server_address(
-    stage: &TestHarness,
+    harness: &TestHarness,
     address: Option<SocketAddr>,
 ) -> Result<(), DrillError> {
     let [host, port] = ["KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT"];
@@ -198,16 +198,16 @@ pub(super) fn set_api_server_address(
     let deployment = format!("deployment/{OPERATOR_SERVICE_ACCOUNT}");
     let here = ["--namespace", OPERATOR_NAMESPACE];
     let change = ["set", "env", &deployment, &host, &port];
-    stage.cluster.kubectl(here.iter().chain(&change))?;
+    harness.cluster.kubectl(here.iter().chain(&change))?;
     let bound = format!("--timeout={HEALTHY_SECONDS_MAX}s");
     let done = ["rollout", "status", &deployment, &bound];
-    stage.cluster.kubectl(here.iter().chain(&done))?;
+    harness.cluster.kubectl(here.iter().chain(&done))?;
     Ok(())
 }
 
 /// Returns an empty list unless exactly two operator Pods exist and both are Ready.
-fn operators(stage: &TestHarness) -> Result<Vec<OperatorPod>, HarnessError> {
-    let list = stage.operator_pods()?;
+fn operators(harness: &TestHarness) -> Result<Vec<OperatorPod>, HarnessError> {
+    let list = harness.operator_pods()?;
     if list.len() != OPERATOR_REPLICAS || !list.iter().all(pod_is_ready) {
         return Ok(Vec::new());
     }
@@ -220,8 +220,8 @@ fn operators(stage: &TestHarness) -> Result<Vec<OperatorPod>, HarnessError> {
 }
 
 /// The name of the Pod that leads.
-fn leader(stage: &TestHarness) -> Result<Option<String>, HarnessError> {
-    let leader = stage.find_leader()?;
+fn leader(harness: &TestHarness) -> Result<Option<String>, HarnessError> {
+    let leader = harness.find_leader()?;
     Ok(leader.and_then(|pod| pod.metadata.name))
 }
 

@@ -70,18 +70,20 @@ impl DrillContext<'_> {
 }
 
 /// Undoes only the most recent fault.
-pub(super) fn undo_last(stage: &TestHarness, broken: &mut Vec<Undo>) -> Result<(), DrillError> {
-    broken.pop().map_or(Ok(()), |last| apply_undo(stage, &last))
+pub(super) fn undo_last(harness: &TestHarness, broken: &mut Vec<Undo>) -> Result<(), DrillError> {
+    broken
+        .pop()
+        .map_or(Ok(()), |last| apply_undo(harness, &last))
 }
 
-pub(super) fn undo(stage: &TestHarness, broken: &mut Vec<Undo>) -> Result<(), DrillError> {
+pub(super) fn undo(harness: &TestHarness, broken: &mut Vec<Undo>) -> Result<(), DrillError> {
     while let Some(last) = broken.pop() {
-        apply_undo(stage, &last)?;
+        apply_undo(harness, &last)?;
     }
     Ok(())
 }
 
-fn apply_undo(stage: &TestHarness, broken: &Undo) -> Result<(), DrillError> {
+fn apply_undo(harness: &TestHarness, broken: &Undo) -> Result<(), DrillError> {
     match broken {
         Undo::Continue(processes) => {
             // Killed meanwhile: nothing to let go on.
@@ -93,14 +95,14 @@ fn apply_undo(stage: &TestHarness, broken: &Undo) -> Result<(), DrillError> {
         Undo::Start(node) if node.is_running() => {}
         Undo::Start(node) => node.start()?,
         Undo::RemoveLatency(node) => node.remove_latency()?,
-        Undo::RestoreLink(cut) => stage.cluster.restore_link(*cut)?,
-        Undo::ApiServer => stage.cluster.api_server_start()?,
-        Undo::Etcd => stage.cluster.etcd_start()?,
+        Undo::RestoreLink(cut) => harness.cluster.restore_link(*cut)?,
+        Undo::ApiServer => harness.cluster.api_server_start()?,
+        Undo::Etcd => harness.cluster.etcd_start()?,
         Undo::Unthrottle(processes, device) => {
-            // A group that is gone bounds nobody.
+            // A deleted cgroup needs no reset.
             let _ = processes.throttle_mysqld(device, 0);
         }
-        Undo::Resume(name) => set_paused(stage, name, false)?,
+        Undo::Resume(name) => set_paused(harness, name, false)?,
         Undo::RemoveMemoryLimit(processes) => {
             // As well.
             let _ = processes.set_memory_headroom(None);
@@ -109,14 +111,14 @@ fn apply_undo(stage: &TestHarness, broken: &Undo) -> Result<(), DrillError> {
             let words = ["uncordon"]
                 .into_iter()
                 .chain(nodes.iter().map(String::as_str));
-            stage.cluster.kubectl(words)?;
+            harness.cluster.kubectl(words)?;
         }
-        Undo::Controllers => stage.cluster.controllers_thaw()?,
-        Undo::Dns => stage.cluster.dns_start()?,
+        Undo::Controllers => harness.cluster.controllers_thaw()?,
+        Undo::Dns => harness.cluster.dns_start()?,
         Undo::RemoveProxy(proxy) => {
             // A proxy that is dead keeps nothing back; away from it all the same.
             let released = proxy.unfreeze_all();
-            set_api_server_address(stage, None)?;
+            set_api_server_address(harness, None)?;
             released?;
         }
         Undo::FreeDiskSpace(volume) => volume.remove_filler()?,
@@ -125,7 +127,7 @@ fn apply_undo(stage: &TestHarness, broken: &Undo) -> Result<(), DrillError> {
             deployment,
             replicas,
         } => {
-            stage.cluster.kubectl([
+            harness.cluster.kubectl([
                 "--namespace",
                 namespace,
                 "scale",

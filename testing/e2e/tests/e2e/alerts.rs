@@ -17,7 +17,7 @@ const SWITCHOVERS: u32 = 5;
 struct AlertScenario {
     shop: ClusterFixture,
     small: ClusterFixture,
-    alarms: AlertWatcher,
+    watcher: AlertWatcher,
     passwords: AgentPasswordWatcher,
 }
 
@@ -33,34 +33,34 @@ fn every_alert_fires_for_its_cause_and_clears() {
     let small = ClusterFixture::create("alerts-small", &json!({}));
     shop.wait_until_healthy();
     small.wait_until_healthy();
-    let alarms = AlertWatcher::watch(&shop.name);
-    let mut story = AlertScenario {
+    let watcher = AlertWatcher::watch(&shop.name);
+    let mut scenario = AlertScenario {
         shop,
         small,
-        alarms,
+        watcher,
         passwords,
     };
-    story.alarms.wait_until_healthy();
-    story.misconfiguration();
-    story.frequent_switchovers_and_stale_status();
-    story.full_and_slow_disks_errant_writes_and_lag();
-    story.pause_and_operator_partition();
-    story.lost_data_and_no_ackers();
-    story.no_operator();
-    let AlertScenario { shop, alarms, .. } = story;
+    scenario.watcher.wait_until_healthy();
+    scenario.misconfiguration();
+    scenario.frequent_switchovers_and_stale_status();
+    scenario.full_and_slow_disks_errant_writes_and_lag();
+    scenario.pause_and_operator_partition();
+    scenario.lost_data_and_no_ackers();
+    scenario.no_operator();
+    let AlertScenario { shop, watcher, .. } = scenario;
     // They look back for a while.
     let late = ["KatazukePrimaryChangesOften", "KatazukeObjectFoughtOver"];
-    alarms.wait_until_resolved(&late.map(|alert| cluster_alert(&shop, alert)));
-    let mut shown = alarms.fired();
+    watcher.wait_until_resolved(&late.map(|alert| cluster_alert(&shop, alert)));
+    let mut shown = watcher.fired();
     shown.extend(SIMULATED_ALERTS);
     assert_eq!(shown, alerts(RULES), "every alert was seen");
 }
 
 impl AlertScenario {
     fn replicas(&self) -> [String; 2] {
-        let picture = self.shop.wait_until_healthy();
+        let snapshot = self.shop.wait_until_healthy();
         let pods = self.shop.pods().into_iter().map(|(name, _)| name);
-        let replicas = pods.filter(|name| Some(name.as_str()) != picture.primary());
+        let replicas = pods.filter(|name| Some(name.as_str()) != snapshot.primary());
         replicas.collect::<Vec<_>>().try_into().unwrap()
     }
 
@@ -77,12 +77,12 @@ impl AlertScenario {
         };
         let mut sessions: Vec<_> = (0..5).map(session).collect();
         sessions[0].run("SET GLOBAL max_connections=5").unwrap();
-        self.alarms.prometheus.exclude_pod(&other);
+        self.watcher.prometheus.exclude_pod(&other);
         let (shop, service) = (&self.shop, "service/shop-replica");
         let wrong = json!({"spec": {"selector": {"mysql.katazuke.dev/role": "nobody"}}});
-        shop.wait_until("condition ReconcileUnstable", |picture| {
+        shop.wait_until("condition ReconcileUnstable", |snapshot| {
             shop.apply_as("argocd", service, &wrong);
-            picture.is_condition_true("ReconcileUnstable")
+            snapshot.is_condition_true("ReconcileUnstable")
         });
         let fought = cluster_alert(shop, "KatazukeObjectFoughtOver");
         let others = [
@@ -90,15 +90,15 @@ impl AlertScenario {
             cluster_alert(&self.small, "KatazukeNotReconciled"),
             "KatazukeInstancesNotScraped".to_owned(),
         ];
-        self.alarms
+        self.watcher
             .wait_until_firing(&[&others[..], &[fought]].concat());
 
         shop.apply_as("argocd", service, &json!({}));
         sessions[0].run("SET GLOBAL max_connections=151").unwrap();
-        self.alarms.prometheus.include_all_pods();
+        self.watcher.prometheus.include_all_pods();
         self.small.apply_spec(&json!({}));
         self.small.wait_until_healthy();
-        self.alarms.wait_until_resolved(&others);
+        self.watcher.wait_until_resolved(&others);
     }
 
     fn frequent_switchovers_and_stale_status(&mut self) {
@@ -108,22 +108,23 @@ impl AlertScenario {
             let epoch = shop.wait_until_healthy().epoch();
             let id = format!("alerts-{change}");
             test_bed().switch_over(&shop.name, &id, None).unwrap();
-            shop.wait_until("another primary", |picture| picture.epoch() > epoch);
+            shop.wait_until("another primary", |snapshot| snapshot.epoch() > epoch);
         }
         shop.wait_until_healthy();
         // Now: the epoch of a status that is restored is an older one.
         let often = cluster_alert(shop, "KatazukePrimaryChangesOften");
-        self.alarms.wait_until_firing(&[often]);
+        self.watcher.wait_until_firing(&[often]);
         test_bed().restore_ha_record(&shop.name, &older).unwrap();
-        let picture = shop.wait_until("StatusBehind, with a command", |picture| {
-            picture.situation() == "StatusBehind" && picture.message().contains("/adopt='")
+        let snapshot = shop.wait_until("StatusBehind, with a command", |snapshot| {
+            snapshot.situation() == "StatusBehind" && snapshot.message().contains("/adopt='")
         });
         let record = cluster_alert(shop, "KatazukeRecordUnusable");
-        self.alarms.wait_until_firing(std::slice::from_ref(&record));
+        self.watcher
+            .wait_until_firing(std::slice::from_ref(&record));
 
-        approve(shop, picture.message(), "adopt");
+        approve(shop, snapshot.message(), "adopt");
         shop.wait_until_healthy();
-        self.alarms.wait_until_resolved(&[record]);
+        self.watcher.wait_until_resolved(&[record]);
     }
 
     fn full_and_slow_disks_errant_writes_and_lag(&mut self) {
@@ -161,26 +162,26 @@ impl AlertScenario {
             cluster_alert(shop, "KatazukeErrantTransactions"),
             cluster_alert(shop, "KatazukeReplicationLag"),
         ];
-        self.alarms.wait_until_firing(&all);
+        self.watcher.wait_until_firing(&all);
 
         drop(lock);
         processes.throttle_mysqld(&device, 0).unwrap();
         volume.remove_filler().unwrap();
-        let picture = shop.wait_until("the discard command", |picture| {
-            picture.instance_message(&errant).contains("/discard='")
+        let snapshot = shop.wait_until("the discard command", |snapshot| {
+            snapshot.instance_message(&errant).contains("/discard='")
         });
-        approve(shop, picture.instance_message(&errant), "discard");
+        approve(shop, snapshot.instance_message(&errant), "discard");
         shop.wait_until_healthy();
         shop.stop_and_verify(writer);
-        self.alarms.wait_until_resolved(&all);
+        self.watcher.wait_until_resolved(&all);
     }
 
     fn pause_and_operator_partition(&mut self) {
         let (shop, small) = (&self.shop, &self.small);
-        let picture = shop.wait_until_healthy();
+        let snapshot = shop.wait_until_healthy();
         small.apply_spec(&json!({"paused": true}));
         let primary: Pod = test_bed()
-            .get(&shop.name.namespace, picture.primary().unwrap())
+            .get(&shop.name.namespace, snapshot.primary().unwrap())
             .unwrap();
         let cuts = operator_partitions(&primary);
         for cut in &cuts {
@@ -190,9 +191,9 @@ impl AlertScenario {
             cluster_alert(small, "KatazukePauseForgotten"),
             "KatazukePrimaryUnclear".to_owned(),
         ];
-        self.alarms.wait_until_firing(&all);
+        self.watcher.wait_until_firing(&all);
         let pages = cluster_alert(shop, "KatazukeWritesUnavailable");
-        let firing = self.alarms.prometheus.firing_alerts().unwrap();
+        let firing = self.watcher.prometheus.firing_alerts().unwrap();
         assert!(!firing.contains(&pages), "it does take writes: {firing:?}");
 
         for cut in &cuts {
@@ -201,7 +202,7 @@ impl AlertScenario {
         small.apply_spec(&json!({}));
         small.wait_until_healthy();
         shop.wait_until_healthy();
-        self.alarms.wait_until_resolved(&all);
+        self.watcher.wait_until_resolved(&all);
     }
 
     fn lost_data_and_no_ackers(&mut self) {
@@ -221,31 +222,31 @@ impl AlertScenario {
             cluster_alert(shop, "KatazukeFailoverImpossible"),
             cluster_alert(shop, "KatazukeClusterUnhealthy"),
         ];
-        self.alarms.wait_until_firing(&all);
-        // Writes without a copy, as somebody wants it.
+        self.watcher.wait_until_firing(&all);
+        // Allow commits without a replica copy.
         shop.apply_spec(&json!({"replicas": 3, "durability": {"whenShort": "Continue"}}));
         let short = cluster_alert(shop, "KatazukeNotDurable");
-        self.alarms.wait_until_firing(std::slice::from_ref(&short));
+        self.watcher.wait_until_firing(std::slice::from_ref(&short));
         writer.stop().unwrap();
         all.push(short);
 
         for replica in &processes {
-            // The kubelet may have lost its patience, and made it anew.
+            // The kubelet may have restarted the container.
             let _ = replica.signal_both(Signal::SIGCONT);
         }
         // Its data is gone for good.
         small.delete();
         shop.apply_spec(&json!({"replicas": 3}));
         shop.wait_until_healthy();
-        self.alarms.wait_until_resolved(&all);
+        self.watcher.wait_until_resolved(&all);
     }
 
     fn no_operator(&mut self) {
         let alone = ["KatazukeOperatorNotLeading".to_owned()];
         test_bed().scale_operator(0, &mut Terminal::new()).unwrap();
-        self.alarms.wait_until_firing(&alone);
+        self.watcher.wait_until_firing(&alone);
         test_bed().scale_operator(2, &mut Terminal::new()).unwrap();
-        self.alarms.wait_until_resolved(&alone);
+        self.watcher.wait_until_resolved(&alone);
     }
 }
 
@@ -261,6 +262,6 @@ fn operator_partitions(pod: &Pod) -> Vec<LinkCut> {
 
 /// Applies the approval annotation suggested in a status message.
 fn approve(field: &ClusterFixture, said: &str, kind: &str) {
-    let consent = extract_approval(said, kind).unwrap();
-    field.kubectl(&["annotate", "mysqlcluster/shop", "--overwrite", &consent]);
+    let approval = extract_approval(said, kind).unwrap();
+    field.kubectl(&["annotate", "mysqlcluster/shop", "--overwrite", &approval]);
 }

@@ -49,23 +49,23 @@ fn case(path: &Path) -> ValidationCase {
     }
 }
 
-fn resources(stage: &TestHarness, kind: &str) -> Api<DynamicObject> {
+fn resources(harness: &TestHarness, kind: &str) -> Api<DynamicObject> {
     let plural = format!("{}s", kind.to_lowercase());
     let kind = GroupVersionKind::gvk(GROUP, VERSION, kind);
     let resource = ApiResource::from_gvk_with_plural(&kind, &plural);
-    Api::namespaced_with(stage.client(), "default", &resource)
+    Api::namespaced_with(harness.client(), "default", &resource)
 }
 
 /// Submits the last document and returns any validation error.
-fn validate_case(stage: &TestHarness, case: &ValidationCase) -> Result<(), String> {
+fn validate_case(harness: &TestHarness, case: &ValidationCase) -> Result<(), String> {
     let kind = &case.judged.types.as_ref().unwrap().kind;
-    let resources = resources(stage, kind);
+    let resources = resources(harness, kind);
     let name = case.judged.metadata.name.clone().unwrap();
     // Applied, as an update by replacement would race with an operator.
     let apply = PatchParams::apply("e2e");
     for document in &case.before {
         let document = Patch::Apply(document);
-        stage
+        harness
             .api_request("apply", resources.patch(&name, &apply, &document))
             .unwrap();
     }
@@ -74,13 +74,13 @@ fn validate_case(stage: &TestHarness, case: &ValidationCase) -> Result<(), Strin
             dry_run: true,
             ..PostParams::default()
         };
-        stage.api_request("create", resources.create(&dry, &case.judged))
+        harness.api_request("create", resources.create(&dry, &case.judged))
     } else {
         let dry = apply.dry_run();
         let judged = Patch::Apply(&case.judged);
-        let answer = stage.api_request("apply", resources.patch(&name, &dry, &judged));
+        let answer = harness.api_request("apply", resources.patch(&name, &dry, &judged));
         let now = DeleteParams::default();
-        stage
+        harness
             .api_request("delete", resources.delete(&name, &now))
             .unwrap();
         answer
@@ -119,9 +119,9 @@ fn validates_game_day_fixtures() {
     check_fixtures("game_days", definitions);
 }
 
-fn install_crds(stage: &TestHarness, file: &str) {
+fn install_crds(harness: &TestHarness, file: &str) {
     let path = project_root().join(file);
-    stage.apply(&path).unwrap();
+    harness.apply(&path).unwrap();
     let file = format!("--filename={}", path.display());
     let wait = [
         "wait",
@@ -129,7 +129,7 @@ fn install_crds(stage: &TestHarness, file: &str) {
         "--timeout=60s",
         &file,
     ];
-    stage.cluster.kubectl(wait).unwrap();
+    harness.cluster.kubectl(wait).unwrap();
 }
 
 /// The Katazuke resources in the YAML blocks of the user documentation, with their pages.
@@ -161,11 +161,11 @@ fn documented_resources() -> Vec<(PathBuf, Value)> {
 
 #[test]
 fn every_resource_in_the_documentation_is_valid() {
-    let stage = e2e::bare_test_bed();
-    install_crds(&stage, "deploy/00-crd.yaml");
-    install_crds(&stage, "deploy/game-days/00-crds.yaml");
+    let harness = e2e::bare_test_bed();
+    install_crds(&harness, "deploy/00-crd.yaml");
+    install_crds(&harness, "deploy/game-days/00-crds.yaml");
     let validate = |resource: &Value| {
-        let mut kubectl = stage.cluster.kubectl_command();
+        let mut kubectl = harness.cluster.kubectl_command();
         kubectl.args([
             "create",
             "--dry-run=server",
@@ -188,8 +188,8 @@ fn every_resource_in_the_documentation_is_valid() {
 }
 
 fn check_fixtures(folder: &str, definitions: &str) {
-    let stage = e2e::bare_test_bed();
-    install_crds(&stage, definitions);
+    let harness = e2e::bare_test_bed();
+    install_crds(&harness, definitions);
     let cases = cases(folder);
     let refused = cases.iter().filter(|case| case.refused.is_some()).count();
     assert!(
@@ -199,7 +199,7 @@ fn check_fixtures(folder: &str, definitions: &str) {
     );
     let wrong: Vec<String> = cases
         .iter()
-        .filter_map(|case| difference(case, &validate_case(&stage, case)))
+        .filter_map(|case| difference(case, &validate_case(&harness, case)))
         .collect();
     assert!(
         wrong.is_empty(),
@@ -212,9 +212,9 @@ fn check_fixtures(folder: &str, definitions: &str) {
 
 #[test]
 fn validates_deploy_manifests() {
-    let stage = e2e::bare_test_bed();
+    let harness = e2e::bare_test_bed();
     for folder in ["deploy", "deploy/game-days"] {
-        stage.apply(&project_root().join(folder)).unwrap();
+        harness.apply(&project_root().join(folder)).unwrap();
     }
 }
 
@@ -222,26 +222,26 @@ fn validates_deploy_manifests() {
 /// success.
 #[test]
 fn default_status_is_unseen() {
-    let stage = e2e::bare_test_bed();
-    install_crds(&stage, "deploy/00-crd.yaml");
+    let harness = e2e::bare_test_bed();
+    install_crds(&harness, "deploy/00-crd.yaml");
     let namespace = "e2e-unseen";
-    stage.ensure_namespace(namespace).unwrap();
+    harness.ensure_namespace(namespace).unwrap();
     let resource = serde_json::json!({
         "apiVersion": format!("{GROUP}/{VERSION}"),
         "kind": KIND,
         "metadata": {"name": "shop", "namespace": namespace},
         "spec": {"image": "mysql:9.7", "storage": {"size": "1Gi"}},
     });
-    stage.apply_text(&resource.to_string()).unwrap();
+    harness.apply_text(&resource.to_string()).unwrap();
     let kubectl = |words: &[&str]| {
         let all = [&["--namespace", namespace], words].concat();
-        stage.cluster.kubectl(all).unwrap()
+        harness.cluster.kubectl(all).unwrap()
     };
     let object = kubectl(&["get", "mysqlcluster", "shop", "--output", "json"]);
     let status = &serde_json::from_str::<Value>(&object).unwrap()["status"];
     assert_eq!(status["situation"], "Unseen");
     assert_eq!(status["conditions"][0]["status"], "Unknown");
-    let judged = stage.cluster.kstatus(&object).unwrap();
+    let judged = harness.cluster.kstatus(&object).unwrap();
     assert!(judged.contains("InProgress"), "{judged}");
     let shown = kubectl(&["get", "mysqlcluster", "shop"]);
     assert!(shown.contains("Unseen"), "{shown}");

@@ -49,7 +49,7 @@ fn reports_missing_pull_secret_and_stays_healthy() {
         says(
             snapshot,
             "SecretMissing",
-            "Secret registry, which does not exist",
+            "Secret registry, referenced by spec.podTemplate.imagePullSecrets, does not exist",
         )
     });
     cluster.wait_until_healthy();
@@ -70,7 +70,7 @@ fn reports_missing_pull_secret_and_stays_healthy() {
         ])
         .unwrap();
     cluster.wait_until("the Secret to be found", |snapshot| {
-        says(snapshot, "AllFound", "exists")
+        says(snapshot, "AllFound", "referenced by the spec exist")
     });
     cluster.wait_until_healthy();
 }
@@ -122,15 +122,15 @@ fn reports_missing_storage_class_and_recovers() {
     let cluster = ClusterFixture::create("class", &json!({"storage": {"storageClassName": class}}));
     cluster.wait_for_problem(&["shop-0", class]);
     unrelated_cluster().wait_until_healthy();
-    let stage = test_bed();
-    let local = stage
+    let harness = test_bed();
+    let local = harness
         .cluster
         .kubectl(["get", "storageclass", "local", "--output", "json"]);
     let mut late: serde_json::Value = serde_json::from_str(&local.unwrap()).unwrap();
     late["metadata"] = json!({"name": class});
-    stage.apply_text(&late.to_string()).unwrap();
+    harness.apply_text(&late.to_string()).unwrap();
     cluster.wait_until_healthy();
-    stage
+    harness
         .cluster
         .kubectl(["delete", "storageclass", class])
         .unwrap();
@@ -162,7 +162,7 @@ fn scaling_up_and_down_loses_nothing_and_keeps_the_volumes() {
     let passwords = AgentPasswordWatcher::start();
     let cluster = ClusterFixture::create("scale", &json!({"replicas": 3}));
     cluster.wait_until_healthy();
-    // Five instances share few cores: one that falls behind takes over from nobody.
+    // Five instances share few cores, and a lagging replica cannot be promoted.
     let writer = cluster.throttled_writer(1, 200);
     scale(&cluster, &json!({"replicas": 5}), 5);
     switch_over(&cluster, 4);

@@ -171,7 +171,7 @@ fn c6_recreates_deleted_objects_under_load() {
         let begun = Instant::now();
         cluster.kubectl(&["delete", "--wait=false", &child]);
         if is_claim {
-            // It waits for its Pod, which waits for nobody.
+            // The PVC stays terminating until its Pod is deleted.
             cluster.kubectl(&["delete", "--wait=false", "pod/shop-2"]);
         }
         cluster.wait_until(&format!("{child} to be there again"), |snapshot| {
@@ -207,7 +207,7 @@ fn c9_retains_only_annotated_pvcs() {
     cluster.wait_until("status.onDeletion to report retention", |snapshot| {
         let status = snapshot.resource.status.as_ref();
         let said = status.and_then(|status| status.on_deletion.as_deref());
-        said == Some("the data stays: data-shop-0-0, data-shop-1-0")
+        said == Some("The data will be retained: data-shop-0-0, data-shop-1-0.")
     });
     cluster.delete();
     cluster.assert_no_leftovers(&uid, true);
@@ -245,7 +245,7 @@ fn c9_policy_change_applies_to_existing_pvcs() {
     cluster.wait_until("status.onDeletion to report deletion", |snapshot| {
         let status = snapshot.resource.status.as_ref();
         let said = status.and_then(|status| status.on_deletion.as_deref());
-        said == Some("the data is deleted: data-shop-0-0")
+        said == Some("The data will be deleted: data-shop-0-0.")
     });
     let uid = cluster.uid();
     cluster.delete();
@@ -274,7 +274,7 @@ fn c9_adopts_only_pvcs_named_in_spec() {
     let kept = pvc_uids(&cluster);
     assert_eq!(kept.len(), 3);
 
-    // Without a word of whose they are, and with a word about somebody else's.
+    // First without spec.adopt, then with the UID of another cluster.
     cluster.apply_spec(&spec(json!({})));
     cluster.wait_until("the existing data to be reported", |snapshot| {
         snapshot.situation() == "StatusBehind" && snapshot.message().contains("spec.adopt")
@@ -283,7 +283,7 @@ fn c9_adopts_only_pvcs_named_in_spec() {
     let stranger = json!({"adopt": {"clusterUid": "00000000-0000-4000-8000-000000000000"}});
     cluster.apply_spec(&spec(stranger));
     cluster.wait_until("the missing volumes to be reported", |snapshot| {
-        snapshot.message().contains("left no volume of")
+        snapshot.message().contains("no retained PVC exists for")
     });
     gone(&cluster.uid());
     assert_eq!(pvc_uids(&cluster), kept, "no PVC was created or deleted");
@@ -342,10 +342,7 @@ fn terminating_last_pvc_blocks_restart() {
     let pods = cluster.pods();
     delete_pvcs(&cluster, 1);
     cluster.apply_spec(&json!({"config": {"max_connections": "77"}}));
-    cluster.wait_for_problem(&[
-        "somebody deleted data-shop-0-0",
-        "Write 3 into spec.replicas",
-    ]);
+    cluster.wait_for_problem(&["PVC data-shop-0-0 is terminating", "Set spec.replicas to 3"]);
     assert!(!cluster.event_messages("VolumeBeingDeleted").is_empty());
     assert_eq!(cluster.pods(), pods, "the Pod must keep running");
     cluster.verify_history(&history);
@@ -362,8 +359,9 @@ fn terminating_pvcs_block_going_offline() {
     delete_pvcs(&cluster, 3);
     cluster.apply_spec(&json!({"replicas": 3, "offline": true}));
     cluster.wait_for_problem(&[
-        "somebody deleted data-shop-0-0, data-shop-1-0, data-shop-2-0",
-        "spec.offline waits for that",
+        "3 PVCs are terminating",
+        "They are data-shop-0-0, data-shop-1-0, data-shop-2-0",
+        "spec.offline is deferred",
     ]);
     assert_eq!(cluster.pods(), pods, "the Pods must keep running");
     cluster.verify_history(&history);

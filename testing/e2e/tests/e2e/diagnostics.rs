@@ -43,7 +43,8 @@ fn a_setting_that_mysqld_refuses() {
 #[test]
 fn a_secret_that_does_not_exist() {
     let spec = json!({"podTemplate": {"imagePullSecrets": [{"name": "registry"}]}});
-    let missing = "spec.podTemplate.imagePullSecrets names Secret registry, which does not exist in namespace e2e-why-secret";
+    let missing = "Secret registry, referenced by spec.podTemplate.imagePullSecrets, does not \
+                   exist in namespace e2e-why-secret";
     assert_spec_problem("secret", &spec, &[missing]);
 }
 
@@ -51,7 +52,7 @@ fn a_secret_that_does_not_exist() {
 #[test]
 fn an_unbound_pvc() {
     let spec = json!({"storage": {"size": "200Mi"}});
-    let claim = "claim data-shop-0-0 of storage class local is not bound";
+    let claim = "PVC data-shop-0-0 with storage class local is not bound";
     assert_spec_problem("volume", &spec, &["shop-0", claim, "200Mi is too small"]);
 }
 
@@ -133,8 +134,8 @@ fn on_shared_cluster(fault: impl FnOnce(&Topology<'_>)) {
 }
 
 fn wait_until_no_warnings(field: &ClusterFixture) -> StatusSnapshot {
-    field.wait_until("nothing to be wrong", |picture| {
-        picture.is_ready_and_healthy() && !picture.message().contains(" · ")
+    field.wait_until("nothing to be wrong", |snapshot| {
+        snapshot.is_ready_and_healthy() && !snapshot.message().contains(" · ")
     })
 }
 
@@ -169,7 +170,9 @@ fn a_paused_cluster() {
             test_bed().patch_cluster(&field.name, patch).unwrap();
         };
         set(true);
-        field.wait_for_explanation(&["spec.paused is true: nothing is done until it is false"]);
+        field.wait_for_explanation(&[
+            "makes no changes and performs no failover while spec.paused is true",
+        ]);
         set(false);
     });
 }
@@ -179,7 +182,10 @@ fn a_field_that_another_manager_holds() {
     on_shared_cluster(|Topology { field, .. }| {
         let service = "service/shop-primary";
         field.apply_as("argocd", service, &json!({"spec": {"type": "NodePort"}}));
-        field.wait_for_explanation(&["Service shop-primary: .spec.type left to argocd"]);
+        field.wait_for_explanation(&[
+            "Service shop-primary has a field conflict with argocd on .spec.type; the operator \
+             did not apply its own values",
+        ]);
         field.apply_as("argocd", service, &json!({}));
     });
 }
@@ -195,8 +201,8 @@ fn too_few_semi_sync_replicas() {
         let signal = |signal: Signal| stopped.iter().try_for_each(|both| both.signal_both(signal));
         let _undo = Undo(|| drop(signal(Signal::SIGCONT)));
         signal(Signal::SIGSTOP).unwrap();
-        let [one, other] = [0, 1].map(|of| format!("{}: not reachable", three.replicas[of]));
-        let needed = "0 of the 1 ackers that a commit needs are heard";
+        let [one, other] = [0, 1].map(|of| format!("{} is unreachable", three.replicas[of]));
+        let needed = "sees 0 semi-sync replicas acknowledging (1 required)";
         three.field.wait_for_explanation(&[needed, &one, &other]);
     });
 }
@@ -211,10 +217,7 @@ fn a_replica_that_does_not_reach_its_primary() {
         for cut in cuts {
             cluster.cut_link(cut).unwrap();
         }
-        let who = format!(
-            "{replica}: its receiver does not get through to the primary {}",
-            three.primary
-        );
+        let who = format!("{replica} cannot connect to the primary {}", three.primary);
         three.field.wait_for_explanation(&[&who]);
     });
 }
@@ -227,11 +230,9 @@ fn a_replica_that_lags() {
         lock.run("FLUSH TABLES WITH READ LOCK").unwrap();
         let mut primary = three.admin(&three.primary);
         primary.run("CREATE DATABASE waits_for_the_lock").unwrap();
-        let lag = "more than 30 s behind";
+        let lag = format!("Replication lag on {replica} exceeds 30 s");
         let waits = "Waiting for global read lock";
-        three
-            .field
-            .wait_for_explanation(&[&format!("{replica}: "), lag, waits]);
+        three.field.wait_for_explanation(&[&lag, waits]);
         drop(lock);
         primary.run("DROP DATABASE waits_for_the_lock").unwrap();
     });
@@ -246,10 +247,9 @@ fn a_full_volume() {
         let volume = processes.volume().unwrap();
         let _undo = Undo(|| drop(volume.remove_filler()));
         volume.fill_leaving(0).unwrap();
-        let full = format!("{replica}: its volume data-{replica}-0 is full");
-        three
-            .field
-            .wait_for_explanation(&[&full, "Enlarge the volume"]);
+        let full = format!("{replica} is out of disk space");
+        let action = format!("Expand PVC data-{replica}-0");
+        three.field.wait_for_explanation(&[&full, &action]);
     });
 }
 
@@ -262,10 +262,11 @@ fn a_slow_volume() {
         let _undo = Undo(|| drop(processes.throttle_mysqld(&device, 0)));
         processes.throttle_mysqld(&device, 1).unwrap();
         let slow = format!(
-            "{0}: a write to its volume data-{0}-0 takes about ",
+            "primary {0} is slow, which delays every commit. The fsync latency of PVC \
+             data-{0}-0 has been about ",
             three.primary
         );
-        let instead = "kubectl katazuke switchover shop --id <an id of your own> --to shop-";
+        let instead = "kubectl katazuke switchover shop --id manual-$(date +%s) --to shop-";
         three.field.wait_for_explanation(&[&slow, instead]);
     });
 }
@@ -283,10 +284,13 @@ fn an_errant_transaction() {
         let errant = format!("SELECT GTID_SUBTRACT(@@gtid_executed, '{before}')");
         let errant = admin.query_value(&errant).unwrap();
         let command = "kubectl -n e2e-why annotate mysqlcluster shop --overwrite mysql.katazuke.dev/discard='";
-        let holds = format!("{replica}: it holds {errant}");
-        let why = three.field.wait_for_explanation(&[&holds, command]);
-        let consent = extract_approval(&why, "discard").unwrap();
-        let words = ["annotate", "mysqlcluster", "shop", "--overwrite", &consent];
+        let problem = format!("{replica} has errant transactions");
+        let gtids = format!("discard the transactions {errant}");
+        let why = three
+            .field
+            .wait_for_explanation(&[&problem, &gtids, command]);
+        let approval = extract_approval(&why, "discard").unwrap();
+        let words = ["annotate", "mysqlcluster", "shop", "--overwrite", &approval];
         three.field.kubectl(&words);
     });
 }

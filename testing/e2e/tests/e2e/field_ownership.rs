@@ -18,9 +18,9 @@ fn idle_cluster(test: &str, spec: &Value) -> ClusterFixture {
 }
 
 /// Waits for the predicate and returns the elapsed time.
-fn time_until(cluster: &ClusterFixture, what: &str, is_so: impl Fn() -> bool) -> Duration {
+fn time_until(cluster: &ClusterFixture, what: &str, predicate: impl Fn() -> bool) -> Duration {
     let begun = Instant::now();
-    cluster.wait_until(what, |_| is_so());
+    cluster.wait_until(what, |_| predicate());
     begun.elapsed()
 }
 

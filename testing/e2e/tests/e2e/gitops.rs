@@ -27,9 +27,14 @@ fn kstatus_and_ready(cluster: &ClusterFixture) -> (String, bool) {
 /// Waits for a kstatus result, asserting on every poll that it agrees with Ready.
 fn wait_for_kstatus(cluster: &ClusterFixture, what: &str, word: &str) {
     let mut seen = Vec::new();
-    cluster.wait_until(what, |picture| {
+    cluster.wait_until(what, |snapshot| {
         let (said, is_ready) = kstatus_and_ready(cluster);
-        assert_eq!(said == "Current", is_ready, "{said}: {}", picture.summary());
+        assert_eq!(
+            said == "Current",
+            is_ready,
+            "{said}: {}",
+            snapshot.summary()
+        );
         seen.push(said.clone());
         said == word
     });

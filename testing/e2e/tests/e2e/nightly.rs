@@ -106,8 +106,8 @@ fn w6_repeated_apply_preserves_field_ownership() {
         ours,
         "both keep their fields"
     );
-    let conflict = cluster.wait_until("no conflict", |picture| {
-        picture.condition("FieldConflict").is_some()
+    let conflict = cluster.wait_until("no conflict", |snapshot| {
+        snapshot.condition("FieldConflict").is_some()
     });
     assert_eq!(conflict.condition("FieldConflict").unwrap().status, "False");
 
@@ -118,8 +118,8 @@ fn w6_repeated_apply_preserves_field_ownership() {
         "service/shop-primary",
         &json!({"spec": {"type": "NodePort"}}),
     );
-    cluster.wait_until("the conflict to be reported", |picture| {
-        let said = picture.condition("FieldConflict").unwrap();
+    cluster.wait_until("the conflict to be reported", |snapshot| {
+        let said = snapshot.condition("FieldConflict").unwrap();
         said.status == "True"
             && said.message.contains(".spec.type")
             && said.message.contains("argocd")

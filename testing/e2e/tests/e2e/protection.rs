@@ -13,20 +13,20 @@ const LABEL: &str = manifests::labels::PROTECTED;
 
 /// A namespace, with the policies in force.
 struct TestNamespace {
-    stage: TestHarness,
+    harness: TestHarness,
     namespace: &'static str,
 }
 
 impl TestNamespace {
     fn new(namespace: &'static str) -> Self {
-        let stage = e2e::bare_test_bed();
+        let harness = e2e::bare_test_bed();
         for file in ["00-crd.yaml", "10-namespace.yaml", "25-protection.yaml"] {
-            stage
+            harness
                 .apply(&project_root().join("deploy").join(file))
                 .unwrap();
         }
-        stage.ensure_namespace(namespace).unwrap();
-        let place = Self { stage, namespace };
+        harness.ensure_namespace(namespace).unwrap();
+        let place = Self { harness, namespace };
         // A policy that was just applied lets everything through for a moment.
         place.kubectl(&["create", "configmap", "probe"]).unwrap();
         place.label("namespace", namespace, "true");
@@ -41,7 +41,7 @@ impl TestNamespace {
     fn kubectl(&self, words: &[&str]) -> Result<String, String> {
         let mut all = vec!["--namespace", self.namespace];
         all.extend(words);
-        let said = self.stage.cluster.kubectl(all);
+        let said = self.harness.cluster.kubectl(all);
         said.map_err(|error| format!("{error:?}").replace('\\', ""))
     }
 
@@ -56,14 +56,14 @@ impl TestNamespace {
             .unwrap();
     }
 
-    fn wait_until(&self, what: &str, is_so: impl Fn(&Self) -> bool) {
+    fn wait_until(&self, what: &str, predicate: impl Fn(&Self) -> bool) {
         let wait = WaitOptions {
             what,
             seconds_max: 90,
         };
         let about = MysqlClusterName::new(self.namespace, "kept");
-        let found = |_: &TestHarness| Ok(is_so(self).then_some(()));
-        self.stage
+        let found = |_: &TestHarness| Ok(predicate(self).then_some(()));
+        self.harness
             .wait(&wait, &mut Terminal::new(), &about, found)
             .unwrap();
     }
@@ -75,18 +75,18 @@ impl TestNamespace {
             // An operator that is there makes neither Pods nor claims.
             "spec": {"image": "mysql:9.7", "paused": true, "storage": {"size": "1Gi"}, "deletion": deletion},
         });
-        self.stage.apply_text(&resource.to_string()).unwrap();
+        self.harness.apply_text(&resource.to_string()).unwrap();
     }
 
     fn clusters(&self) -> Api<MySQLCluster> {
-        Api::namespaced(self.stage.client(), self.namespace)
+        Api::namespaced(self.harness.client(), self.namespace)
     }
 
     /// The names of clusters that are not being deleted.
     fn cluster_names(&self) -> Vec<String> {
         let (clusters, all) = (self.clusters(), ListParams::default());
         let listed = self
-            .stage
+            .harness
             .api_request("list", async { clusters.list(&all).await })
             .unwrap();
         let stays = listed
@@ -105,7 +105,7 @@ impl TestNamespace {
                 "resources": {"requests": {"storage": "1Gi"}},
             },
         });
-        self.stage.apply_text(&claim.to_string()).unwrap();
+        self.harness.apply_text(&claim.to_string()).unwrap();
     }
 
     /// Deletes the namespace and waits until it is gone.
@@ -143,7 +143,7 @@ fn rejects_deleting_protected_cluster() {
         DeleteParams::default(),
     );
     let collection = async { clusters.delete_collection(&now, &all).await };
-    let answer = place.stage.api_request("delete all", collection);
+    let answer = place.harness.api_request("delete all", collection);
     assert!(answer.is_err(), "a collection with a protected one in it");
     assert!(
         place.cluster_names().contains(&"kept".to_owned()),
@@ -177,7 +177,7 @@ fn rejects_deleting_protected_namespace_and_pvcs() {
         .kubectl(&["delete", "pvc", "data-kept-0-0"])
         .unwrap_err();
     assert!(
-        said.contains("claim data-kept-0-0 holds data of a protected MySQLCluster"),
+        said.contains("PVC data-kept-0-0 holds data of a protected MySQLCluster"),
         "{said}"
     );
     place.kubectl(&["delete", "pvc", "data-free-0-0"]).unwrap();
@@ -188,7 +188,7 @@ fn rejects_deleting_protected_namespace_and_pvcs() {
         manifests::OPERATOR_SERVICE_ACCOUNT
     );
     place
-        .stage
+        .harness
         .apply(&project_root().join("deploy/20-rights.yaml"))
         .unwrap();
     place
@@ -221,7 +221,7 @@ fn rejects_deleting_the_crd() {
         .kubectl(&["delete", "crd", definition, "--dry-run=server"])
         .unwrap_err();
     let lift = format!("kubectl label crd {definition} {LABEL}-");
-    for words in ["Kubernetes deletes every MySQLCluster with it", &lift] {
+    for words in ["Deleting it deletes every MySQLCluster", &lift] {
         assert!(said.contains(words), "{words}: {said}");
     }
     place.delete();
@@ -240,8 +240,7 @@ fn protected_cluster_blocks_namespace_deletion() {
     let words = ["get", "namespace", place.namespace, "--output=json"];
     place.wait_until("the namespace to report the blocked deletion", |place| {
         let said = place.kubectl(&words).unwrap();
-        said.contains("MySQLCluster kept is protected")
-            || said.contains("claim data-kept-0-0 holds")
+        said.contains("MySQLCluster kept is protected") || said.contains("PVC data-kept-0-0 holds")
     });
     place.wait_until("all else to be gone", |place| {
         place.kubectl(&["get", "configmap", "probe"]).is_err()

@@ -35,16 +35,16 @@ fn create_cluster(test: &str) -> ClusterFixture {
 
 fn create_cluster_with_config(test: &str, config: &Value) -> ClusterFixture {
     static INSTALLED: Once = Once::new();
-    let stage = test_bed();
+    let harness = test_bed();
     INSTALLED.call_once(|| {
         let may = [FULL_CATALOG_TEST, ABORT_TEST]
             .map(|test| MysqlClusterName::new(&format!("e2e-{test}"), "shop"));
-        let installed = stage.install_game_days(&may, &mut Terminal::new());
+        let installed = harness.install_game_days(&may, &mut Terminal::new());
         installed.unwrap();
     });
     let spec = json!({"replicas": 3, "gameDays": {"blastClassMax": 3}, "config": config});
     let cluster = ClusterFixture::create(test, &spec);
-    stage.allow_game_days(&cluster.name).unwrap();
+    harness.allow_game_days(&cluster.name).unwrap();
     cluster.wait_until_healthy();
     cluster
 }
@@ -257,12 +257,12 @@ fn allow_replication_filters() -> [SourceEdit; 2] {
     [
         (
             "crates/api/src/managed_settings.rs",
-            "row(\"replicate_*\", SAME_DATA),",
+            "setting(\"replicate_*\", CONSISTENCY),",
             "",
         ),
         (
-            "crates/agent/src/agent.rs",
-            "self.note_filter(filter);",
+            "crates/agent/src/agent/mysqld_state.rs",
+            "self.record_replication_filter(filter);",
             "drop(filter);",
         ),
     ]
@@ -292,12 +292,12 @@ fn crd_without_filter_rule() -> Value {
 /// With replication filters allowed, the cluster looks Healthy while replicas miss writes.
 #[test]
 fn a_game_day_finds_a_build_with_a_safety_rule_off() {
-    let stage = test_bed();
-    load_with_injected_bugs(&stage.cluster, &allow_replication_filters()).unwrap();
-    stage
+    let harness = test_bed();
+    load_with_injected_bugs(&harness.cluster, &allow_replication_filters()).unwrap();
+    harness
         .apply_text(&crd_without_filter_rule().to_string())
         .unwrap();
-    stage.restart_operators(&mut Terminal::new()).unwrap();
+    harness.restart_operators(&mut Terminal::new()).unwrap();
     let filter = json!({"replicate_wild_ignore_table": "%.katazuke_gameday%"});
     let cluster = create_cluster_with_config("gameday-planted", &filter);
     let deletes = json!({"scenario": "DeletePod", "target": "Replica"});
@@ -308,9 +308,9 @@ fn a_game_day_finds_a_build_with_a_safety_rule_off() {
         &single_drill_spec("pod", &deletes),
     );
     let status = wait_until_finished(&cluster, "finds-it");
-    load_katazuke(&stage.cluster, BuildProfile::Debug).unwrap();
-    stage.install(&mut Terminal::new()).unwrap();
-    stage.restart_operators(&mut Terminal::new()).unwrap();
+    load_katazuke(&harness.cluster, BuildProfile::Debug).unwrap();
+    harness.install(&mut Terminal::new()).unwrap();
+    harness.restart_operators(&mut Terminal::new()).unwrap();
     assert_eq!(status.verdict, Some(Verdict::Fail), "{:?}", status.why);
     let why = status.why.unwrap();
     assert!(why.contains("NoAcknowledgedLost"), "{why}");

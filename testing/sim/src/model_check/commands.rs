@@ -66,7 +66,7 @@ impl ModelState {
                 }
                 Ok(true)
             }
-            // Nothing is cloned, cut or made anew in this world.
+            // The model does not cover cloning, binlog truncation or rebuilds.
             AgentCommand::Initialize
             | AgentCommand::Clone { .. }
             | AgentCommand::RenewUuid

@@ -60,7 +60,7 @@ pub fn check_budgets(
             for part in parts {
                 match part.join() {
                     Ok(part) => all.push(part),
-                    // Somebody has to hear of it, and not as a run that went well.
+                    // A panicked worker must fail the run.
                     Err(panic) => std::panic::resume_unwind(panic),
                 }
             }

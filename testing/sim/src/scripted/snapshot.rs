@@ -39,7 +39,7 @@ pub enum ServerSnapshot {
     Down(DiskSnapshot),
     /// It receives a clone.
     Cloning,
-    /// It is stopped (SIGSTOP): nobody can ask it.
+    /// The server is suspended (SIGSTOP) and cannot be queried.
     Paused,
 }
 
@@ -54,7 +54,7 @@ pub struct RunningSnapshot {
     pub received: String,
     /// gtid_purged.
     pub purged: String,
-    /// Writes, reads, nobody.
+    /// The client access level.
     pub access: &'static str,
     /// k of the source, if semi-sync is on.
     pub semi_sync: Option<u32>,

@@ -71,7 +71,7 @@ pub enum Statement {
     Receiver(Switch),
     /// The applier threads.
     Applier(Switch),
-    /// Somebody holds a lock that the applier needs: it runs and applies nothing.
+    /// A session holds a lock that blocks the running applier.
     Stall(Switch),
     /// Semi-sync of the replica: a variable that the receiver reads when it attaches.
     Acks(Switch),

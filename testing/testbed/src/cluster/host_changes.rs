@@ -80,14 +80,14 @@ pub(super) fn restore(before: SavedHostState) -> Result<(), ClusterError> {
             write(&Path::new("/proc/sys").join(&name), &value)?;
         }
     }
-    // `ip netns add` mounts the folder on itself. Somebody else's namespace in it stays.
+    // `ip netns add` mounts the directory on itself. Keep unrelated namespaces in it.
     let netns = Path::new(NETNS);
     let is_empty = std::fs::read_dir(netns).is_ok_and(|mut entries| entries.next().is_none());
     if !netns_was_a_mount && is_empty && is_mount(netns)? {
         run(Command::new("umount").arg(netns))?;
     }
     for folder in missing_folders {
-        // Not empty means that somebody uses it by now.
+        // Removal fails if another program now uses the directory.
         let _ = std::fs::remove_dir(folder);
     }
     Ok(())

@@ -76,7 +76,7 @@ fn iptables_command(host: &str, verb: &str) -> Command {
 pub fn delay_packets() -> io::Result<()> {
     let mut queue = Queue::open()?;
     queue.bind(QUEUE)?;
-    // What is in a packet is nobody's business here.
+    // Packet contents are not needed.
     queue.set_copy_range(QUEUE, 0)?;
     queue.set_queue_max_len(QUEUE, PACKETS_MAX)?;
     queue.set_nonblocking(true);

@@ -109,7 +109,7 @@ pub(super) fn record_owner(layout: &Layout, before: SavedHostState) -> Result<()
     created
         .and_then(|mut file| file.write_all(text.as_bytes()))
         .map_err(|source| {
-            // Somebody may have been faster since we looked.
+            // Another process may have taken ownership since the last check.
             check_no_other_owner(layout).err().unwrap_or_else(|| {
                 let path = OWNER_FILE.into();
                 let operation = "create";

@@ -144,13 +144,13 @@ fn ready_status(node: &Node) -> String {
         .unwrap_or_default()
 }
 
-async fn poll_until<F, R>(layout: &Layout, what: &str, mut is_so: F) -> Result<(), ClusterError>
+async fn poll_until<F, R>(layout: &Layout, what: &str, mut predicate: F) -> Result<(), ClusterError>
 where
     F: FnMut() -> R,
     R: Future<Output = bool>,
 {
     let deadline = Instant::now() + Duration::from_secs(TIMEOUT_SECONDS);
-    while !is_so().await {
+    while !predicate().await {
         if Instant::now() > deadline {
             return Err(ClusterError::Timeout {
                 what: what.to_owned(),

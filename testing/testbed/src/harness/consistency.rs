@@ -73,8 +73,8 @@ impl TestHarness {
             what: "all instances to have the same data",
             seconds_max: CONVERGENCE_TIMEOUT_SECONDS,
         };
-        let copies = self.wait(&wait, terminal, name, |stage| {
-            let copies = stage.read_all_instances(name, table)?;
+        let copies = self.wait(&wait, terminal, name, |harness| {
+            let copies = harness.read_all_instances(name, table)?;
             Ok(are_identical(&copies).then_some(copies))
         })?;
         let present = copies
@@ -112,7 +112,7 @@ impl TestHarness {
         }
         let wanted = self
             .snapshot(name)?
-            .map_or(0, |picture| picture.resource.spec.replicas);
+            .map_or(0, |snapshot| snapshot.resource.spec.replicas);
         let are_all = usize::try_from(wanted).is_ok_and(|wanted| wanted == copies.len());
         Ok(if are_all { copies } else { Vec::new() })
     }

@@ -28,13 +28,13 @@ impl<C: Environment> TestHarness<C> {
     }
 
     fn resource_lines(&self, name: &MysqlClusterName) -> Vec<String> {
-        let picture = match self.snapshot(name) {
-            Ok(Some(picture)) => picture,
+        let snapshot = match self.snapshot(name) {
+            Ok(Some(snapshot)) => snapshot,
             Ok(None) => return vec![format!("MySQLCluster {name} does not exist")],
             Err(error) => return vec![error.to_string()],
         };
-        let mut lines = vec![format!("MySQLCluster {name}: {}", picture.summary())];
-        let status = picture.resource.status.unwrap_or_default();
+        let mut lines = vec![format!("MySQLCluster {name}: {}", snapshot.summary())];
+        let status = snapshot.resource.status.unwrap_or_default();
         for condition in status.conditions {
             lines.push(format!(
                 "  {}={} {}: {}",

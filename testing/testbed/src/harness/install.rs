@@ -137,8 +137,8 @@ impl TestHarness {
             what: &what,
             seconds_max: ROLLOUT_TIMEOUT_SECONDS,
         };
-        self.wait(&wait, terminal, &about, |stage| {
-            let deployment: Deployment = stage.get(&about.namespace, &about.name)?;
+        self.wait(&wait, terminal, &about, |harness| {
+            let deployment: Deployment = harness.get(&about.namespace, &about.name)?;
             let status = deployment.status.unwrap_or_default();
             let is_seen = status.observed_generation == deployment.metadata.generation;
             let pods = [
@@ -146,8 +146,8 @@ impl TestHarness {
                 status.updated_replicas,
                 status.available_replicas,
             ];
-            let is_so = is_seen && pods.iter().all(|pods| pods.unwrap_or(0) == count);
-            Ok(is_so.then_some(()))
+            let predicate = is_seen && pods.iter().all(|pods| pods.unwrap_or(0) == count);
+            Ok(predicate.then_some(()))
         })
     }
 }

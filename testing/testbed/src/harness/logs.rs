@@ -29,8 +29,8 @@ pub struct LogScan {
 
 impl LogScan {
     /// Reads new lines from the operator and instance logs.
-    pub fn scan(&mut self, stage: &TestHarness) -> Result<(), HarnessError> {
-        for node in stage.cluster.nodes() {
+    pub fn scan(&mut self, harness: &TestHarness) -> Result<(), HarnessError> {
+        for node in harness.cluster.nodes() {
             for log in container_logs(&node.pod_logs(), &["operator", "mysqld"]) {
                 // Gone since it was listed: its Pod was deleted.
                 let Ok(text) = std::fs::read_to_string(&log) else {
@@ -43,8 +43,8 @@ impl LogScan {
     }
 
     /// Ignores everything logged so far.
-    pub fn skip_existing(&mut self, stage: &TestHarness) -> Result<(), HarnessError> {
-        self.scan(stage)?;
+    pub fn skip_existing(&mut self, harness: &TestHarness) -> Result<(), HarnessError> {
+        self.scan(harness)?;
         self.found.clear();
         Ok(())
     }

@@ -52,7 +52,7 @@ impl<C: Environment> TestHarness<C> {
 
     fn status_summary(&self, about: &MysqlClusterName) -> String {
         match self.snapshot(about) {
-            Ok(Some(picture)) => picture.summary(),
+            Ok(Some(snapshot)) => snapshot.summary(),
             Ok(None) => format!("{about} does not exist"),
             Err(error) => error.to_string(),
         }
@@ -64,10 +64,12 @@ impl<C: Environment> TestHarness<C> {
         wait: &WaitOptions<'_>,
         terminal: &mut Terminal,
         about: &MysqlClusterName,
-        mut is_so: impl FnMut(&StatusSnapshot) -> bool,
+        mut predicate: impl FnMut(&StatusSnapshot) -> bool,
     ) -> Result<StatusSnapshot, HarnessError> {
-        self.wait(wait, terminal, about, |stage| {
-            Ok(stage.snapshot(about)?.filter(|picture| is_so(picture)))
+        self.wait(wait, terminal, about, |harness| {
+            Ok(harness
+                .snapshot(about)?
+                .filter(|snapshot| predicate(snapshot)))
         })
     }
 }

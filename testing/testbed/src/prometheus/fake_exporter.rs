@@ -57,7 +57,7 @@ impl FakeExporter {
 impl Drop for FakeExporter {
     fn drop(&mut self) {
         self.set(None);
-        // It looks whether it is to end when somebody comes.
+        // The thread checks its stop flag on each connection.
         let came = TcpStream::connect(self.address);
         if let (Ok(_), Some(thread)) = (came, self.thread.take()) {
             // It has nothing to say.

@@ -72,7 +72,7 @@ impl Prometheus {
         write(&within("rules.yaml"), rules)?;
         write(&within(TARGETS_FILE), "[]")?;
         write(&within("prometheus.yaml"), configuration(folder.path())?)?;
-        // Free here; nobody else listens in the namespace of the clients.
+        // A port that is free here is also free in the unused client namespace.
         let free = TcpListener::bind(("127.0.0.1", 0)).and_then(|free| free.local_addr());
         let address = free.map_err(io("find a free port"))?.to_string();
         let log = File::create(within("log")).map_err(io("create the Prometheus log file"))?;
@@ -122,10 +122,10 @@ impl Prometheus {
         &self,
         what: &str,
         seconds_max: u64,
-        mut is_so: impl FnMut(&Self) -> Result<bool, PrometheusError>,
+        mut predicate: impl FnMut(&Self) -> Result<bool, PrometheusError>,
     ) -> Result<(), PrometheusError> {
         let deadline = Instant::now() + Duration::from_secs(seconds_max);
-        while !is_so(self)? {
+        while !predicate(self)? {
             if Instant::now() > deadline {
                 return Err(PrometheusError::Timeout {
                     what: what.to_owned(),

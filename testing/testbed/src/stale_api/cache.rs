@@ -29,7 +29,7 @@ pub struct StalenessReport {
     pub from_the_past: u64,
     /// Reads that may be answered from the past, of which nothing was recorded.
     pub unrecorded: u64,
-    /// Lists of what is there now: whoever made one does not see the past any more.
+    /// Live list requests, after which the client's cache is no longer stale.
     pub lists: u64,
     /// Single objects read as they are now.
     pub gets: u64,
@@ -44,7 +44,7 @@ pub(super) enum RoutingDecision {
     Forward,
     /// Answered as it was.
     Replay(CachedResponse),
-    /// It would be answered from the past, and nobody knows what that was.
+    /// A stale response is required, but none was recorded.
     CacheMiss,
 }
 
@@ -54,7 +54,7 @@ struct State {
     present: BTreeMap<String, CachedResponse>,
     /// The same for each client that sees the past, as it was when that began.
     past: BTreeMap<IpAddr, BTreeMap<String, CachedResponse>>,
-    /// Kept after the past has ended, until it begins anew.
+    /// Kept after a client is unfrozen, until it is frozen again.
     reports: BTreeMap<IpAddr, StalenessReport>,
 }
 

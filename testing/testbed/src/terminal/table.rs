@@ -66,10 +66,10 @@ mod tests {
         let mut table = Table::new(&["step", "gap"]);
         table.row(["kill", "12 ms"]);
         table.row(["a longer one", "3 ms"]);
-        let picture = "step            gap\n\
+        let snapshot = "step            gap\n\
                        ───────────────────\n\
                        kill          12 ms\n\
                        a longer one   3 ms\n";
-        assert_eq!(table.to_string(), picture);
+        assert_eq!(table.to_string(), snapshot);
     }
 }

@@ -45,10 +45,10 @@ pub(super) fn delete_all(run: &Run<'_>, installation: Installation) -> Result<()
     let namespace = &run.name.namespace;
     print(&format!("cleaning up {namespace}; this can take a minute"));
     // The Pod may not exist. If it does, deleting the namespace removes it in any case.
-    let _ = run.stage.block_on(writer::abort(run));
+    let _ = run.harness.block_on(writer::abort(run));
     let deadline = Instant::now() + TIMEOUT;
     loop {
-        let remaining = match run.stage.block_on(delete_once(run, installation)) {
+        let remaining = match run.harness.block_on(delete_once(run, installation)) {
             Ok(Remaining { deleting, kept }) if deleting.is_empty() => {
                 match kept.is_empty() {
                     true => print("deleted everything that the demo created"),
@@ -59,7 +59,7 @@ pub(super) fn delete_all(run: &Run<'_>, installation: Installation) -> Result<()
             Ok(Remaining { deleting, .. }) => format!("still deleting {}", deleting.join(", ")),
             Err(error) => error.to_string(),
         };
-        if Instant::now() > deadline || run.stage.cluster.is_cleanup_interrupted() {
+        if Instant::now() > deadline || run.harness.cluster.is_cleanup_interrupted() {
             let command = command(&run.options.context, namespace);
             return Err(ContextError::Cleanup { remaining, command });
         }
@@ -77,7 +77,7 @@ async fn delete_once(run: &Run<'_>, installation: Installation) -> Result<Remain
     }
     let selector = ListParams::default().labels(&format!("{RUN_LABEL}={}", run.name.namespace));
     for kind in &kinds {
-        let api = Api::<DynamicObject>::all_with(run.stage.client(), kind);
+        let api = Api::<DynamicObject>::all_with(run.harness.client(), kind);
         for object in api.list_metadata(&selector).await? {
             let name = object.name_any();
             let title = format!("{} {name}", kind.kind);
@@ -106,14 +106,14 @@ async fn delete_once(run: &Run<'_>, installation: Installation) -> Result<Remain
 
 /// Deleting the CRD deletes every MySQLCluster, including any created during the demo.
 async fn has_clusters(run: &Run<'_>) -> Result<bool, kube::Error> {
-    let clusters = Api::<MySQLCluster>::all(run.stage.client());
+    let clusters = Api::<MySQLCluster>::all(run.harness.client());
     let clusters = clusters.list_metadata(&ListParams::default()).await?;
     Ok(!clusters.items.is_empty())
 }
 
 /// The provisioner deletes a volume after its claim, if the reclaim policy allows it.
 async fn add_volumes(run: &Run<'_>, remaining: &mut Remaining) -> Result<(), kube::Error> {
-    let volumes = Api::<PersistentVolume>::all(run.stage.client());
+    let volumes = Api::<PersistentVolume>::all(run.harness.client());
     for volume in volumes.list(&ListParams::default()).await? {
         let title = format!("PersistentVolume {}", volume.name_any());
         let spec = volume.spec.unwrap_or_default();

@@ -49,16 +49,16 @@ pub(super) fn connect(context: &str) -> Result<TestHarness<ExistingCluster>, Dem
 }
 
 /// From now on SIGINT, SIGTERM and SIGHUP fail the current wait instead of ending the process.
-pub(super) fn handle_signals(stage: &TestHarness<ExistingCluster>) -> Result<(), ContextError> {
+pub(super) fn handle_signals(harness: &TestHarness<ExistingCluster>) -> Result<(), ContextError> {
     for kind in [
         SignalKind::interrupt(),
         SignalKind::terminate(),
         SignalKind::hangup(),
     ] {
-        let signals = stage.block_on(async { signal(kind) });
+        let signals = harness.block_on(async { signal(kind) });
         let mut signals = signals.map_err(ContextError::Signals)?;
-        let interrupts = Arc::clone(&stage.cluster.interrupts);
-        stage.spawn(async move {
+        let interrupts = Arc::clone(&harness.cluster.interrupts);
+        harness.spawn(async move {
             while signals.recv().await.is_some() {
                 // Closing a terminal can send SIGHUP twice, and `timeout` sends SIGTERM twice.
                 match kind == SignalKind::interrupt() {

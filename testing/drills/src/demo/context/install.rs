@@ -26,8 +26,8 @@ pub(super) fn namespace(run: &Run<'_>, terminal: &mut Terminal) -> Result<(), Ha
         what: "the default ServiceAccount",
         seconds_max: pods::START_SECONDS_MAX,
     };
-    run.stage.wait(&wait, terminal, &run.name, |stage| {
-        stage.get::<ServiceAccount>(namespace, "default")?;
+    run.harness.wait(&wait, terminal, &run.name, |harness| {
+        harness.get::<ServiceAccount>(namespace, "default")?;
         Ok(Some(()))
     })
 }
@@ -42,9 +42,9 @@ pub(super) fn operator(run: &Run<'_>, terminal: &mut Terminal) -> Result<(), Har
         what: "the operator to be available",
         seconds_max: pods::START_SECONDS_MAX,
     };
-    run.stage.wait(&wait, terminal, &run.name, |stage| {
+    run.harness.wait(&wait, terminal, &run.name, |harness| {
         pods::check_all(run)?;
-        let deployment: Deployment = stage.get(namespace, OPERATOR_SERVICE_ACCOUNT)?;
+        let deployment: Deployment = harness.get(namespace, OPERATOR_SERVICE_ACCOUNT)?;
         let available = deployment.status.and_then(|it| it.available_replicas);
         Ok((available > Some(0)).then_some(()))
     })
@@ -59,11 +59,11 @@ pub(super) fn create(run: &Run<'_>, mut object: Value) -> Result<(), HarnessErro
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
     let resource = ApiResource::from_gvk(&GroupVersionKind::gvk(group, version, &types.kind));
     let api = match &object.metadata.namespace {
-        Some(namespace) => Api::namespaced_with(run.stage.client(), namespace, &resource),
-        None => Api::all_with(run.stage.client(), &resource),
+        Some(namespace) => Api::namespaced_with(run.harness.client(), namespace, &resource),
+        None => Api::all_with(run.harness.client(), &resource),
     };
     let doing = format!("create {} {}", types.kind, object.name_any());
-    run.stage
+    run.harness
         .api_request(doing, api.create(&PostParams::default(), &object))?;
     Ok(())
 }

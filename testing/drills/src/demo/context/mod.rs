@@ -38,7 +38,7 @@ pub struct ContextOptions {
 
 /// One run of the demo.
 struct Run<'a> {
-    stage: TestHarness<ExistingCluster>,
+    harness: TestHarness<ExistingCluster>,
     /// The MySQLCluster, in the run's own namespace.
     name: MysqlClusterName,
     options: &'a ContextOptions,
@@ -49,12 +49,12 @@ pub fn demo_in_context(options: &ContextOptions) -> Result<DemoReport, DemoError
     let mut terminal = Terminal::new();
     terminal.log(&format!("checking context {}", options.context));
     let run = Run {
-        stage: connection::connect(&options.context)?,
+        harness: connection::connect(&options.context)?,
         name: MysqlClusterName::new(&format!("katazuke-demo-{:08x}", fastrand::u32(..)), "shop"),
         options,
     };
     let installation = preflight::check(&run)?;
-    connection::handle_signals(&run.stage)?;
+    connection::handle_signals(&run.harness)?;
     // Printing panics once the terminal or pipe is closed, as after Ctrl-C on `demo | tee`.
     let result = catch_unwind(AssertUnwindSafe(|| {
         install::namespace(&run, &mut terminal)?;
@@ -78,24 +78,24 @@ pub fn demo_in_context(options: &ContextOptions) -> Result<DemoReport, DemoError
 
 fn run_steps(run: &Run<'_>, terminal: &mut Terminal) -> Result<DemoReport, DemoError> {
     let Run {
-        stage,
+        harness,
         name,
         options,
     } = run;
-    let ready_seconds = example::create(stage, name, &options.mysql_image, terminal)?;
+    let ready_seconds = example::create(harness, name, &options.mysql_image, terminal)?;
     let mut writer = WriterPod::start(run, terminal)?;
-    let mut steps = StepRunner::new(stage, name.clone(), ready_seconds);
+    let mut steps = StepRunner::new(harness, name.clone(), ready_seconds);
     steps.measure(&Fault::KillMysqld, &mut writer, terminal, |primary| {
         pods::kill_mysqld(run, primary)?;
         Ok(None)
     })?;
     steps.measure(&Fault::ForceDeletePod, &mut writer, terminal, |primary| {
-        stage.force_delete(&name.namespace, primary)?;
+        harness.force_delete(&name.namespace, primary)?;
         Ok(None)
     })?;
     let switchover = Fault::SwitchOver { to: None };
     steps.measure(&switchover, &mut writer, terminal, |_| {
-        stage.switch_over(name, &switchover_id(), None)?;
+        harness.switch_over(name, &switchover_id(), None)?;
         Ok(None)
     })?;
     let (history, verdict) = writer.stop_and_verify(terminal)?;

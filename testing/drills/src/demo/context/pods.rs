@@ -28,7 +28,7 @@ done
 exit 1"#;
 
 pub(super) fn api(run: &Run<'_>) -> Api<Pod> {
-    Api::namespaced(run.stage.client(), &run.name.namespace)
+    Api::namespaced(run.harness.client(), &run.name.namespace)
 }
 
 /// A Pod that runs `command` once and meets the restricted Pod Security Standard.
@@ -102,7 +102,7 @@ pub(super) fn wait_for_exit(
     wait: &WaitOptions<'_>,
     terminal: &mut Terminal,
 ) -> Result<(ContainerStateTerminated, String), HarnessError> {
-    run.stage.wait(wait, terminal, &run.name, |_| {
+    run.harness.wait(wait, terminal, &run.name, |_| {
         match state(run, pod)?.terminated {
             Some(exit) => Ok(Some((exit, log(run, pod)?))),
             None => Ok(None),
@@ -112,7 +112,7 @@ pub(super) fn wait_for_exit(
 
 /// The state of a Pod's only container.
 pub(super) fn state(run: &Run<'_>, name: &str) -> Result<ContainerState, HarnessError> {
-    let pod: Pod = run.stage.get(&run.name.namespace, name)?;
+    let pod: Pod = run.harness.get(&run.name.namespace, name)?;
     check_pulls(&pod)?;
     let containers = pod.status.and_then(|status| status.container_statuses);
     let state = containers.into_iter().flatten().find_map(|it| it.state);
@@ -121,14 +121,14 @@ pub(super) fn state(run: &Run<'_>, name: &str) -> Result<ContainerState, Harness
 
 pub(super) fn log(run: &Run<'_>, pod: &str) -> Result<String, HarnessError> {
     let doing = format!("read the log of Pod {pod}");
-    run.stage
+    run.harness
         .api_request(doing, api(run).logs(pod, &LogParams::default()))
 }
 
 /// Fails if any Pod in the namespace cannot pull its image.
 pub(super) fn check_all(run: &Run<'_>) -> Result<(), HarnessError> {
     let pods = run
-        .stage
+        .harness
         .api_request("list Pods", api(run).list(&ListParams::default()))?;
     pods.iter().try_for_each(check_pulls)
 }
@@ -156,16 +156,18 @@ pub(super) fn kill_mysqld(run: &Run<'_>, pod: &str) -> Result<(), HarnessError> 
     let parameters = AttachParams::default()
         .container(manifests::MYSQLD_CONTAINER)
         .stderr(false);
-    let status = run.stage.api_request(format!("exec in Pod {pod}"), async {
-        let mut process = api(run)
-            .exec(pod, ["sh", "-c", KILL_MYSQLD], &parameters)
-            .await?;
-        let status = async { process.take_status()?.await };
-        Ok(tokio::time::timeout(EXEC_TIMEOUT, status)
-            .await
-            .ok()
-            .flatten())
-    })?;
+    let status = run
+        .harness
+        .api_request(format!("exec in Pod {pod}"), async {
+            let mut process = api(run)
+                .exec(pod, ["sh", "-c", KILL_MYSQLD], &parameters)
+                .await?;
+            let status = async { process.take_status()?.await };
+            Ok(tokio::time::timeout(EXEC_TIMEOUT, status)
+                .await
+                .ok()
+                .flatten())
+        })?;
     let status = status.unwrap_or_default();
     if status.status.as_deref() == Some("Success") {
         return Ok(());

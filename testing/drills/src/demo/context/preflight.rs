@@ -64,20 +64,21 @@ pub(super) enum Installation {
 }
 
 pub(super) fn check(run: &Run<'_>) -> Result<Installation, DemoError> {
-    let stage = &run.stage;
+    let harness = &run.harness;
     let connecting = format!("cannot connect to context {}", run.options.context);
-    stage.api_request(connecting, stage.client().apiserver_version())?;
+    harness.api_request(connecting, harness.client().apiserver_version())?;
     require(run, TO_RUN)?;
-    let classes = Api::<StorageClass>::all(stage.client());
-    let classes = stage.api_request("list StorageClasses", classes.list(&ListParams::default()))?;
+    let classes = Api::<StorageClass>::all(harness.client());
+    let classes =
+        harness.api_request("list StorageClasses", classes.list(&ListParams::default()))?;
     let mut defaults = classes
         .iter()
         .filter_map(|class| class.annotations().get(DEFAULT_CLASS));
     if !defaults.any(|value| value == "true") {
         return Err(ContextError::NoStorageClass.into());
     }
-    let crds = Api::<CustomResourceDefinition>::all(stage.client());
-    let Some(crd) = stage.api_request(
+    let crds = Api::<CustomResourceDefinition>::all(harness.client());
+    let Some(crd) = harness.api_request(
         "read the CRD",
         crds.get_metadata_opt(MySQLCluster::crd_name()),
     )?
@@ -96,7 +97,7 @@ pub(super) fn check(run: &Run<'_>) -> Result<Installation, DemoError> {
 }
 
 fn require(run: &Run<'_>, permissions: &[Permission]) -> Result<(), DemoError> {
-    let reviews = Api::all(run.stage.client());
+    let reviews = Api::all(run.harness.client());
     let parameters = PostParams::default();
     let mut missing = Vec::new();
     for &(group, path, verbs) in permissions {
@@ -116,7 +117,7 @@ fn require(run: &Run<'_>, permissions: &[Permission]) -> Result<(), DemoError> {
                 ..SelfSubjectAccessReview::default()
             };
             let review = run
-                .stage
+                .harness
                 .api_request("check permissions", reviews.create(&parameters, &review))?;
             if !review.status.is_some_and(|status| status.allowed) {
                 missing.push(format!("{verb} {path}"));

@@ -44,7 +44,7 @@ struct Report {
 impl<'a> WriterPod<'a> {
     pub(super) fn start(run: &'a Run<'a>, terminal: &mut Terminal) -> Result<Self, HarnessError> {
         let (namespace, cluster) = (&run.name.namespace, &run.name.name);
-        let instances = run.stage.pods(&run.name)?;
+        let instances = run.harness.pods(&run.name)?;
         let instances: Vec<_> = instances.iter().map(ResourceExt::name_any).collect();
         let domain = format!("{}.{namespace}.svc", names::headless_service(cluster));
         let mut hosts = vec![format!(
@@ -86,7 +86,7 @@ impl<'a> WriterPod<'a> {
         terminal.log("stopping the writer and reading back from every instance");
         // Unlike a deletion, an expired deadline sends SIGTERM and keeps the Pod and its log.
         let expire = Patch::Merge(json!({"spec": {"activeDeadlineSeconds": 1}}));
-        run.stage.api_request(
+        run.harness.api_request(
             "stop the writer",
             pods::api(run).patch(POD, &PatchParams::default(), &expire),
         )?;

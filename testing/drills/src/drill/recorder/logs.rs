@@ -20,12 +20,12 @@ const CLUSTER_MESSAGES: [&str; 4] = [
     EVENT_PUBLISH_FAILED[1],
 ];
 /// An event was published.
-pub(super) const EVENT_PUBLISHED: &str = "told";
+pub(super) const EVENT_PUBLISHED: &str = "event published";
 /// Publishing failed or timed out, but the event may still have been stored.
 pub(super) const EVENT_PUBLISH_FAILED: [&str; 2] =
-    ["cannot tell an event", "cannot tell an event in time"];
+    ["failed to publish event", "timed out publishing event"];
 /// The situation or the plan changed.
-pub(super) const CLUSTER_EVALUATED: &str = "judged";
+pub(super) const CLUSTER_EVALUATED: &str = "cluster state evaluated";
 
 /// The log fields that the checks use.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
@@ -171,22 +171,25 @@ mod tests {
     fn filters_by_cluster_message_and_time() {
         let mut lines = lines();
         let said = [
-            line(0, &cluster_fields("shop", "told")),
-            line(1, &cluster_fields("shop", "told")),
-            line(2, &cluster_fields("till", "told")),
-            line(3, &cluster_fields("shop", "acted")),
-            line(4, ",\"message\":\"leading\""),
+            line(0, &cluster_fields("shop", EVENT_PUBLISHED)),
+            line(1, &cluster_fields("shop", EVENT_PUBLISHED)),
+            line(2, &cluster_fields("till", EVENT_PUBLISHED)),
+            line(3, &cluster_fields("shop", "action finished")),
+            line(4, ",\"message\":\"acquired the leader Lease\""),
             "mysqld: no JSON".to_owned(),
         ];
         let text: String = said.map(|said| format!("t stdout F {said}\n")).concat();
         lines.parse_chunk(Path::new(LOG), &text);
-        assert_eq!(messages(&lines), [(1, "told"), (4, "leading")]);
+        assert_eq!(
+            messages(&lines),
+            [(1, EVENT_PUBLISHED), (4, "acquired the leader Lease")]
+        );
     }
 
     #[test]
     fn joins_split_lines_and_rereads_partial_lines() {
         let mut lines = lines();
-        let said = line(1, &cluster_fields("shop", "judged"));
+        let said = line(1, &cluster_fields("shop", CLUSTER_EVALUATED));
         let (begin, end) = said.split_at(30);
         let text = format!("t stdout P {begin}\nt stdout F {end}\n");
         let cut = text.len() - 7;
@@ -194,6 +197,6 @@ mod tests {
         assert_eq!(messages(&lines), []);
         let position = usize::try_from(lines.logs[Path::new(LOG)].position).unwrap();
         lines.parse_chunk(Path::new(LOG), &text[position..]);
-        assert_eq!(messages(&lines), [(1, "judged")]);
+        assert_eq!(messages(&lines), [(1, CLUSTER_EVALUATED)]);
     }
 }

@@ -64,7 +64,7 @@ impl MetricChanges {
             }
             for (series, value) in text.lines().filter_map(|line| parse_sample(line, of)) {
                 let key = (life.clone(), series.to_owned());
-                // One that is lower began anew, as that of another term does.
+                // A lower value means the counter was reset, as after a leader change.
                 let grew = match self.last.insert(key, value) {
                     Some(last) => last.to_bits() != value.to_bits(),
                     None => !is_first,
@@ -92,8 +92,11 @@ fn series_matches(series: &str, name: &str, (label, value): (&str, &str)) -> boo
 }
 
 /// Whether the leader's metrics report Healthy. The status may be stale without a leader.
-pub(in crate::drill) fn leader_reports_healthy(stage: &TestHarness, of: &MysqlClusterName) -> bool {
-    let answers = stage.block_on(MetricChanges::scrape_operators(&stage.client()));
+pub(in crate::drill) fn leader_reports_healthy(
+    harness: &TestHarness,
+    of: &MysqlClusterName,
+) -> bool {
+    let answers = harness.block_on(MetricChanges::scrape_operators(&harness.client()));
     answers.iter().any(|(_, text)| is_healthy(text, of))
 }
 

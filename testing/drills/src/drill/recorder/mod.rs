@@ -68,44 +68,47 @@ impl Drop for SignalRecorder {
 
 impl SignalRecorder {
     /// Starts recording. Earlier signals are ignored.
-    pub(super) fn start(stage: &TestHarness, of: &MysqlClusterName) -> Result<Self, HarnessError> {
+    pub(super) fn start(
+        harness: &TestHarness,
+        of: &MysqlClusterName,
+    ) -> Result<Self, HarnessError> {
         let since_micros = wall_micros();
-        let nodes = stage.cluster.nodes();
+        let nodes = harness.cluster.nodes();
         let folders: Vec<PathBuf> = nodes.iter().map(Node::pod_logs).collect();
         let polled = PolledSignals {
             lines: LogCollector::since(since_micros - EVENT_TOLERANCE_MICROS, folders, of.clone()),
             counts: MetricChanges::default(),
         };
         let polled = Arc::new(Mutex::new(polled));
-        let clusters: Api<MySQLCluster> = Api::namespaced(stage.client(), &of.namespace);
-        let cluster = stage.api_request(format!("read {of}"), clusters.get(&of.name))?;
+        let clusters: Api<MySQLCluster> = Api::namespaced(harness.client(), &of.namespace);
+        let cluster = harness.api_request(format!("read {of}"), clusters.get(&of.name))?;
         let last = cluster.metadata.resource_version.clone();
         let versions = StatusHistory::default();
         versions.record(cluster);
         // Before the fault: what the counters are then is what they grow from.
-        stage.block_on(poll_once(&stage.client(), of, &polled));
+        harness.block_on(poll_once(&harness.client(), of, &polled));
         let follow = versions.clone();
         let follow = follow.watch_loop(clusters, of.name.clone(), last.unwrap_or_default());
-        let looks = poll_loop(stage.client(), of.clone(), polled.clone());
+        let looks = poll_loop(harness.client(), of.clone(), polled.clone());
         Ok(Self {
             of: of.clone(),
             since_micros,
             versions,
             polled,
-            tasks: vec![stage.spawn(follow), stage.spawn(looks)],
+            tasks: vec![harness.spawn(follow), harness.spawn(looks)],
         })
     }
 
     /// Stops recording, and adds the fault times and the periods of stale Service routing.
     pub(super) fn finish(
         self,
-        stage: &TestHarness,
+        harness: &TestHarness,
         (fault_times, stale_routing): (Vec<u64>, Vec<Span>),
     ) -> Result<SignalRecording, HarnessError> {
-        stage.block_on(poll_once(&stage.client(), &self.of, &self.polled));
-        let events: Api<Event> = Api::namespaced(stage.client(), &self.of.namespace);
+        harness.block_on(poll_once(&harness.client(), &self.of, &self.polled));
+        let events: Api<Event> = Api::namespaced(harness.client(), &self.of.namespace);
         let all = ListParams::default();
-        let events = stage.api_request("list events", events.list(&all))?.items;
+        let events = harness.api_request("list events", events.list(&all))?.items;
         let recent = events
             .iter()
             .filter(|event| last_observed_micros(event) >= self.since_micros);

@@ -135,12 +135,12 @@ impl SignalRecording {
 }
 
 fn format_status(version: &StatusVersion) -> String {
-    let picture = &version.snapshot;
-    let conditions = picture.resource.status.iter().flat_map(|s| &s.conditions);
+    let snapshot = &version.snapshot;
+    let conditions = snapshot.resource.status.iter().flat_map(|s| &s.conditions);
     let conditions: Vec<String> = conditions
         .map(|one| format!("{}={}/{}", one.type_, one.status, one.reason))
         .collect();
-    format!("status {}: {}", picture.summary(), conditions.join(" "))
+    format!("status {}: {}", snapshot.summary(), conditions.join(" "))
 }
 
 /// When the event last occurred, plus a second because Kubernetes may truncate timestamps.

@@ -41,7 +41,7 @@ pub(in crate::drill) fn check_signals(
     recording: &SignalRecording,
 ) -> (Vec<String>, ObservedSignals) {
     let mut violations = Vec::new();
-    let spoken = match expected {
+    let signals = match expected {
         Some(expected) => check_expected(expected, recording, &mut violations),
         None => ObservedSignals::default(),
     };
@@ -50,7 +50,7 @@ pub(in crate::drill) fn check_signals(
     violations.extend(check_event_log_lines(recording));
     violations.extend(check_gtids_reported(recording));
     violations.extend(check_revert_advice(recording));
-    (violations, spoken)
+    (violations, signals)
 }
 
 /// Checks that the expected signals appeared in time (V1).
@@ -65,9 +65,9 @@ fn check_expected(
             condition,
             events,
         } => {
-            let spoken =
+            let signals =
                 check_cluster_signals((situations, condition, events), recording, violations);
-            check_detection_time(spoken, recording, violations)
+            check_detection_time(signals, recording, violations)
         }
         ExpectedSignals::Repaired { event, writes } => check_detection_time(
             check_repair(event, writes, recording, violations),
@@ -96,8 +96,9 @@ fn check_expected(
         }
         ExpectedSignals::Unaffected { because } => {
             let mut pictures = recording.versions.iter().map(|version| &version.snapshot);
-            if let Some(picture) = pictures.find(|picture| !picture.is_condition_true("Healthy")) {
-                let said = picture.summary();
+            if let Some(snapshot) = pictures.find(|snapshot| !snapshot.is_condition_true("Healthy"))
+            {
+                let said = snapshot.summary();
                 violations.push(format!(
                     "V1: the cluster should have stayed Healthy ({because}): {said}"
                 ));
@@ -219,7 +220,7 @@ fn check_metric(
 
 /// Checks the time to the first signal, which need not be an expected one.
 fn check_detection_time(
-    spoken: ObservedSignals,
+    signals: ObservedSignals,
     recording: &SignalRecording,
     violations: &mut Vec<String>,
 ) -> ObservedSignals {
@@ -230,7 +231,7 @@ fn check_detection_time(
              limit is {DETECTION_SECONDS_MAX} s"
         ));
     }
-    ObservedSignals { seconds, ..spoken }
+    ObservedSignals { seconds, ..signals }
 }
 
 fn format_condition(condition: &ExpectedCondition, reason: &str) -> String {

@@ -17,28 +17,28 @@ const PROBE_GAP_MICROS_MAX: u64 = 1_000_000;
 
 /// Reports periods in which the Available condition contradicted the write history for too long.
 pub(in crate::drill) fn check_available_condition(
-    heard: &SignalRecording,
+    recording: &SignalRecording,
     history: &WriteHistory,
 ) -> Vec<String> {
-    contradictions(heard, &successful_probe_times(history))
+    contradictions(recording, &successful_probe_times(history))
 }
 
-fn contradictions(heard: &SignalRecording, good: &[u64]) -> Vec<String> {
+fn contradictions(recording: &SignalRecording, good: &[u64]) -> Vec<String> {
     let flowing = coalesce(good, PROBE_GAP_MICROS_MAX);
     let away: Vec<Span> = flowing
         .windows(2)
         .map(|pair| (pair[0].1, pair[1].0))
         .collect();
     // Of what Kubernetes' own proxies do late no status knows.
-    let away = subtract(&away, &heard.stale_routing);
-    let led = heard.leader_spans();
+    let away = subtract(&away, &recording.stale_routing);
+    let led = recording.leader_spans();
     let cases = [
         ("True", away, "no write was acknowledged"),
         ("False", flowing, "writes were acknowledged"),
     ];
     let mut found = Vec::new();
     for (status, facts, words) in cases {
-        let said = spans_where(heard, |picture| {
+        let said = spans_where(recording, |picture| {
             let available = picture.condition("Available");
             available.is_some_and(|available| available.status == status)
         });
@@ -48,7 +48,7 @@ fn contradictions(heard: &SignalRecording, good: &[u64]) -> Vec<String> {
             found.push(format!(
                 "the status was Available={status} for {:.1} s starting at {:.1} s, but {words}",
                 seconds(length(&span)),
-                seconds(span.0.saturating_sub(heard.began_micros))
+                seconds(span.0.saturating_sub(recording.began_micros))
             ));
         }
     }
@@ -56,11 +56,14 @@ fn contradictions(heard: &SignalRecording, good: &[u64]) -> Vec<String> {
 }
 
 /// The periods in which the status satisfied the predicate.
-fn spans_where(heard: &SignalRecording, is_so: impl Fn(&StatusSnapshot) -> bool) -> Vec<Span> {
-    let begins = heard.versions.iter().map(|version| version.at_micros);
-    let ends = begins.skip(1).chain([heard.ended_micros]);
-    let versions = heard.versions.iter().zip(ends);
-    let so = versions.filter(|(version, _)| is_so(&version.snapshot));
+fn spans_where(
+    recording: &SignalRecording,
+    predicate: impl Fn(&StatusSnapshot) -> bool,
+) -> Vec<Span> {
+    let begins = recording.versions.iter().map(|version| version.at_micros);
+    let ends = begins.skip(1).chain([recording.ended_micros]);
+    let versions = recording.versions.iter().zip(ends);
+    let so = versions.filter(|(version, _)| predicate(&version.snapshot));
     let mut spans: Vec<Span> = Vec::new();
     for (version, until) in so {
         match spans.last_mut() {
@@ -79,8 +82,8 @@ struct KstatusResult {
 }
 
 /// All recorded versions as JSON lines.
-pub(in crate::drill) fn kstatus_input(heard: &SignalRecording) -> String {
-    let resources = heard
+pub(in crate::drill) fn kstatus_input(recording: &SignalRecording) -> String {
+    let resources = recording
         .versions
         .iter()
         .map(|version| &version.snapshot.resource);
@@ -89,16 +92,16 @@ pub(in crate::drill) fn kstatus_input(heard: &SignalRecording) -> String {
 }
 
 /// Reports versions on which kstatus and `kubectl wait --for=condition=Ready` disagree.
-pub(in crate::drill) fn check_kstatus(heard: &SignalRecording, answer: &str) -> Vec<String> {
+pub(in crate::drill) fn check_kstatus(recording: &SignalRecording, answer: &str) -> Vec<String> {
     let judged: Vec<KstatusResult> = answer
         .lines()
         .filter_map(|line| serde_json::from_str(line).ok())
         .collect();
-    if judged.len() != heard.versions.len() {
-        let (versions, judged) = (heard.versions.len(), judged.len());
+    if judged.len() != recording.versions.len() {
+        let (versions, judged) = (recording.versions.len(), judged.len());
         return vec![format!("kstatus evaluated {judged} of {versions} versions")];
     }
-    let pairs = heard.versions.iter().zip(&judged);
+    let pairs = recording.versions.iter().zip(&judged);
     let differ = pairs.filter(|(version, judged)| {
         (judged.status == "Current") != is_ready_for_kubectl_wait(&version.snapshot)
     });
@@ -202,25 +205,25 @@ mod tests {
 
     #[test]
     fn kstatus_and_kubectl_agree_at_every_version() {
-        let heard = parse_recording("0 status Ready=True\n1 status Ready=False");
+        let recording = parse_recording("0 status Ready=True\n1 status Ready=False");
         let line = |status: &str| format!("{{\"status\":\"{status}\",\"message\":\"m\"}}\n");
         let good = line("Current") + &line("InProgress");
-        assert_eq!(check_kstatus(&heard, &good), [""; 0]);
+        assert_eq!(check_kstatus(&recording, &good), [""; 0]);
         let bad = line("Current") + &line("Current");
-        assert_eq!(check_kstatus(&heard, &bad).len(), 1);
+        assert_eq!(check_kstatus(&recording, &bad).len(), 1);
         let short = line("Current");
         assert_eq!(
-            check_kstatus(&heard, &short),
+            check_kstatus(&recording, &short),
             ["kstatus evaluated 1 of 2 versions"]
         );
-        assert_eq!(kstatus_input(&heard).lines().count(), 2);
+        assert_eq!(kstatus_input(&recording).lines().count(), 2);
     }
 
     #[test]
     fn ignores_ready_condition_of_old_generation() {
-        let mut heard = parse_recording("0 status Ready=True");
-        assert!(is_ready_for_kubectl_wait(&heard.versions[0].snapshot));
-        heard.versions[0].snapshot.resource.metadata.generation = Some(2);
-        assert!(!is_ready_for_kubectl_wait(&heard.versions[0].snapshot));
+        let mut recording = parse_recording("0 status Ready=True");
+        assert!(is_ready_for_kubectl_wait(&recording.versions[0].snapshot));
+        recording.versions[0].snapshot.resource.metadata.generation = Some(2);
+        assert!(!is_ready_for_kubectl_wait(&recording.versions[0].snapshot));
     }
 }

@@ -1,6 +1,6 @@
 //! Builds test recordings from text, one entry per line: time in seconds, kind and details.
 
-use super::logs::OperatorLogLine;
+use super::logs::{CLUSTER_EVALUATED, EVENT_PUBLISHED, OperatorLogLine};
 use super::metrics::MetricChanges;
 use super::recording::{RecordedEvent, SignalRecording};
 use super::status::StatusVersion;
@@ -8,13 +8,13 @@ use testbed::harness::{MysqlClusterName, StatusSnapshot};
 
 const SECOND: u64 = 1_000_000;
 
-/// `0 status Healthy=True/Healthy`, `1 broken`, `2 judged FailingOver`,
-/// `2 uncounted PrimaryUnclear` (judged by an operator that has just begun),
-/// `2 told PrimaryElected shop-1 is the primary`, `3 counts katazuke_x{y="z"}`; an
+/// `0 status Healthy=True/Healthy`, `1 broken`, `2 evaluated FailingOver`,
+/// `2 uncounted PrimaryUnclear` (evaluated by an operator that has just begun),
+/// `2 event PrimaryElected shop-1 is the primary`, `3 counts katazuke_x{y="z"}`; an
 /// operator leads all the time. A minute long.
-pub(super) fn parse_recording(picture: &str) -> SignalRecording {
+pub(super) fn parse_recording(script: &str) -> SignalRecording {
     let of = MysqlClusterName::new("drills", "shop");
-    let mut heard = SignalRecording {
+    let mut recording = SignalRecording {
         began_micros: 0,
         ended_micros: 60 * SECOND,
         fault_times: Vec::new(),
@@ -24,39 +24,39 @@ pub(super) fn parse_recording(picture: &str) -> SignalRecording {
         lines: std::collections::BTreeSet::new(),
         counts: MetricChanges::default(),
     };
-    heard.counts.record(&of, &[("a".into(), String::new())]);
-    heard.counts.leader_times = (0..=60).map(|second| second * SECOND).collect();
-    for line in picture.lines() {
+    recording.counts.record(&of, &[("a".into(), String::new())]);
+    recording.counts.leader_times = (0..=60).map(|second| second * SECOND).collect();
+    for line in script.lines() {
         let mut words = line.trim().splitn(3, ' ');
         let second: f64 = words.next().unwrap().parse().unwrap();
         let second = std::time::Duration::from_secs_f64(second);
         let (what, rest) = (words.next().unwrap(), words.next().unwrap_or_default());
         let at_micros = u64::try_from(second.as_micros()).unwrap();
         match what {
-            "broken" => heard.fault_times.push(at_micros),
-            "status" => heard.versions.push(version(at_micros, rest)),
-            "judged" => {
-                let said = serde_json::json!({"message": "judged", "situation": rest});
-                heard.lines.insert(log_line(at_micros, said));
-                count(&mut heard, &series(rest));
+            "broken" => recording.fault_times.push(at_micros),
+            "status" => recording.versions.push(version(at_micros, rest)),
+            "evaluated" => {
+                let said = serde_json::json!({"message": CLUSTER_EVALUATED, "situation": rest});
+                recording.lines.insert(log_line(at_micros, said));
+                count(&mut recording, &series(rest));
             }
             "uncounted" => {
-                let said = serde_json::json!({"message": "judged", "situation": rest});
-                heard.lines.insert(log_line(at_micros, said));
+                let said = serde_json::json!({"message": CLUSTER_EVALUATED, "situation": rest});
+                recording.lines.insert(log_line(at_micros, said));
             }
-            "told" => {
+            "event" => {
                 let (reason, note) = rest.split_once(' ').unwrap_or((rest, ""));
                 let said = serde_json::json!({
-                    "message": "told", "reason": reason, "note": note, "name": "shop",
+                    "message": EVENT_PUBLISHED, "reason": reason, "note": note, "name": "shop",
                 });
-                heard.lines.insert(log_line(at_micros, said));
-                heard.events.push(event(reason, note));
+                recording.lines.insert(log_line(at_micros, said));
+                recording.events.push(event(reason, note));
             }
-            "counts" => count(&mut heard, rest),
+            "counts" => count(&mut recording, rest),
             other => panic!("unknown entry kind: {other}"),
         }
     }
-    heard
+    recording
 }
 
 pub(super) fn event(reason: &str, note: &str) -> RecordedEvent {
@@ -74,13 +74,13 @@ fn series(situation: &str) -> String {
     )
 }
 
-fn count(heard: &mut SignalRecording, series: &str) {
-    let led = heard.counts.leader_times.clone();
+fn count(recording: &mut SignalRecording, series: &str) {
+    let led = recording.counts.leader_times.clone();
     let of = MysqlClusterName::new("drills", "shop");
-    heard
+    recording
         .counts
         .record(&of, &[("a".into(), format!("{series} 1"))]);
-    heard.counts.leader_times = led;
+    recording.counts.leader_times = led;
 }
 
 pub(super) fn log_line(at_micros: u64, mut said: serde_json::Value) -> OperatorLogLine {

@@ -78,7 +78,7 @@ pub(crate) fn all_killed(drill: &mut DrillContext<'_>) -> ScriptResult {
 
 /// All nodes, including the operators', lose power and unsynced data.
 pub(crate) fn all_power_loss(drill: &mut DrillContext<'_>) -> ScriptResult {
-    let nodes = drill.stage.cluster.nodes();
+    let nodes = drill.harness.cluster.nodes();
     for node in &nodes {
         drill.power_loss(node)?;
     }

@@ -20,7 +20,7 @@ pub(crate) fn slow_fsync(drill: &mut DrillContext<'_>) -> ScriptResult {
     drill.wait_for_status("the slow volume to be reported", |snapshot| {
         snapshot
             .instance_message(&primary)
-            .contains("to be durable")
+            .contains("The fsync latency of PVC")
     })?;
     drill.hold_fault(2 * LONGER_THAN_DETECTION_TIMEOUT);
     let (before, now) = (drill.initial.epoch(), drill.snapshot()?.epoch());
@@ -89,7 +89,7 @@ fn power_loss_with_disk_of(drill: &mut DrillContext<'_>, victim: &str) -> Script
     volume.wipe()?;
     volume.sync()?;
     drop(volume);
-    for node in drill.stage.cluster.nodes() {
+    for node in drill.harness.cluster.nodes() {
         drill.power_loss(&node)?;
     }
     drill.undo_faults()

@@ -22,7 +22,7 @@ const LONGER_THAN_THE_LEASE: Duration = Duration::from_secs(9);
 pub(crate) fn operator_dies(drill: &mut DrillContext<'_>) -> ScriptResult {
     let primary = drill.primary()?;
     drill.kill_mysqld(&primary)?;
-    drill.stage.kill_operator()?;
+    drill.harness.kill_operator()?;
     drill.wait_for_writes()
 }
 
@@ -104,7 +104,7 @@ pub(crate) fn children_deleted(drill: &mut DrillContext<'_>) -> ScriptResult {
 /// Updates the resource continuously during a failover, so that HA record writes conflict.
 pub(crate) fn conflict_storm(drill: &mut DrillContext<'_>) -> ScriptResult {
     let (primary, name) = (drill.primary()?, drill.name.clone());
-    let cluster = &drill.stage.cluster;
+    let cluster = &drill.harness.cluster;
     let storms = AtomicBool::new(true);
     let result = std::thread::scope(|scope| {
         let storm = scope.spawn(|| {

@@ -18,11 +18,11 @@ const STALE_LEADER_DURATION: Duration = Duration::from_secs(20);
 /// and must recover the cluster once its cache catches up.
 pub(crate) fn operator_with_stale_cache(drill: &mut DrillContext<'_>) -> ScriptResult {
     let mut logs = LogScan::default();
-    logs.skip_existing(drill.stage)?;
+    logs.skip_existing(drill.harness)?;
     let proxy = drill.start_api_proxy()?;
     let operators = drill.wait_for_operators()?;
     drill.wait_until_healthy()?;
-    let began = drill.stage.cluster.audit_log().position()?;
+    let began = drill.harness.cluster.audit_log().position()?;
     let stale = operators.standby;
     proxy.freeze(stale.address)?;
     drill.print_progress(&format!(
@@ -36,7 +36,7 @@ pub(crate) fn operator_with_stale_cache(drill: &mut DrillContext<'_>) -> ScriptR
     drill.wait_until_healthy()?;
     drill.check_deletions(began, &StalenessReport::default())?;
     // They go with the operators that speak through the proxy.
-    logs.scan(drill.stage)?;
+    logs.scan(drill.harness)?;
     match logs.errors().is_empty() {
         true => Ok(()),
         false => Err(DrillError::LogErrors(
@@ -68,7 +68,7 @@ fn run_stale_leader(
     recreated: &RecreatedInstance,
 ) -> ScriptResult {
     let (claims, clones) = (drill.pvcs()?, drill.event_versions("InstanceCloning")?);
-    let began = drill.stage.cluster.audit_log().position()?;
+    let began = drill.harness.cluster.audit_log().position()?;
     // By its own word it may soon be anybody.
     let primary = drill.primary()?;
     elect_stale_operator(drill, stale, recreated)?;
@@ -107,7 +107,7 @@ fn elect_stale_operator(
     drill.freeze_leader()?;
     drill.wait_for_leader(stale)?;
     drill.undo_last_fault()?;
-    // It knows one by an address that is nobody's by now.
+    // The stale operator uses the previous IP address of the recreated Pod.
     drill.wait_for_status("the status to reflect the stale cache", |snapshot| {
         snapshot.instance_situation(&recreated.pod) == Some("Unreachable")
     })?;
