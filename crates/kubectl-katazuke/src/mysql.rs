@@ -17,8 +17,13 @@ use crate::exit::ExitStatus;
 use crate::instance::find_instance;
 use crate::rolled_back::mysqld_container;
 
-/// Client options that supply a password, which would appear in the audit log.
-const PASSWORD_OPTIONS: [&str; 3] = ["-p", "--pass", "--login-path"];
+/// The prefix and full name of each client option that supplies a password, which would appear in
+/// the audit log.
+const PASSWORD_OPTIONS: [(&str, &str); 3] = [
+    ("-p", "-p"),
+    ("--pass", "--password"),
+    ("--login-path", "--login-path"),
+];
 
 pub(crate) async fn run(
     invocation: &Invocation<'_>,
@@ -32,11 +37,10 @@ pub(crate) async fn run(
         arguments,
         ..
     } = args;
-    if let Some(argument) = arguments
+    if let Some(name) = arguments
         .iter()
-        .find(|argument| is_password_option(argument))
+        .find_map(|argument| password_option(argument))
     {
-        let name = argument.split('=').next().unwrap_or_default();
         return Err(PluginError::refused(format!(
             "{name} is not allowed because client arguments appear in the API server's audit \
              log; the password is supplied automatically in the Pod"
@@ -89,10 +93,12 @@ pub(crate) async fn run(
     Ok(exit)
 }
 
-fn is_password_option(argument: &str) -> bool {
+/// Returns the name of the password option that `argument` sets. Unlike the argument, which may
+/// contain the password, the name is safe to print.
+fn password_option(argument: &str) -> Option<&'static str> {
     PASSWORD_OPTIONS
-        .iter()
-        .any(|option| argument.starts_with(option))
+        .into_iter()
+        .find_map(|(prefix, name)| argument.starts_with(prefix).then_some(name))
 }
 
 /// Selects the primary, unless `--instance` or `--replica` is given.
@@ -150,7 +156,7 @@ fn client_exit_status(
 
 #[cfg(test)]
 mod tests {
-    use super::is_password_option;
+    use super::password_option;
 
     #[test]
     fn rejects_password_options() {
@@ -161,10 +167,10 @@ mod tests {
             "--passw",
             "--login-path=a",
         ] {
-            assert!(is_password_option(argument), "{argument}");
+            assert!(password_option(argument).is_some(), "{argument}");
         }
         for argument in ["--table", "-N", "--prompt=x", "--protocol=SOCKET"] {
-            assert!(!is_password_option(argument), "{argument}");
+            assert!(password_option(argument).is_none(), "{argument}");
         }
     }
 }

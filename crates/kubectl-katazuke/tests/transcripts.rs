@@ -266,6 +266,26 @@ async fn sends_statement_on_stdin_to_selected_instance() {
     assert_eq!(backend.statements.borrow().len(), 3);
 }
 
+#[tokio::test]
+async fn refusal_does_not_print_password() {
+    for (argument, name) in [
+        ("-pSECRET", "-p"),
+        ("-pSECRET==", "-p"),
+        ("--password=SECRET", "--password"),
+        ("--passwordSECRET", "--password"),
+        ("--login-path=SECRET", "--login-path"),
+    ] {
+        let command = format!("kubectl katazuke mysql shop -n db -- {argument}");
+        let (text, code) = run_command(&FakeBackend::default(), &command).await;
+        assert_eq!(code, 3, "{text}");
+        assert!(!text.contains("SECRET"), "{text}");
+        assert!(
+            text.starts_with(&format!("{name} is not allowed")),
+            "{text}"
+        );
+    }
+}
+
 /// The fixtures contain `PLANTED` wherever a secret could appear.
 #[tokio::test]
 async fn support_bundle_contains_no_secrets() {
