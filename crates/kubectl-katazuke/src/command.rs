@@ -51,13 +51,8 @@ pub async fn run(
             operator_namespace,
             check,
         } => {
-            status::run(
-                invocation,
-                backend,
-                out,
-                (cluster, operator_namespace, *check),
-            )
-            .await
+            let args = (cluster.as_str(), operator_namespace.as_str(), *check);
+            status::run(invocation, backend, out, args).await
         }
         Command::RolledBack(args) => rolled_back::run(invocation, backend, out, args).await,
         Command::Switchover { cluster, to, id } => {
@@ -81,13 +76,8 @@ pub async fn run(
             to,
             operator_namespace,
         } => {
-            report::run(
-                invocation,
-                backend,
-                out,
-                (cluster, to.as_deref(), operator_namespace),
-            )
-            .await
+            let args = (cluster.as_str(), to.as_deref(), operator_namespace.as_str());
+            report::run(invocation, backend, out, args).await
         }
         Command::Timeline { cluster } => timeline::run(invocation, backend, out, cluster).await,
         Command::Rebuild {

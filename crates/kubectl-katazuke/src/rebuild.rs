@@ -31,11 +31,9 @@ pub(crate) async fn run(
             target.namespace
         )));
     }
-    let claims = backend.list_pvcs(target).await?;
-    let claim = claims
-        .iter()
-        .find(|claim| Some(claim.name_any()) == found.volume);
-    let Some(uid) = claim.and_then(ResourceExt::uid) else {
+    let pvcs = backend.list_pvcs(target).await?;
+    let pvc = pvcs.iter().find(|pvc| Some(pvc.name_any()) == found.volume);
+    let Some(uid) = pvc.and_then(ResourceExt::uid) else {
         let volume = found.volume.as_deref().unwrap_or("name unknown");
         return Err(PluginError::not_found(format!(
             "cannot rebuild {instance}: its PVC ({volume}) was not found"

@@ -78,7 +78,7 @@ impl<'a> ClusterSnapshot<'a> {
         let (state, outcome) = text.split_once(OUTCOME_SEPARATOR).unwrap_or((text, ""));
         let (diagnosis, next) = outcome.split_once('\n').unwrap_or((outcome, ""));
         let (situation, _reason) = diagnosis.split_once(": ").unwrap_or((diagnosis, ""));
-        let mut picture = Self {
+        let mut snapshot = Self {
             observed_at: None,
             record: LineTokens::default(),
             instances: Vec::new(),
@@ -90,17 +90,17 @@ impl<'a> ClusterSnapshot<'a> {
                 .strip_prefix("# ")
                 .and_then(|comment| comment.split_once(" as it was seen at "))
             {
-                picture.observed_at = Some(at);
+                snapshot.observed_at = Some(at);
             }
             match line.split_once(": ") {
-                Some(("record", tokens)) => picture.record = LineTokens::parse(tokens),
+                Some(("record", tokens)) => snapshot.record = LineTokens::parse(tokens),
                 Some((name, tokens)) if is_instance_name(name) => {
-                    picture.instances.push((name, LineTokens::parse(tokens)));
+                    snapshot.instances.push((name, LineTokens::parse(tokens)));
                 }
                 Some(_) | None => {}
             }
         }
-        picture
+        snapshot
     }
 
     /// Returns the (ordinal, server UUID) of each HA record member, written as in `0/c/i4`.
@@ -145,14 +145,14 @@ mod tests {
         let text = "# db/a-b as it was seen at noon\nspec: replicas=2\nrecord: v=7 e=2 primary=0/a k=1 ackers=1/b/i2\n\
                     left: volume=1\nfrom-later: x=1\na-b-0: running=a writes\na-b-1: silent=6s\n\
                     ---\nHealthy: all is well: it is\nwait: for a\nwait: for b\n";
-        let picture = ClusterSnapshot::parse(text);
-        assert_eq!(picture.observed_at, Some("noon"));
-        let names: Vec<&str> = picture.instances.iter().map(|(name, _)| *name).collect();
+        let snapshot = ClusterSnapshot::parse(text);
+        assert_eq!(snapshot.observed_at, Some("noon"));
+        let names: Vec<&str> = snapshot.instances.iter().map(|(name, _)| *name).collect();
         assert_eq!(names, ["a-b-0", "a-b-1"]);
-        assert_eq!(picture.record.number("v"), Some(7_u64));
-        assert_eq!(picture.ha_members(), [("0", "a"), ("1", "b")]);
-        assert_eq!(picture.situation, "Healthy");
-        assert_eq!(picture.next_action, "wait: for a\nwait: for b");
+        assert_eq!(snapshot.record.number("v"), Some(7_u64));
+        assert_eq!(snapshot.ha_members(), [("0", "a"), ("1", "b")]);
+        assert_eq!(snapshot.situation, "Healthy");
+        assert_eq!(snapshot.next_action, "wait: for a\nwait: for b");
         assert_eq!(ClusterSnapshot::parse("").instances, []);
     }
 }

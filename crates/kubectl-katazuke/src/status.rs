@@ -88,13 +88,13 @@ fn format_status(
                 .map_or_else(|| "never".to_owned(), format_primary_change),
         );
     }
-    let picture = response
+    let snapshot = response
         .as_ref()
         .map(|response| ClusterSnapshot::parse(&response.text));
-    match &picture {
-        Ok(picture) => line(
+    match &snapshot {
+        Ok(snapshot) => line(
             "next",
-            &or_dash(Some(&picture.next_action.replace('\n', "; "))),
+            &or_dash(Some(&snapshot.next_action.replace('\n', "; "))),
         ),
         Err(reason) => line(
             "lag",
@@ -104,7 +104,7 @@ fn format_status(
     text.push('\n');
     text.push_str(&format_table(&instance_rows(
         &status.instances,
-        picture.as_ref().ok(),
+        snapshot.as_ref().ok(),
     )));
     text.push_str(&format_instance_messages(&status.instances));
     text.push_str(&format_abnormal_conditions(&status.conditions));
@@ -204,11 +204,13 @@ fn format_primary_change(change: &PrimaryChangeStatus) -> String {
 
 fn instance_rows(
     statuses: &[InstanceStatus],
-    picture: Option<&ClusterSnapshot<'_>>,
+    snapshot: Option<&ClusterSnapshot<'_>>,
 ) -> Vec<Vec<String>> {
     let header = ["INSTANCE", "ROLE", "SITUATION", "LAG", "PVC", "ROLLBACKS"];
     let lag = |name: &str| {
-        let mut observed = picture.into_iter().flat_map(|picture| &picture.instances);
+        let mut observed = snapshot
+            .into_iter()
+            .flat_map(|snapshot| &snapshot.instances);
         let (_, tokens) = observed.find(|(observed, _)| *observed == name)?;
         Some(format!("{} s", tokens.number::<u64>("lag")?))
     };
@@ -231,7 +233,11 @@ fn instance_rows(
 fn format_instance_messages(statuses: &[InstanceStatus]) -> String {
     let lines = statuses.iter().filter_map(|instance| {
         let message = instance.message.as_ref()?;
-        Some(format!("\n{}: {message}\n", instance.name))
+        let name = &instance.name;
+        Some(match message.starts_with(&format!("{name} ")) {
+            true => format!("\n{message}\n"),
+            false => format!("\n{name}: {message}\n"),
+        })
     });
     lines.collect()
 }

@@ -21,7 +21,7 @@ use wire::{RollbackArchiveListing, archive_exit};
 
 /// JSON and plain-text log lines that contain secrets.
 const LOG_WITH_SECRETS: &str = r#"2026-11-30T21:09:00Z {"level":"ERROR","message":"Statement 'ALTER USER a IDENTIFIED BY 'PLANTED'' failed","target":"mysqld"}
-2026-11-30T21:09:00Z {"level":"WARN","message":"the watch broke","error":"GET wss://a:PLANTED@api.example/: 401"}
+2026-11-30T21:09:00Z {"level":"WARN","message":"watch failed, restarting it","error":"GET wss://a:PLANTED@api.example/: 401"}
 2026-11-30T21:09:00Z connecting with password=PLANTED
 "#;
 
@@ -322,7 +322,9 @@ fn fake_explain(cluster: &str) -> ExecOutput {
         Ok(loaded) => exec_success(loaded),
         Err(_) => exec_failure(
             1,
-            format!("MySQLCluster db/{cluster} has not been reconciled by this leader yet"),
+            format!(
+                "MySQLCluster db/{cluster} does not exist or this leader has not reconciled it yet"
+            ),
         ),
     }
 }
