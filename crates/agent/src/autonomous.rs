@@ -103,7 +103,7 @@ fn report_resume_blocker(agent: &Agent, blocker: Option<String>) {
     let before = agent
         .state()
         .autonomous
-        .and_then(|alone| alone.blocked_reason);
+        .and_then(|state| state.blocked_reason);
     if let Some(reason) = blocker.as_ref().filter(|_| before != blocker) {
         tracing::warn!(
             reason = reason,

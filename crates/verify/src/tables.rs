@@ -129,7 +129,7 @@ impl TableLocation {
     ) -> Result<Self, mysql_async::Error> {
         let owns_schema = match conn.query_drop(format!("CREATE DATABASE `{schema}`")).await {
             Ok(()) => true,
-            Err(mysql_async::Error::Server(said)) if said.code == SCHEMA_EXISTS => false,
+            Err(mysql_async::Error::Server(error)) if error.code == SCHEMA_EXISTS => false,
             Err(error) => return Err(error),
         };
         Ok(Self {

@@ -154,8 +154,7 @@ pub(crate) async fn observe(
     let replica = query_rows(session, REPLICA_QUERY, query_timeout).await?;
     // Read after `gtid_executed`, so that a waiting commit is in at least one of the sets.
     let (binlog_end, last_binlog_gtids) = binlog_end(datadir, binlog).await?;
-    let count = format!("SELECT COUNT(*) AS clients {FROM_CLIENT_SESSIONS}");
-    let clients = query_rows(session, &count, query_timeout).await?;
+    let clients = count_clients(session, query_timeout).await?;
     let (mut heartbeat, mut filter, mut replication) = (None, None, None);
     if let Some(row) = replica.first() {
         let result_row = ResultRow {
@@ -198,11 +197,7 @@ pub(crate) async fn observe(
         drift: Vec::new(),
         filtered: None,
         external_replica_accounts: Vec::new(),
-        clients: clients
-            .first()
-            .and_then(|row| column_text(row, "clients"))
-            .and_then(|n| n.parse().ok())
-            .unwrap_or_default(),
+        clients,
         app_ready: false,
         unlocked_peers: poll_start.unlocked_peers,
     };
@@ -218,6 +213,19 @@ pub(crate) async fn observe(
         filter,
         source_heartbeat: heartbeat,
     })
+}
+
+async fn count_clients(
+    session: &mut Session,
+    query_timeout: QueryTimeout,
+) -> Result<u32, SqlError> {
+    let query = format!("SELECT COUNT(*) AS clients {FROM_CLIENT_SESSIONS}");
+    let rows = query_rows(session, &query, query_timeout).await?;
+    Ok(rows
+        .first()
+        .and_then(|row| column_text(row, "clients"))
+        .and_then(|count| count.parse().ok())
+        .unwrap_or_default())
 }
 
 type StatusVariables = BTreeMap<String, String>;

@@ -12,18 +12,18 @@ use mysql_async::prelude::Queryable;
 use nix::sys::signal::Signal;
 use wire::{AgentState, Command, MysqldState, PeerStatus};
 
-/// A write that is answered OK; how long that took.
+/// Retries a write until it commits, and returns the elapsed time.
 async fn wait_until_writable(cluster: &Cluster, row: u64) -> Duration {
-    let begun = Instant::now();
+    let started = Instant::now();
     let mut last = String::new();
-    while begun.elapsed() < WAIT_TIMEOUT {
+    while started.elapsed() < WAIT_TIMEOUT {
         let written = async {
             let mut client = cluster.instances[0].client().await?;
             let insert = format!("INSERT INTO w VALUES ({row})");
             client.query_drop(insert).await
         };
         match tokio::time::timeout(Duration::from_secs(20), written).await {
-            Ok(Ok(())) => return begun.elapsed(),
+            Ok(Ok(())) => return started.elapsed(),
             Ok(Err(error)) => last = error.to_string(),
             Err(_) => "a write waits".clone_into(&mut last),
         }
@@ -35,29 +35,32 @@ async fn wait_until_writable(cluster: &Cluster, row: u64) -> Duration {
     );
 }
 
-async fn wait_for_log_message(cluster: &Cluster, ordinal: usize, words: &str) {
-    let begun = Instant::now();
-    while begun.elapsed() < WAIT_TIMEOUT {
-        if cluster.instances[ordinal].log().contains(words) {
+async fn wait_for_log_message(cluster: &Cluster, ordinal: usize, message: &str) {
+    let started = Instant::now();
+    while started.elapsed() < WAIT_TIMEOUT {
+        if cluster.instances[ordinal].log().contains(message) {
             return;
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     panic!(
-        "{ordinal} does not say {words:?}\nlog: {}",
+        "the log of instance {ordinal} does not contain {message:?}\nlog: {}",
         cluster.instances[ordinal].log_tail()
     );
 }
 
-fn assert_resume_blocked(state: AgentState, because: &str) {
+fn assert_resume_blocked(state: AgentState, expected: &str) {
     assert!(
         matches!(state.mysqld, MysqldState::Gated { .. }),
         "{:?}",
         state.mysqld
     );
-    let alone = state.autonomous.unwrap_or_default();
-    let why = alone.blocked_reason.unwrap_or_default();
-    assert!(why.contains(because), "{why:?} does not say {because:?}");
+    let autonomous = state.autonomous.unwrap_or_default();
+    let reason = autonomous.blocked_reason.unwrap_or_default();
+    assert!(
+        reason.contains(expected),
+        "{reason:?} does not contain {expected:?}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -79,16 +82,19 @@ async fn killed_primary_resumes_without_operator_or_data_loss() {
         "{metrics}"
     );
 
-    // The operator that returns is told, and the ackers hold everything.
+    // The agent reports the resume to the operator, and the replicas have all transactions.
     let state = cluster.state(0).await;
-    let alone = state.autonomous.clone().unwrap();
-    assert_eq!(alone.resumed, Some(cluster.record_version()));
-    assert_eq!((alone.blocked_reason, state.not_strict), (None, Vec::new()));
-    // What it remembers of the record, for when that is lost (R4).
-    let told = state
+    let autonomous = state.autonomous.clone().unwrap();
+    assert_eq!(autonomous.resumed, Some(cluster.record_version()));
+    assert_eq!(
+        (autonomous.blocked_reason, state.not_strict),
+        (None, Vec::new())
+    );
+    // The agent keeps the last topology, from which a lost HA record is rebuilt (R4).
+    let last = state
         .last_topology
-        .map(|told| (told.cluster_uid, told.topology));
-    assert_eq!(told, Some((crate::tier::CLUSTER_UID.to_owned(), topology)));
+        .map(|last| (last.cluster_uid, last.topology));
+    assert_eq!(last, Some((crate::tier::CLUSTER_UID.to_owned(), topology)));
     let primary = cluster.server(0).await;
     assert!(primary.semi_sync.enabled && primary.semi_sync.k == 1);
     assert_eq!(primary.semi_sync.no_tx, 0);
@@ -100,7 +106,7 @@ async fn killed_primary_resumes_without_operator_or_data_loss() {
             })
             .await;
     }
-    // Until an order of a newer version.
+    // A command with a newer version clears the report.
     cluster.increment_version();
     let state = cluster.execute(0, Command::Peers).await;
     assert_eq!(state.autonomous, None);
@@ -118,12 +124,12 @@ async fn primary_does_not_resume_after_any_acker_was_fenced() {
     cluster.instances[1].start();
     cluster.instances[0].signal_mysqld(Signal::SIGKILL);
     let seen = cluster.record_version().version;
-    let because = format!(
-        "instance 1 has seen version {seen}, and this agent {}",
+    let expected = format!(
+        "instance 1 has seen HA record version {seen} and this agent only {}",
         seen - 1
     );
-    wait_for_log_message(&cluster, 0, &because).await;
-    assert_resume_blocked(cluster.state(0).await, &because);
+    wait_for_log_message(&cluster, 0, &expected).await;
+    assert_resume_blocked(cluster.state(0).await, &expected);
     assert!(cluster.instances[0].client().await.is_err());
 }
 
@@ -139,13 +145,17 @@ async fn primary_does_not_resume_without_enough_replicas() {
     wait_for_log_message(
         &cluster,
         0,
-        "1 of 2 ackers must follow it, 0 do: instance 1 does not answer",
+        "1 of 2 semi-sync replicas must replicate from this instance (now 0): instance 1 is \
+         unreachable",
     )
     .await;
     cluster.instances[1].start();
     wait_for_log_message(&cluster, 1, "no operator is connected; starting mysqld").await;
-    wait_for_log_message(&cluster, 0, "instance 1 is stopped").await;
-    assert_resume_blocked(cluster.state(0).await, "0 do: instance 1 is stopped");
+    wait_for_log_message(&cluster, 0, "instance 1 has stopped its receiver thread").await;
+    assert_resume_blocked(
+        cluster.state(0).await,
+        "(now 0): instance 1 has stopped its receiver thread",
+    );
     let replica = cluster.wait_for_server(1, "an answer", |_| true).await;
     assert!(replica.read_only && replica.offline);
     assert_eq!(
@@ -169,7 +179,7 @@ async fn single_instance_resumes_unless_stopped_by_operator() {
     cluster.instances[0].signal_mysqld(Signal::SIGKILL);
     wait_until_writable(&cluster, 1).await;
 
-    // The whole container.
+    // Simulate a container restart.
     cluster.instances[0].signal_mysqld(Signal::SIGKILL);
     cluster.instances[0].kill_agent();
     cluster.instances[0].start();
@@ -184,25 +194,25 @@ async fn single_instance_resumes_unless_stopped_by_operator() {
 async fn peer_and_operator_routes_require_matching_certificates() {
     let cluster = Cluster::start_empty(1).await;
     cluster.bootstrap().await;
-    let asked = &cluster.instances[0];
-    let question = |uid: &str| {
+    let instance = &cluster.instances[0];
+    let request = |uid: &str| {
         serde_json::to_vec(&wire::PeerStatusRequest {
             cluster_uid: uid.to_owned(),
         })
         .unwrap()
     };
-    let ours = question(crate::tier::CLUSTER_UID);
+    let ours = request(crate::tier::CLUSTER_UID);
     let peer = cluster.instance_client("shop-1");
 
-    let (status, body) = asked
+    let (status, body) = instance
         .post(&peer, wire::PATH_PEER, ours.clone())
         .await
         .unwrap();
     assert_eq!(status, 200);
-    let testimony: PeerStatus = serde_json::from_slice(&body).unwrap();
+    let peer_status: PeerStatus = serde_json::from_slice(&body).unwrap();
     let server = cluster.server(0).await;
     assert_eq!(
-        testimony,
+        peer_status,
         PeerStatus {
             instance: "shop-0".to_owned(),
             incarnation: cluster.state(0).await.incarnation,
@@ -212,8 +222,8 @@ async fn peer_and_operator_routes_require_matching_certificates() {
             replication: None,
         }
     );
-    let (status, body) = asked
-        .post(&peer, wire::PATH_PEER, question("another"))
+    let (status, body) = instance
+        .post(&peer, wire::PATH_PEER, request("another"))
         .await
         .unwrap();
     assert_eq!(
@@ -223,24 +233,26 @@ async fn peer_and_operator_routes_require_matching_certificates() {
             format!("this agent belongs to cluster {}", crate::tier::CLUSTER_UID).into()
         )
     );
-    let (status, _) = asked
+    let (status, _) = instance
         .post(&peer, wire::PATH_COMMAND, ours.clone())
         .await
         .unwrap();
-    assert_eq!(status, 404, "an order of a peer");
+    assert_eq!(status, 404, "command from a peer");
     let operator = cluster.tls_client(wire::layout::OPERATOR_COMMON_NAME);
-    let (status, _) = asked
+    let (status, _) = instance
         .post(&operator, wire::PATH_PEER, ours.clone())
         .await
         .unwrap();
-    assert_eq!(status, 404, "a question of the operator");
-    for stranger in [
+    assert_eq!(status, 404, "peer request from the operator");
+    for unauthorized in [
         cluster.instance_client("other-1"),
         cluster.instance_client("shop-x"),
         cluster.instance_client(wire::layout::OPERATOR_COMMON_NAME),
         cluster.tls_client("shop-1"),
     ] {
-        let answer = asked.post(&stranger, wire::PATH_PEER, ours.clone()).await;
+        let answer = instance
+            .post(&unauthorized, wire::PATH_PEER, ours.clone())
+            .await;
         assert!(answer.is_err(), "{answer:?}");
     }
 }

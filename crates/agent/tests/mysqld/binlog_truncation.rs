@@ -38,7 +38,7 @@ fn rejection_message(outcome: &CommandOutcome) -> &str {
     message
 }
 
-/// What mysqlbinlog reads out of an archive.
+/// Decodes an archive with mysqlbinlog.
 fn mysqlbinlog(file: &Path) -> String {
     let root = PathBuf::from(std::env::var("KATAZUKE_MYSQL_ROOT").unwrap());
     let output = Command::new(root.join("lib64/ld-linux-x86-64.so.2"))
@@ -113,7 +113,7 @@ async fn killed_primary_rejoins_with_its_data_and_new_uuid() {
     assert!(server.executed.intersect(&tail).is_empty());
     assert_eq!(on_disk(&state).rollback, None);
 
-    // What the new primary writes reaches it, and the two are equal.
+    // The former primary replicates from the new one and ends up with the same data.
     let mut client = cluster.instances[1].client().await.unwrap();
     client
         .query_drop("INSERT INTO w VALUES (1000000)")
@@ -130,7 +130,7 @@ async fn killed_primary_rejoins_with_its_data_and_new_uuid() {
     assert_eq!(row_ids(&mut replica).await, row_ids(&mut client).await);
     assert_eq!(checksum(&mut replica).await, checksum(&mut client).await);
 
-    // The archive holds every transaction that is gone, row and GTID.
+    // The archive has the row and GTID of every rolled-back transaction.
     let (gtids, files) = archive_contents(cluster, &cluster.state(0).await);
     assert_eq!(gtids, tail);
     let text = mysqlbinlog(&files[0]);
@@ -242,7 +242,7 @@ async fn rejects_truncation_after_recovery_or_clean_shutdown() {
     assert_eq!(reply.state.archives, []);
     assert!(on_disk(&reply.state).binlog.contains(&stuck.unacknowledged));
 
-    // With an OK that was given without any acknowledgement (fact 5).
+    // A clean shutdown confirms waiting commits without an acknowledgement (fact 5).
     let stuck = FailedPrimary::terminated_by(3, Signal::SIGTERM).await;
     let reply = stuck.truncate_binlog().await;
     assert!(
@@ -294,7 +294,7 @@ async fn detects_truncated_transactions_already_committed_in_innodb() {
         undo.fallback_reason
     );
     assert_eq!(state.archives[0].gtids.count(), 5);
-    // The volume has another uuid by now; an order is for the server that is undone or that one.
+    // The volume has a new server UUID. Commands may name the old or the new one.
     let uuid = uuid_of(&state);
     for (act, expected) in [
         (act, "already being discarded"),
@@ -322,7 +322,7 @@ async fn detects_truncated_transactions_already_committed_in_innodb() {
     );
 }
 
-/// The volume of a stuck primary, to begin with again and again.
+/// A reusable copy of a failed primary's volume.
 struct VolumeBackup {
     backup_path: PathBuf,
     volume_path: PathBuf,
@@ -369,7 +369,7 @@ async fn truncation_resumes_after_agent_crash_at_any_step() {
     let mark = || fs::write(volume.join("katazuke/undo.json"), &marker).unwrap();
     let auto_cnf = data.join("auto.cnf");
 
-    // The whole way, to know where it is cut.
+    // Run a complete truncation to find the offset.
     stuck.cluster.instances[0].start();
     stuck.truncate_and_attach().await;
     stuck.cluster.execute(0, Command::Kill).await;
@@ -380,7 +380,7 @@ async fn truncation_resumes_after_agent_crash_at_any_step() {
 
     for died in ["marked", "archived", "nameless", "cut", "booted"] {
         if died == "booted" {
-            // As it was left: booted and looked at, but with the marker again.
+            // Start from the completed state, with the marker restored.
             mark();
         } else {
             copies.restore();

@@ -82,8 +82,7 @@ async fn applies_password_change_from_secret() {
     assert!(cluster.instances[0].client().await.is_ok());
 }
 
-/// Its pool holds all connections that it may have: no reason to write its account anew,
-/// which would hold every login up.
+/// Reaching the connection limit must not cause an account update, which would block all logins.
 #[tokio::test(flavor = "multi_thread")]
 async fn connection_limit_does_not_trigger_account_update() {
     let cluster = Cluster::start_writable(1).await;
@@ -136,8 +135,8 @@ async fn runs_as_unprivileged_user_without_passwd_entry() {
     cluster.join(1, 0).await;
 }
 
-/// What somebody did to the account to harden it stays, and is no reason to write it again
-/// and again: every such statement holds logins up.
+/// Manual hardening of the account is preserved. It must not cause repeated account updates, each
+/// of which blocks logins.
 #[tokio::test(flavor = "multi_thread")]
 async fn accepts_tls_only_account_and_updates_locked_account_once() {
     let cluster = Cluster::start_writable(1).await;

@@ -12,7 +12,7 @@ use mysql_async::{Conn, OptsBuilder, SslOpts};
 use rustls::ClientConfig;
 use wire::{Command, CommandRequest, DurabilityLevel, layout};
 
-/// Whether the agent takes an order from this client.
+/// Whether the agent accepts a command from this client.
 async fn try_command(cluster: &Cluster, client: &Arc<ClientConfig>) -> Result<(), String> {
     let order = CommandRequest {
         cluster_uid: crate::tier::CLUSTER_UID.to_owned(),
@@ -35,7 +35,7 @@ async fn wait_until_commands_accepted(cluster: &Cluster, client: &Arc<ClientConf
     }
 }
 
-/// Whether mysqld shows a certificate that this authority signed.
+/// Whether mysqld presents a certificate signed by this CA.
 async fn verify_mysqld_certificate(cluster: &Cluster, authority: &TestCa) -> Result<(), String> {
     let instance = &cluster.instances[0];
     let trusted = instance.path("trusted.pem");
@@ -67,7 +67,7 @@ async fn rotates_ca_and_certificates_without_restart() {
     let operator = layout::OPERATOR_COMMON_NAME;
     let tls = cluster.instances[0].path("tls");
     verify_mysqld_certificate(&cluster, old).await.unwrap();
-    // Who it is and whom it trusts are told apart: the leaf is the old one's still.
+    // Identity and trust are independent: the certificate is still from the old CA.
     let signed_by_new = new.client_trusting(&old.pem(), operator);
     assert!(try_command(&cluster, &signed_by_new).await.is_err());
 

@@ -9,7 +9,7 @@ use crate::tier::Cluster;
 
 const PASSWORD: &str = "p\"a#s\\s w'ord";
 
-/// Prints its arguments, its environment and the file that it is to read.
+/// A fake client that prints its arguments, environment and option file.
 const STUB_CLIENT_SCRIPT: &str = r#"#!/bin/sh
 for argument in "$@"; do echo "argument: $argument"; done
 env | sed 's/^/environment: /'
@@ -78,7 +78,7 @@ fn missing_client_has_distinct_exit_code() {
     assert_eq!(said, "the MySQL image has no no-such-client\n");
 }
 
-/// The password of the tier has a quote and a backslash in it.
+/// The test password contains a quote and a backslash.
 #[tokio::test(flavor = "multi_thread")]
 async fn real_client_uses_selected_account_and_database() {
     let cluster = Cluster::start_writable(1).await;

@@ -4,7 +4,7 @@ use crate::tier::Cluster;
 use mysql_async::prelude::Queryable;
 use wire::{Command, DurabilityLevel, MysqldState, RelayLogDurability};
 
-/// fsyncs of relay log files since the boot, as the server counts them.
+/// Returns the number of relay log fsyncs since mysqld started.
 async fn relay_log_fsync_count(cluster: &Cluster, ordinal: usize) -> u64 {
     let mut client = cluster.instances[ordinal].auditor_client().await.unwrap();
     let count: Option<u64> = client
@@ -84,7 +84,7 @@ async fn fsynced_level_applies_immediately_and_survives_restart() {
         })
         .await;
 
-    // A boot goes by what was persisted, whatever this order brings first.
+    // mysqld starts with the persisted durability level, regardless of the command's.
     cluster.execute(1, Command::Kill).await;
     let state = cluster.boot(1).await;
     assert_ne!(relay_log(&state), RelayLogDurability::Written);
@@ -149,7 +149,7 @@ async fn disabling_semi_sync_marks_epoch_not_strict() {
     assert_eq!(alone.not_strict, vec![cluster.record_version().epoch]);
     insert_rows(&cluster, 8..9).await;
 
-    // Enough are there again: the next epoch is judged anew.
+    // Enough replicas are back, and the next epoch is evaluated separately.
     cluster.boot(1).await;
     cluster.start_replication(1, 0).await;
     let source = cluster.uuid(0).await;

@@ -26,7 +26,7 @@ async fn failover_under_load_loses_no_acknowledged_write() {
     eprintln!("exit seen after {:?}", killed.elapsed());
     cluster.increment_epoch();
 
-    // fo-1 on both, then the one with the larger R.
+    // Fence both replicas (fo-1), then promote the one that received more.
     let mut r = Vec::new();
     for ordinal in [1, 2] {
         let state = cluster.execute(ordinal, Command::Fence).await;
@@ -58,7 +58,7 @@ async fn failover_under_load_loses_no_acknowledged_write() {
 async fn former_primary_reports_errant_transactions_and_rejoins_by_clone() {
     let mut cluster = Cluster::start_writable(2).await;
     let deposed = cluster.uuid(0).await;
-    // A commit that nobody can acknowledge.
+    // No replica can acknowledge this commit.
     let mut client = cluster.instances[0].client().await.unwrap();
     client
         .query_drop("CREATE TABLE w (id BIGINT PRIMARY KEY)")
@@ -129,7 +129,7 @@ async fn former_primary_reports_errant_transactions_and_rejoins_by_clone() {
     assert_ne!(cluster.uuid(0).await, deposed);
 }
 
-/// The tail of instance 0 is proved unacknowledged: kept aside, and cloned over.
+/// Saves the unacknowledged transactions of instance 0 and re-clones it.
 async fn rejoin_by_clone(cluster: &Cluster, incarnation: &str, kept: &GtidSet, tail: &GtidSet) {
     let state = cluster
         .execute(
@@ -163,8 +163,8 @@ async fn rejoin_by_clone(cluster: &Cluster, incarnation: &str, kept: &GtidSet, t
     assert!(kept.contains(&cluster.server(0).await.executed));
 }
 
-/// A failover that was aborted, and a record that was rebuilt from what the agents know,
-/// name it all the same, maybe in the epoch in which it was fenced.
+/// After an aborted failover or an HA record rebuild, the fenced instance can be the primary again,
+/// possibly in the same epoch.
 #[tokio::test(flavor = "multi_thread")]
 async fn self_fenced_primary_resumes_at_later_version_of_same_epoch() {
     let cluster = Cluster::start_writable(1).await;
@@ -301,7 +301,7 @@ async fn hung_primary_is_detected_and_fenced() {
     loop {
         let primary = cluster.instances[0].frame().await.unwrap();
         let acker = cluster.instances[1].frame().await.unwrap();
-        // Beyond replica_net_timeout: by now the receiver knocks again and again.
+        // After replica_net_timeout, the receiver thread keeps reconnecting.
         if primary.unanswered_milliseconds > 2000 && silent(&acker) > 7000 {
             break;
         }
@@ -339,7 +339,7 @@ async fn enabling_acks_unblocks_already_received_commits() {
     let cluster = Cluster::start_writable(2).await;
     let (waiting, primary) = cluster.start_blocked_commit().await;
     cluster.increment_version();
-    // Without acknowledgements it receives what the client waits for.
+    // The replica receives the waiting commit without acknowledging it.
     cluster.start_replication(1, 0).await;
     cluster
         .wait_for_server(1, "the waiter's transaction", |server| {
@@ -360,7 +360,7 @@ async fn enabling_acks_unblocks_already_received_commits() {
     assert_eq!(cluster.state(0).await.not_strict, Vec::<u64>::new());
 }
 
-/// The OK of a shutdown comes at its beginning, its Stop event at its end.
+/// A shutdown confirms waiting commits first and writes the Stop event last.
 #[tokio::test(flavor = "multi_thread")]
 async fn interrupted_shutdown_marks_epoch_not_strict() {
     let cluster = Cluster::start_writable(2).await;
@@ -433,8 +433,8 @@ async fn client_connection_exhaustion_does_not_block_acker() {
     }
 }
 
-/// Its connection looks alive for minutes. What the agent writes to end waits then waits as
-/// well, and would take the connections that an acker needs to come back.
+/// A dead replica's connection looks alive for minutes. The agent's unblocking writes then wait
+/// too, and must not exhaust the connections that a returning replica needs.
 #[tokio::test(flavor = "multi_thread")]
 async fn hung_acker_does_not_leak_agent_connections() {
     const MAX_AGENT_CONNECTIONS: u64 = 4;

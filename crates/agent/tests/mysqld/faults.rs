@@ -1,5 +1,7 @@
 //! Game day fault injection in the agent, and its authorization.
 
+mod disk_fill;
+
 use std::{fs, path::PathBuf, sync::Arc, time::Instant};
 
 use crate::tier::{CLUSTER_UID, Cluster, WAIT_TIMEOUT, instance::Instance};
@@ -11,14 +13,14 @@ use wire::{
     MysqldState, PATH_FAULTS, RejectionReason, layout,
 };
 
-/// The file that arms an instance.
+/// The file that enables fault injection on an instance.
 fn game_day_certificate_path(cluster: &Cluster, ordinal: usize) -> PathBuf {
     cluster.instances[ordinal]
         .path("tls")
         .join(layout::TLS_GAMEDAY)
 }
 
-/// Whoever runs game days, and its certificate.
+/// Returns the game day controller's TLS client and certificate.
 fn game_day_client(cluster: &Cluster) -> (Arc<ClientConfig>, String) {
     cluster
         .ca()
@@ -72,12 +74,12 @@ fn injection_request(id: &str, server: &str, fault: AgentFault) -> FaultRequest 
     })
 }
 
-/// One open instance, armed.
+/// Starts one writable instance with fault injection enabled.
 async fn game_day_cluster() -> (Cluster, Arc<ClientConfig>, String) {
     game_day_cluster_of(1).await
 }
 
-/// The first of them is armed, and the primary.
+/// Starts `count` instances, with fault injection enabled on the primary.
 async fn game_day_cluster_of(count: usize) -> (Cluster, Arc<ClientConfig>, String) {
     let cluster = Cluster::start_writable(count).await;
     let (client, certificate) = game_day_client(&cluster);
@@ -107,7 +109,7 @@ async fn fault_injection_requires_pinned_certificate() {
         send_to_primary(&cluster, &other, &look).await.is_err(),
         "another one of that name"
     );
-    // The operator breaks nothing, and whoever breaks things gives no orders.
+    // The operator cannot inject faults, and the game day controller cannot send commands.
     let operator = cluster.ca().client(layout::OPERATOR_COMMON_NAME);
     let body = serde_json::to_vec(&look).unwrap();
     let instance = &cluster.instances[0];
@@ -147,7 +149,7 @@ async fn kill_fault_affects_only_target_process() {
         .wait_for_state(0, "the end of its mysqld", gated)
         .await;
     cluster.boot(0).await;
-    // Once more, as after a crash of whoever asked.
+    // Repeat the request, as a restarted controller would.
     let reply = send_to_primary(&cluster, &client, &kill).await.unwrap();
     let CommandOutcome::Refused { refusal, message } = reply.outcome else {
         panic!("{reply:?}")
@@ -172,7 +174,7 @@ async fn freeze_fault_ends_on_timeout_or_request() {
         assert_eq!(reply.faults.active.len(), 1);
     }
     wait_until_stopped(&cluster).await;
-    // One at a time, whatever it is.
+    // Only one fault can be active at a time.
     let short = injection_request(
         "run/short/shop-0",
         &server,
@@ -208,7 +210,7 @@ async fn freeze_fault_ends_on_timeout_or_request() {
     );
 }
 
-/// As the kernel has it: each thread stops when it next could run.
+/// Reads the process state from the kernel. Each thread stops when it is next scheduled.
 fn is_stopped(cluster: &Cluster) -> bool {
     let pid = cluster.instances[0].mysqld_pid();
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
@@ -223,132 +225,12 @@ async fn wait_until_stopped(cluster: &Cluster) {
     }
 }
 
-/// For longer than it would take whoever comes late to stop it once more.
+/// Observes mysqld for long enough to catch a late SIGSTOP.
 async fn assert_keeps_running(cluster: &Cluster) {
     for _look in 0..100 {
         assert!(!is_stopped(cluster), "stopped after it was over");
         tokio::time::sleep(std::time::Duration::from_millis(10)).await;
     }
-}
-
-/// The tests' folder is one file system, as a node's own disk is.
-#[tokio::test(flavor = "multi_thread")]
-async fn fill_fault_rejects_node_disk() {
-    let (cluster, client, server) = game_day_cluster().await;
-    let message = assert_fill_rejected(&cluster, &client, &server, [100, u64::MAX]).await;
-    assert!(message.contains("node's own disk"), "{message}");
-}
-
-/// Neither broken nor done: whoever asked must not take it for a fault that bit.
-async fn assert_fill_rejected(
-    cluster: &Cluster,
-    client: &Arc<ClientConfig>,
-    server: &str,
-    [percent, volume_bytes]: [u64; 2],
-) -> String {
-    let fault = AgentFault::Fill {
-        seconds: 60,
-        percent: percent.try_into().unwrap(),
-        volume_bytes,
-    };
-    let fill = injection_request("run/fill/shop-0", server, fault);
-    let reply = send_to_primary(cluster, client, &fill).await.unwrap();
-    let CommandOutcome::Refused { message, .. } = reply.outcome else {
-        panic!("{reply:?}")
-    };
-    assert!(reply.faults.active.is_empty() && reply.faults.finished.is_empty());
-    let ballast = cluster.instances[0].path("volume/katazuke/ballast");
-    assert!(!ballast.exists());
-    message
-}
-
-/// Another file system as the node's, and only a little is taken of the volume's. It is
-/// given back by whoever asked, by its timer, when consent is taken back, when the agent
-/// ends, and when it starts.
-#[tokio::test(flavor = "multi_thread")]
-async fn ballast_file_is_removed_on_every_exit_path() {
-    let (mut cluster, client, server) = game_day_cluster().await;
-    let node = tempfile::tempdir_in("/dev/shm").unwrap();
-    let tmp = cluster.instances[0].path("tmp");
-    fs::rename(&tmp, tmp.with_extension("before")).unwrap();
-    std::os::unix::fs::symlink(node.path(), &tmp).unwrap();
-    let ballast = cluster.instances[0].path("volume/katazuke/ballast");
-    let disk = cluster.state(0).await.disk;
-    let volume_bytes = disk.total_bytes;
-    let free = 100 * disk.free_bytes / volume_bytes;
-    let percent = u8::try_from(100 - free + 1).unwrap();
-    let shared = assert_fill_rejected(&cluster, &client, &server, [100, volume_bytes / 3]).await;
-    assert!(
-        shared.contains("may be shared with other workloads"),
-        "{shared}"
-    );
-    let full_already = assert_fill_rejected(&cluster, &client, &server, [1, volume_bytes]).await;
-    assert!(
-        full_already.contains("already more than 1% full"),
-        "{full_already}"
-    );
-    let fault = |seconds| AgentFault::Fill {
-        seconds,
-        percent,
-        volume_bytes,
-    };
-    let fill = |id: &str, seconds| injection_request(id, &server, fault(seconds));
-    let full = |reply: FaultReply| {
-        assert_eq!(reply.outcome, CommandOutcome::Done);
-        assert_eq!(reply.faults.active.len(), 1);
-        assert!(ballast.exists());
-    };
-    full(
-        send_to_primary(&cluster, &client, &fill("by-hand", 1800))
-            .await
-            .unwrap(),
-    );
-    let undone = send_to_primary(&cluster, &client, &FaultRequest::Undo)
-        .await
-        .unwrap();
-    assert!(undone.faults.active.is_empty() && !ballast.exists());
-    full(
-        send_to_primary(&cluster, &client, &fill("by-timer", 1))
-            .await
-            .unwrap(),
-    );
-    wait_for_faults(&cluster, &client, |faults| faults.active.is_empty()).await;
-    assert!(!ballast.exists());
-    let long = send_to_primary(&cluster, &client, &fill("by-consent", 1800)).await;
-    full(long.unwrap());
-    let consent = game_day_certificate_path(&cluster, 0);
-    let certificate = fs::read(&consent).unwrap();
-    fs::remove_file(&consent).unwrap();
-    let deadline = Instant::now() + WAIT_TIMEOUT;
-    while ballast.exists() {
-        assert!(Instant::now() < deadline, "it outlives the consent");
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    }
-    fs::write(&consent, certificate).unwrap();
-    wait_for_faults(&cluster, &client, |faults| faults.active.is_empty()).await;
-    full(
-        send_to_primary(&cluster, &client, &fill("by-start", 1800))
-            .await
-            .unwrap(),
-    );
-    cluster.instances[0].kill_agent();
-    cluster.instances[0].signal_mysqld(nix::sys::signal::Signal::SIGKILL);
-    cluster.instances[0].start();
-    let owned = |state: &wire::AgentState| state.volume != wire::VolumeState::Locked;
-    cluster.wait_for_state(0, "its volume", owned).await;
-    assert!(!ballast.exists());
-    cluster.boot(0).await;
-    let faults = send_to_primary(&cluster, &client, &FaultRequest::Look)
-        .await
-        .unwrap();
-    let server = faults.faults.server.unwrap();
-    let last = injection_request("by-end", &server, fault(1800));
-    let last = send_to_primary(&cluster, &client, &last).await;
-    full(last.unwrap());
-    let instance = &mut cluster.instances[0];
-    instance.signal_agent(nix::sys::signal::Signal::SIGTERM);
-    instance.wait_for_agent_exit().await;
-    assert!(!ballast.exists());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -379,7 +261,7 @@ async fn stop_fault_shuts_down_mysqld_cleanly() {
     assert!(faults.faults.server.is_some_and(|other| other != server));
 }
 
-/// It answers all the same, between one stop and the next.
+/// mysqld still responds between pauses.
 #[tokio::test(flavor = "multi_thread")]
 async fn slow_fault_pauses_mysqld_repeatedly_until_reverted() {
     let (cluster, client, server) = game_day_cluster().await;
@@ -406,7 +288,7 @@ async fn slow_fault_pauses_mysqld_repeatedly_until_reverted() {
     writer.query_drop("DO 1").await.unwrap();
 }
 
-/// Neither an operator nor an instance, and nobody who was there before.
+/// The operator and peers get no response, even on existing connections.
 #[tokio::test(flavor = "multi_thread")]
 async fn silenced_agent_responds_only_to_game_day_controller() {
     let (mut cluster, client, server) = game_day_cluster().await;
@@ -452,7 +334,7 @@ async fn silenced_agent_responds_only_to_game_day_controller() {
     cluster.wait_for_state(0, "an answer", |_| true).await;
 }
 
-/// No OK without the replica, and one as soon as it is back.
+/// Commits block until the replica reconnects.
 #[tokio::test(flavor = "multi_thread")]
 async fn replication_cut_blocks_commits_until_reverted() {
     let (cluster, client, server) = game_day_cluster_of(2).await;
@@ -487,7 +369,7 @@ async fn replication_cut_blocks_commits_until_reverted() {
     assert_eq!(faults.finished, ["by-hand", "by-timer"]);
 }
 
-/// On a replica, where super_read_only is one of them.
+/// Uses a replica, where the changed settings include super_read_only.
 #[tokio::test(flavor = "multi_thread")]
 async fn settings_fault_is_reported_and_ends_when_reverted() {
     let cluster = Cluster::start_writable(2).await;
@@ -509,7 +391,7 @@ async fn settings_fault_is_reported_and_ends_when_reverted() {
     change("by-hand", 1800).await;
     let told = |server: &wire::ServerState| !server.read_only && !server.drift.is_empty();
     cluster.wait_for_server(1, "the change", told).await;
-    // Whoever writes by mistake is refused still.
+    // Accidental writes are still rejected.
     let mut mistaken = replica.client().await.unwrap();
     mistaken
         .query_drop("CREATE TABLE x (id INT)")

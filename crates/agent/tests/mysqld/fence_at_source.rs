@@ -44,7 +44,7 @@ async fn cluster_with_locked_out_replica() -> Cluster {
         .unwrap();
     let open = cluster.server(0).await.unlocked_peers;
     assert_eq!(open, Some(cluster.peer_names(&[1, 2])));
-    // Somebody who has been greeted and has no name yet.
+    // A connection that has received the handshake but has not authenticated.
     let address = ("127.0.0.1", cluster.instances[0].mysql_port);
     let mut knocking = TcpStream::connect(address).await.unwrap();
     let mut greeting = [0; 16];
@@ -60,7 +60,7 @@ async fn cluster_with_locked_out_replica() -> Cluster {
         "read after the order"
     );
     assert_eq!(server.unlocked_peers, Some(cluster.peer_names(&[1])));
-    // Before the server's own bound on a login, which is 10 s.
+    // Must finish before the server's 10 s login timeout.
     let mut rest = Vec::new();
     timeout(Duration::from_secs(3), knocking.read_to_end(&mut rest))
         .await
@@ -111,7 +111,7 @@ async fn locked_out_replica_cannot_acknowledge() {
         })
         .await;
     assert!(!received_gtids(&cluster.server(2).await).contains(&at_end));
-    // Without the other one a commit waits, although the one that is locked out knocks.
+    // Without the other replica, commits block while the locked-out one retries.
     cluster.execute(1, Command::Fence).await;
     let waits = tokio::spawn(async move { client.query_drop("INSERT INTO w VALUES (2)").await });
     let stuck = cluster
@@ -144,7 +144,7 @@ async fn source_fence_survives_restart_until_lifted() {
     cluster
         .wait_for_server(2, "locked out", is_locked_out)
         .await;
-    // Its agent obeys again: ACKs off, and only then it is let in.
+    // The account is unlocked only after the replica has disabled acknowledgements.
     cluster.increment_version();
     let within = {
         let source = cluster.server(0).await;
@@ -203,8 +203,8 @@ async fn drops_account_of_removed_instance() {
         .await;
 }
 
-/// Where nobody sees it, say on a node that was given up: it has ACKs on, the same name and
-/// the same certificate.
+/// A replaced instance may keep running on a lost node, with acknowledgements enabled and the same
+/// name and certificate.
 #[tokio::test(flavor = "multi_thread")]
 async fn old_volume_generation_cannot_replicate() {
     let mut cluster = Cluster::start_writable(2).await;

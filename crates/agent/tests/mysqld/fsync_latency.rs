@@ -13,7 +13,7 @@ fn latency_milliseconds(state: &AgentState) -> Option<u64> {
     state.fsync_latency.map(|flush| flush.milliseconds)
 }
 
-/// A pipe stands where the agent writes: whoever opens it waits until somebody reads.
+/// Replaces the probe file with a FIFO, so that opening it blocks until there is a reader.
 #[tokio::test(flavor = "multi_thread")]
 async fn reports_age_of_hung_write_without_blocking() {
     let cluster = Cluster::start_writable(1).await;
@@ -39,7 +39,7 @@ async fn reports_age_of_hung_write_without_blocking() {
     let mut client = instance.client().await.unwrap();
     client.query_drop("CREATE TABLE t (id INT)").await.unwrap();
 
-    // It cannot be written in place: that is no measure.
+    // The write fails on a FIFO, so there is no measurement.
     let reader = File::open(&written).unwrap();
     let is_unknown = |state: &AgentState| state.fsync_latency.is_none();
     cluster

@@ -18,7 +18,7 @@ fn log_lines(cluster: &Cluster) -> Vec<Value> {
         .collect()
 }
 
-/// The lines of a target that have this, once there are so many.
+/// Waits for the given number of matching log lines of a target.
 async fn wait_for_log_lines(
     cluster: &Cluster,
     count: usize,
@@ -82,7 +82,7 @@ async fn forwards_slow_query_and_reclaims_disk_space() {
         "{line}"
     );
 
-    // By hand, switched off and on, with passwords.
+    // Toggle the log manually, and run statements that contain passwords.
     for statement in [
         "SET GLOBAL slow_query_log=OFF",
         "SET GLOBAL slow_query_log=ON",
@@ -192,10 +192,10 @@ async fn changes_log_filter_over_private_socket() {
         stream.read_to_string(&mut answer).unwrap();
         answer
     };
-    // For long enough that mysqld is made and boots in it, on however busy a machine.
+    // Long enough to initialize and start mysqld on a busy machine.
     let body = r#"{"filter":"debug","seconds":3600}"#;
     assert!(ask("PUT", body).contains("debug, for another"));
-    // Asked from its first moment on, mysqld takes a while to answer: that is told at this level.
+    // Failed polls during mysqld startup are logged at this level.
     cluster.bootstrap().await;
     let is_debug = |line: &Value| line["message"] == "mysqld is not accepting connections yet";
     wait_for_log_lines(&cluster, 1, is_debug).await;

@@ -8,8 +8,8 @@ use mysql_async::{Conn, prelude::Queryable};
 use nix::sys::signal::Signal;
 use wire::Command;
 
-/// What the usual dashboards and alerts ask for, those of mysqld_exporter's own
-/// mixin among them, as far as MySQL still has it.
+/// The metrics that common dashboards and alerts use, including the mysqld_exporter mixin, except
+/// those removed from MySQL.
 const DASHBOARD_METRICS: &str = "
     mysql_global_status_aborted_clients mysql_global_status_aborted_connects
     mysql_global_status_buffer_pool_dirty_pages
@@ -50,7 +50,7 @@ const DASHBOARD_METRICS: &str = "
     mysql_global_variables_table_definition_cache mysql_global_variables_table_open_cache
     mysql_global_variables_thread_cache_size";
 
-/// After a login that was given up the next one would be tried within this time.
+/// The maximum delay before an abandoned login would be retried.
 const LOGIN_RETRY_WINDOW: Duration = Duration::from_secs(9);
 
 async fn scrape(instance: &Instance) -> String {
@@ -59,14 +59,14 @@ async fn scrape(instance: &Instance) -> String {
     text
 }
 
-/// Of a sample, named with its labels.
+/// Returns the value of the sample with this name and labels.
 fn sample_value(text: &str, sample: &str) -> Option<f64> {
     let mut lines = text.lines();
     let value = lines.find_map(|line| line.strip_prefix(sample)?.strip_prefix(' '))?;
     Some(value.parse().unwrap())
 }
 
-/// What was asked a moment ago is told again for a while.
+/// Polls, because samples are cached briefly.
 async fn wait_for_sample(instance: &Instance, sample: &str, wanted: f64) -> String {
     let begun = Instant::now();
     loop {
@@ -109,7 +109,7 @@ async fn exports_metrics_used_by_mysqld_exporter_dashboards() {
         .await
         .unwrap();
     assert_eq!(of("mysql_global_variables_max_connections"), most);
-    // mysqld says when the certificate expires that it shows.
+    // mysqld reports the expiry of the certificate it presents.
     let expiry = of("katazuke_agent_certificate_expiry_time_seconds");
     assert_eq!(of("mysql_global_status_ssl_server_not_after"), expiry);
     let version = client.query_first("SELECT @@version").await.unwrap();
@@ -167,15 +167,14 @@ pub(crate) async fn wait_until_ackers_disconnect(hand: &mut Conn) {
     }
 }
 
-/// Connections that have not got through their login.
+/// Counts unauthenticated connections.
 async fn pending_login_count(hand: &mut Conn) -> u64 {
     let statement = "SELECT COUNT(*) FROM performance_schema.threads \
          WHERE name='thread/sql/one_connection' AND processlist_user IS NULL";
     hand.query_first(statement).await.unwrap().unwrap()
 }
 
-/// Whoever changes an account waits for an acknowledgement, and every login for
-/// them (fact 7).
+/// An account statement that waits for an acknowledgement blocks all logins (fact 7).
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_scrapes_use_one_connection_while_logins_hang() {
     let cluster = Cluster::start_writable(2).await;

@@ -13,7 +13,7 @@ async fn execute_all(session: &mut Conn, statements: &[&str]) {
     }
 }
 
-/// Received, and to be applied in an hour.
+/// Transactions are received immediately and applied after an hour.
 fn has_unapplied_transactions(server: &ServerState) -> bool {
     let replication = server.replication.as_ref();
     replication.is_some_and(|replication| !server.executed.contains(&replication.retrieved))
@@ -27,7 +27,7 @@ fn external_source_statement(cluster: &Cluster) -> String {
     )
 }
 
-/// Instance 2 is none any more, and writes what the open primary receives.
+/// Turns instance 2 into an external source for the writable primary.
 async fn cluster_with_external_source() -> Cluster {
     let cluster = Cluster::start_writable(3).await;
     let mut primary = cluster.instances[0].admin_client().await.unwrap();
@@ -87,7 +87,7 @@ async fn primary_with_external_source_is_writable_after_restart() {
     client.query_drop(create).await.unwrap();
 }
 
-/// Its applier would write on, and nobody else would have that.
+/// Otherwise its applier would keep writing transactions that no other instance has.
 #[tokio::test(flavor = "multi_thread")]
 async fn freeze_removes_external_source() {
     let cluster = cluster_with_external_source().await;
@@ -102,8 +102,8 @@ async fn freeze_removes_external_source() {
     assert!(server.read_only && server.replication.is_none());
 }
 
-/// The delay was for that source, and beside a channel with a name nothing is changed
-/// without one.
+/// The delay applied only to the external source. While a named channel exists, statements without
+/// a channel name fail.
 #[tokio::test(flavor = "multi_thread")]
 async fn former_primary_with_external_source_rejoins_as_replica() {
     let cluster = cluster_with_external_source().await;

@@ -120,8 +120,8 @@ async fn saves_and_discards_errant_relay_log_transactions() {
     let (cluster, _reader) = applier_blocked_by_a_client().await;
     let kept = cluster.server(1).await.executed;
     cluster.instances[0].signal_mysqld(Signal::SIGKILL);
-    // Not by the agent's Kill: its offline_mode would end the reader first, and
-    // the applier's workers would get their lock before the SIGKILL.
+    // The agent's Kill command is unsuitable: offline_mode would disconnect the reader, and the
+    // applier would get its lock before the SIGKILL.
     cluster.kill_mysqld(1).await;
     let state = cluster.boot(1).await;
     let MysqldState::Running { server } = &state.mysqld else {
@@ -156,7 +156,7 @@ async fn saves_and_discards_errant_relay_log_transactions() {
     assert_eq!(state.archives[0].kept, kept);
 }
 
-/// Its relay logs, from the oldest to the newest.
+/// Returns the relay logs, oldest first.
 fn relay_logs(data: &Path) -> Vec<PathBuf> {
     let mut logs: Vec<PathBuf> = std::fs::read_dir(data)
         .unwrap()
@@ -168,7 +168,7 @@ fn relay_logs(data: &Path) -> Vec<PathBuf> {
     logs
 }
 
-/// So many bytes in the last relay log but one are not what was written.
+/// Corrupts bytes in the second-to-last relay log.
 fn corrupt_relay_log(data: &Path, before_the_end: u64, bytes: usize) {
     let logs = relay_logs(data);
     let log = &logs[logs.len() - 2];
@@ -177,13 +177,13 @@ fn corrupt_relay_log(data: &Path, before_the_end: u64, bytes: usize) {
     file.write_all_at(&vec![0xa5; bytes], at).unwrap();
 }
 
-/// What is wrong at the end of the last file a boot mends by itself (fact 12).
+/// mysqld repairs damage at the end of the last relay log on startup (fact 12).
 async fn rotate_relay_log(cluster: &Cluster) {
     let mut hand = cluster.instances[1].admin_client().await.unwrap();
     hand.query_drop("FLUSH LOCAL RELAY LOGS").await.unwrap();
 }
 
-/// What alone ends a proof where acknowledgements are fsynced.
+/// With fsynced acknowledgements, only this counter invalidates a replica's relay logs.
 fn data_loss_suffix(incarnation: &str) -> &str {
     incarnation.split_once('+').map_or("", |(_, losses)| losses)
 }
@@ -225,7 +225,7 @@ async fn relay_log_truncation_at_startup_renews_incarnation() {
 async fn corrupt_relay_logs_are_reported_and_refetched() {
     let cluster = Cluster::start_writable(2).await;
     let mut hand = cluster.instances[1].admin_client().await.unwrap();
-    // An applier that runs has read what it has not applied.
+    // A running applier has already read the events that it has not applied.
     hand.query_drop("STOP REPLICA SQL_THREAD").await.unwrap();
     let mut writer = cluster.instances[0].client().await.unwrap();
     writer
@@ -278,8 +278,8 @@ async fn watch_stream_sends_heartbeats_and_reports_exit() {
     }
     silences.sort();
     eprintln!("silences {silences:?}");
-    // The usual one: a busy machine may hold a single one back, and the stream itself
-    // fails where nothing comes for longer than an operator waits.
+    // Use the typical interval, because a busy machine may delay one frame. The stream itself fails
+    // if a gap exceeds the operator's timeout.
     assert!(silences[15] < Duration::from_secs(1), "{silences:?}");
     cluster.instances[0].signal_mysqld(Signal::SIGKILL);
     let killed = Instant::now();
@@ -307,7 +307,7 @@ async fn restarting_applier_keeps_acks_enabled() {
         .query_drop("CREATE TABLE w (id BIGINT)")
         .await
         .unwrap();
-    // As old as what the operator saw: more has been received since.
+    // The operator's observation is stale: the replica has received more since.
     let act = Command::Follow {
         source: cluster.endpoint(0).await,
         within: gtid::GtidSet::default(),
@@ -322,8 +322,8 @@ async fn restarting_applier_keeps_acks_enabled() {
     assert!(replication.semi_sync_enabled && replication.semi_sync_active);
 }
 
-/// Whoever changes an account waits for an acknowledgement, every login for them
-/// (fact 7), and an acker that restarted meanwhile for its login.
+/// A deadlock: an account statement waits for an acknowledgement and blocks all logins (fact 7),
+/// including that of the restarted semi-sync replica.
 #[tokio::test(flavor = "multi_thread")]
 async fn primary_restart_resolves_account_statement_deadlock() {
     let cluster = Cluster::start_writable(2).await;
@@ -368,8 +368,8 @@ async fn primary_restart_resolves_account_statement_deadlock() {
         .await;
 }
 
-/// By hand, with a backlog that was acknowledged: until it is received again nobody else
-/// may have it.
+/// A manual reset discards acknowledged transactions, which may have no other replica copy until
+/// they are received again.
 #[tokio::test(flavor = "multi_thread")]
 async fn manual_relay_log_reset_renews_incarnation() {
     let cluster = Cluster::start_writable(2).await;
@@ -404,7 +404,7 @@ async fn manual_relay_log_reset_renews_incarnation() {
         .await;
     let incarnation = cluster.state(1).await.incarnation;
     assert_eq!(incarnation, state.incarnation, "once");
-    // Ours forget relay logs, too, when all of them is applied.
+    // The agent's commands also discard relay logs, once they are fully applied.
     cluster.attach(1, 0).await;
     cluster.kill_mysqld(0).await;
     cluster.increment_epoch();
@@ -412,7 +412,7 @@ async fn manual_relay_log_reset_renews_incarnation() {
     assert_eq!(cluster.state(1).await.incarnation, incarnation);
 }
 
-/// Whoever filters has a replica that says of every row that it is there.
+/// A replica with a filter reports all GTIDs as executed although it lacks rows.
 #[tokio::test(flavor = "multi_thread")]
 async fn replication_filter_is_reported_even_after_removal() {
     let cluster = Cluster::start_writable(2).await;

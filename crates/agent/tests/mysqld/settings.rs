@@ -4,7 +4,7 @@ use crate::tier::Cluster;
 use mysql_async::prelude::Queryable;
 use wire::{Command, CommandOutcome, DurabilityLevel, RejectionReason, RelayLogDurability};
 
-/// Every forced variable that a running server takes, with another value.
+/// Every dynamic managed variable, with a different value.
 const DYNAMIC_VARIABLES: [(&str, &str); 19] = [
     ("gtid_mode", "ON_PERMISSIVE"),
     ("enforce_gtid_consistency", "ON"),
@@ -26,7 +26,7 @@ const DYNAMIC_VARIABLES: [(&str, &str); 19] = [
     ("rpl_semi_sync_source_wait_no_replica", "OFF"),
     ("binlog_encryption", "OFF"),
 ];
-/// Every forced variable that it does not take.
+/// Every read-only managed variable.
 const READ_ONLY_VARIABLES: [&str; 7] = [
     "log_replica_updates",
     "innodb_flush_method",
@@ -51,7 +51,7 @@ async fn reports_and_reverts_manual_changes() {
         admin.query_drop("STOP REPLICA SQL_THREAD").await.ok();
         for (name, value) in DYNAMIC_VARIABLES {
             let how = match name {
-                // Not to be persisted.
+                // Cannot be persisted.
                 "innodb_doublewrite" => "GLOBAL",
                 _ => "PERSIST",
             };
@@ -91,13 +91,13 @@ async fn reports_and_reverts_manual_changes() {
             .await
             .unwrap();
         assert_eq!(kept, Vec::<String>::new(), "nothing is persisted");
-        // As the boot has them, word for word.
+        // The values match those at startup exactly.
         let observed = cluster.query_server(ordinal).await;
         assert_eq!(observed.drift, []);
     }
 }
 
-/// Whoever closes the primary by hand: clients' writes are refused, and nobody was told.
+/// Manually making the primary read-only rejects client writes, so it must be reported.
 #[tokio::test(flavor = "multi_thread")]
 async fn reports_and_reverts_read_only_on_primary() {
     let cluster = Cluster::start_writable(1).await;
@@ -129,7 +129,7 @@ async fn rejects_reverting_unenforced_or_read_only_variables() {
         let refused = admin.query_drop(format!("SET GLOBAL {name}=DEFAULT")).await;
         assert!(refused.is_err(), "{name} is taken by a running server");
     }
-    // One that no other order puts back, as any does with sync_binlog (section 3).
+    // Use a variable that other commands do not revert, unlike sync_binlog (section 3).
     admin
         .query_drop("SET GLOBAL binlog_order_commits=0")
         .await
@@ -156,8 +156,8 @@ async fn rejects_reverting_unenforced_or_read_only_variables() {
     assert_eq!(kept, Some(0), "nothing was set beside what was refused");
 }
 
-/// Section 3: whoever has commits not fsynced proves nothing with `Fsynced`,
-/// also when somebody else set it back, until its agent has fsynced them.
+/// With `Fsynced`, an instance with unsynced commits does not count until its agent has fsynced
+/// them, even if the setting was reverted externally (section 3).
 #[tokio::test(flavor = "multi_thread")]
 async fn relaxed_durability_requires_fsync_by_agent() {
     let mut cluster = Cluster::start_writable(2).await;
@@ -184,7 +184,7 @@ async fn relaxed_durability_requires_fsync_by_agent() {
     }
 }
 
-/// What mysqld makes of them, beside the server that runs.
+/// Validates settings with a second mysqld while the server is running.
 async fn validate_config(cluster: &Cluster, settings: &str) -> Option<String> {
     let instance = &cluster.instances[0];
     let trial = wire::ConfigValidationRequest {
@@ -209,7 +209,7 @@ async fn validates_config_without_restart() {
         "default_storage_engine = innodb",
         "authentication_policy = '*:caching_sha2_password,,'",
         "innodb_data_file_path = ibdata1:12M:autoextend",
-        // Of a plugin, which no trial loads.
+        // Belongs to a plugin that config validation does not load.
         "rpl_semi_sync_source_trace_level = 32",
     ] {
         assert_eq!(validate_config(&cluster, good).await, None, "{good}");

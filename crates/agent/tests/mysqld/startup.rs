@@ -5,8 +5,8 @@ use mysql_async::prelude::Queryable;
 use nix::sys::signal::Signal;
 use wire::{Command, CommandOutcome, MysqldState, ReceiverState, VolumeState};
 
-/// As a killed mysqld leaves it, and its number is somebody else's in the next
-/// container of the Pod: the server's own, and that of one that receives a clone.
+/// A killed mysqld leaves a lock file whose PID may be reused in the next container. This affects
+/// both the server and the clone recipient.
 #[tokio::test(flavor = "multi_thread")]
 async fn stale_socket_lock_does_not_block_startup() {
     let cluster = Cluster::start_empty(2).await;
@@ -64,7 +64,7 @@ async fn restarts_with_last_working_config() {
     cluster.instances[0].append_to_my_cnf("no_such_variable=1");
     cluster.kill_mysqld(0).await;
     cluster.boot(0).await;
-    // The container may be another one: the Pod is the same.
+    // The container may have restarted, but the Pod is the same.
     cluster.kill_mysqld(0).await;
     cluster.instances[0].signal_agent(Signal::SIGKILL);
     cluster.instances[0].wait_for_agent_exit().await;
@@ -101,7 +101,7 @@ async fn unlisted_peer_stays_locked_out_after_restart() {
     cluster
         .wait_for_server(1, "receiver attached", attached)
         .await;
-    // The list changes while the server cannot be told: its init file tells it.
+    // The peer list changes while mysqld is stopped, and the init file applies it.
     cluster.increment_version();
     cluster.execute_without_peers(0, Command::Kill).await;
     cluster.execute_without_peers(0, Command::Boot).await;
@@ -120,7 +120,7 @@ async fn unlisted_peer_stays_locked_out_after_restart() {
         })
         .await;
     assert!(cut(&replica));
-    // Opened again on a running, read-only server: section 14.
+    // Unlock the account on a running, read-only server (section 14).
     cluster.increment_version();
     let before = cluster.server(0).await;
     let state = cluster.execute(0, Command::Peers).await;
@@ -223,7 +223,7 @@ async fn on_disk_gtids_match_executed_gtids() {
     client.query_drop("XA PREPARE 'a'").await.unwrap();
     client.query_drop("XA COMMIT 'a'").await.unwrap();
     client.query_drop("TRUNCATE TABLE w").await.unwrap();
-    // Any order is followed by a look at the server.
+    // Every command triggers a poll of the server.
     cluster.execute(0, Command::Peers).await;
     let executed = cluster.server(0).await.executed;
     let replica = cluster
@@ -237,13 +237,13 @@ async fn on_disk_gtids_match_executed_gtids() {
         let VolumeState::Data { on_disk } = state.volume else {
             panic!("{:?}", state.volume)
         };
-        // Also of the clone, whose binlogs lack what came by clone.
+        // Also check the clone, whose binlogs lack the cloned transactions.
         let held = on_disk.binlog.union(&on_disk.relay);
         assert_eq!(held, server.executed);
     }
     let retrieved = replica.replication.unwrap().retrieved;
     assert!(executed.contains(&retrieved));
-    // Again after a clean end: a second file, and a Stop event.
+    // A clean shutdown adds a second file and a Stop event.
     cluster.boot(0).await;
     let state = cluster.stop(0).await;
     let VolumeState::Data { on_disk } = state.volume else {
@@ -254,7 +254,7 @@ async fn on_disk_gtids_match_executed_gtids() {
     assert!(on_disk.last_binlogs[1].stopped);
 }
 
-/// Fact 21: for a server that lacks what was given its old uuid.
+/// A server that lacks transactions of its own UUID needs a new one (fact 21).
 #[tokio::test(flavor = "multi_thread")]
 async fn renewing_uuid_keeps_data() {
     let cluster = Cluster::start_writable(2).await;
@@ -284,7 +284,7 @@ async fn renewing_uuid_keeps_data() {
     assert!(server.read_only && server.offline);
 }
 
-/// Storage that fails for a while: without its index nobody can tell which binlogs count.
+/// Simulates a temporary storage failure: without the index, the set of binlogs is unknown.
 #[tokio::test(flavor = "multi_thread")]
 async fn retries_unreadable_volume() {
     let cluster = Cluster::start_writable(1).await;
@@ -310,7 +310,7 @@ async fn retries_unreadable_volume() {
 async fn retries_unreadable_record() {
     let mut cluster = Cluster::start_writable(1).await;
     let record = cluster.instances[0].path("volume/katazuke/record.json");
-    // The whole container: mysqld holds the volume's lock, too.
+    // Restart the whole container, because mysqld also holds the volume lock.
     cluster.instances[0].signal_mysqld(Signal::SIGKILL);
     cluster.instances[0].kill_agent();
     let whole = std::fs::read(&record).unwrap();

@@ -8,8 +8,7 @@ use mysql_async::{Conn, prelude::Queryable};
 use tokio::time::timeout;
 use wire::{Command, ReceiverState, ServerState};
 
-/// Instance 2 is none any more: a server of somebody's own that follows the primary as
-/// people do it, with an account that the application's database knows nothing of.
+/// Turns instance 2 into a manually configured external replica with its own account.
 async fn cluster_with_external_replica() -> (Cluster, Conn) {
     let cluster = Cluster::start_writable(3).await;
     let mut admin = cluster.instances[0].admin_client().await.unwrap();
@@ -69,20 +68,20 @@ async fn external_replica_may_replicate_but_not_acknowledge() {
         .await;
     let state = cluster.state(0).await;
     assert_eq!(state.not_strict, vec![cluster.record_version().epoch]);
-    // The primary and the outsider are alone with each other.
+    // The external replica is now the only one connected.
     cluster.execute(1, Command::Fence).await;
     let mut waits =
         tokio::spawn(async move { client.query_drop("INSERT INTO w VALUES (2)").await });
     cluster
         .wait_for_server(0, "a commit that waits", |s| s.semi_sync.waiting > 0)
         .await;
-    // It knocks once a second.
+    // It reconnects once a second.
     let answer = timeout(Duration::from_secs(3), &mut waits).await;
     assert!(answer.is_err(), "an OK that no instance knows of");
     cluster.attach(1, 0).await;
     waits.await.unwrap().unwrap();
 
-    // As the status says.
+    // Follow the instructions in the status message.
     for statement in [
         "STOP REPLICA IO_THREAD",
         "SET GLOBAL rpl_semi_sync_replica_enabled=OFF",

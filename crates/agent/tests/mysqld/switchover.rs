@@ -130,8 +130,8 @@ async fn blocked_freeze_is_reverted_and_names_blocking_session() {
     client.query_drop("INSERT INTO w VALUES (2)").await.unwrap();
 }
 
-/// Fact 28: whoever may write to a read-only server, and waited behind the first half of
-/// the statement, is in the way of the second.
+/// A privileged writer that queued behind the first half of the statement blocks the second half
+/// (fact 28).
 #[tokio::test(flavor = "multi_thread")]
 async fn partially_completed_freeze_leaves_primary_writable() {
     let cluster = Cluster::start_writable(1).await;
@@ -177,7 +177,7 @@ async fn partially_completed_freeze_leaves_primary_writable() {
         .unwrap();
 }
 
-/// Somebody's session is in this state.
+/// Waits until a session is in this state.
 async fn wait_for_session_state(hand: &mut Conn, state: &str) {
     let begun = Instant::now();
     let query = format!(

@@ -45,7 +45,7 @@ async fn fencing_and_switchover_work_with_unusual_settings() {
     cluster.enable_writes(1, 1).await;
 }
 
-/// A server that shows no connections proves of nobody that he is gone.
+/// Without a complete connection list, the agent cannot verify that a replica disconnected.
 #[tokio::test(flavor = "multi_thread")]
 async fn source_fencing_fails_without_performance_schema() {
     let cluster = Cluster::start_writable_with(2, &["performance_schema=OFF"]).await;
@@ -58,7 +58,7 @@ async fn source_fencing_fails_without_performance_schema() {
     );
 }
 
-/// Whoever has rules for passwords has them for people; our accounts have certificates.
+/// Password policies must not affect Katazuke's accounts, which use certificates.
 #[tokio::test(flavor = "multi_thread")]
 async fn password_validation_does_not_block_replication_accounts() {
     let cluster = Cluster::start_writable(2).await;

@@ -19,7 +19,7 @@ spec:
       - mysqlclusters
   validations:
   - expression: '!(has(oldObject.spec.deletion) && has(oldObject.spec.deletion.protection) && oldObject.spec.deletion.protection)'
-    messageExpression: '''MySQLCluster '' + oldObject.metadata.name + '' is protected: spec.deletion.protection is true. To delete it all the same, lift that first: kubectl --namespace '' + oldObject.metadata.namespace + '' patch mysqlcluster '' + oldObject.metadata.name + '' --type merge --patch \''{"spec":{"deletion":{"protection":false}}}\'''''
+    messageExpression: '''MySQLCluster '' + oldObject.metadata.name + '' is protected: spec.deletion.protection is true. Deleting it stops the database and can delete its data. To allow deletion, run: kubectl --namespace '' + oldObject.metadata.namespace + '' patch mysqlcluster '' + oldObject.metadata.name + '' --type merge --patch \''{"spec":{"deletion":{"protection":false}}}\'''''
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -77,7 +77,7 @@ spec:
       - customresourcedefinitions
   validations:
   - expression: 'false'
-    messageExpression: 'request.resource.resource == ''namespaces'' ? ''Namespace '' + oldObject.metadata.name + '' is protected by its label mysql.katazuke.dev/protected. To delete it with all that is in it, take the label off first: kubectl label namespace '' + oldObject.metadata.name + '' mysql.katazuke.dev/protected-'' : request.resource.resource == ''customresourcedefinitions'' ? ''CustomResourceDefinition '' + oldObject.metadata.name + '' is protected by its label mysql.katazuke.dev/protected: Kubernetes deletes every MySQLCluster with it, whatever its spec says. To delete them all, take the label off first: kubectl label crd '' + oldObject.metadata.name + '' mysql.katazuke.dev/protected-'' : ''claim '' + oldObject.metadata.name + '' holds data of a protected MySQLCluster. To delete it all the same, set spec.deletion.protection of the cluster to false; where the cluster is gone, take the label off: kubectl --namespace '' + oldObject.metadata.namespace + '' label pvc '' + oldObject.metadata.name + '' mysql.katazuke.dev/protected-'''
+    messageExpression: 'request.resource.resource == ''namespaces'' ? ''Namespace '' + oldObject.metadata.name + '' is protected by its label mysql.katazuke.dev/protected. Deleting it deletes everything in it. To allow deletion, run: kubectl label namespace '' + oldObject.metadata.name + '' mysql.katazuke.dev/protected-'' : request.resource.resource == ''customresourcedefinitions'' ? ''CustomResourceDefinition '' + oldObject.metadata.name + '' is protected by its label mysql.katazuke.dev/protected. Deleting it deletes every MySQLCluster, including protected ones. To allow deletion, run: kubectl label crd '' + oldObject.metadata.name + '' mysql.katazuke.dev/protected-'' : ''PVC '' + oldObject.metadata.name + '' holds data of a protected MySQLCluster. Deleting it can permanently lose that data. To allow deletion, set spec.deletion.protection to false or, if the cluster no longer exists, run: kubectl --namespace '' + oldObject.metadata.namespace + '' label pvc '' + oldObject.metadata.name + '' mysql.katazuke.dev/protected-'''
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -53,7 +53,7 @@ pub struct Instance {
 /// before mysqld binds it, or during a restart.
 fn free_port() -> u16 {
     static NEXT_PORT_OFFSET: AtomicU16 = AtomicU16::new(0);
-    // Far from those of tests that were started together with this one.
+    // Avoid the ports of concurrently started tests.
     let first = std::process::id().wrapping_mul(97) % u32::from(PORT_COUNT);
     let first = u16::try_from(first).unwrap();
     loop {
@@ -117,7 +117,7 @@ fn write_mysqld_wrapper(directory: &Path, user: User) -> PathBuf {
     };
     let program = directory.join("mysqld");
     let root = root.display();
-    // An account of the tests' own, for what no account of Katazuke may look at.
+    // A test account with privileges that Katazuke's accounts lack.
     let auditor = "CREATE USER IF NOT EXISTS auditor@localhost IDENTIFIED BY 'auditor'; GRANT SELECT ON *.* TO auditor@localhost; CREATE USER IF NOT EXISTS hand@localhost IDENTIFIED BY 'hand'; GRANT ALL ON *.* TO hand@localhost WITH GRANT OPTION;";
     let script = format!(
         "#!/bin/sh\nfor word in \"$@\"; do case $word in \

@@ -47,8 +47,8 @@ impl TestCa {
             ExtendedKeyUsagePurpose::ServerAuth,
             ExtendedKeyUsagePurpose::ClientAuth,
         ];
-        // As the operator's: without it OpenSSL, hence mysqld, takes the first of two
-        // authorities of the same name for the issuer, and refuses the certificate.
+        // The operator sets this too. Without it, OpenSSL picks the first of two CAs with the same
+        // name as the issuer, and mysqld rejects the certificate.
         params.use_authority_key_identifier_extension = true;
         let certificate = params.signed_by(&key, &self.issuer).unwrap();
         (certificate.pem(), key.serialize_pem())
