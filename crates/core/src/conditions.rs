@@ -7,16 +7,16 @@ use crate::message::Render;
 use crate::observed::{
     ClientAccess, DeferredChanges, Observed, ReplicaShortagePolicy, Role, SettingDrift,
 };
-use crate::plan::verified_role;
 use crate::reason::{
     ConditionDetail, ExternalChange, PrimaryFailure, PrimaryReason, StorageReason,
 };
 use crate::record::Ordinal;
+use crate::replication::classified::Classified;
 use crate::replication::primary_health::{PrimaryState, check_failover_possible, classify_primary};
-use crate::replication::replica_state::{ReplicaState, classify_replica};
-use crate::replication::routing;
+use crate::replication::replica_state::ReplicaState;
+use crate::replication::roles::verified_role;
 use crate::replication::semisync::{desired_acks, may_have_enough_ackers, responsive_ackers};
-use crate::replication::unlogged_gtids;
+use crate::replication::{routing, unlogged_gtids};
 use crate::requests::manual_fence;
 use crate::situation::degraded_reasons::{lag_reason, replica_problem};
 use crate::situation::{Judgement, Situation};
@@ -323,6 +323,7 @@ fn failover_possible_condition(observed: &Observed) -> Condition {
 
 /// One report per instance, ordered by ordinal.
 pub fn instance_reports(observed: &Observed) -> Vec<InstanceReport> {
+    let observed = &Classified::new(observed);
     observed
         .instances
         .keys()
@@ -330,7 +331,7 @@ pub fn instance_reports(observed: &Observed) -> Vec<InstanceReport> {
         .collect()
 }
 
-fn instance_report(observed: &Observed, ordinal: Ordinal) -> InstanceReport {
+fn instance_report(observed: &Classified<'_>, ordinal: Ordinal) -> InstanceReport {
     let role = verified_role(observed, ordinal);
     let slow_volume =
         || slow_volume_reason(observed, ordinal).map(|reason| reason.render(observed));
@@ -362,12 +363,12 @@ fn instance_report(observed: &Observed, ordinal: Ordinal) -> InstanceReport {
             message,
         };
     }
-    let state = classify_replica(observed, ordinal);
+    let state = observed.replica_state(ordinal);
     InstanceReport {
         ordinal,
         role,
-        situation: replica_situation(&state),
-        errant: errant_gtids(&state),
+        situation: replica_situation(state),
+        errant: errant_gtids(state),
         message: replica_problem(observed, ordinal)
             .map(|reasons| reasons.render(observed))
             .or_else(|| lag_reason(observed, ordinal).map(|reason| reason.render(observed)))

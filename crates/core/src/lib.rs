@@ -6,7 +6,8 @@
 //! A pass starts from a snapshot ([`observed`]), classifies it ([`judge`]), chooses side effects
 //! ([`plan()`], [`action`]) and derives the status ([`conditions`]). These stages use the rules in
 //! [`replication`], [`storage`] and [`requests`]. [`autonomous`] decides what an agent does without
-//! an operator.
+//! an operator. The planner depends on the other stages, never the reverse. [`Classified`] lets
+//! judging and planning share each instance's replica state.
 //!
 //! Comments use the symbols of docs/clustering.md: k is the number of required acknowledgements, K
 //! the recorded set of semi-sync replicas (members, or ackers), and R a server's executed and
@@ -30,7 +31,8 @@ pub mod waits;
 
 pub use action::{Action, AgentCommand};
 pub use observed::{Instance, Observed, Seen};
-pub use plan::{Plan, pending_scale_down_reason, plan};
+pub use plan::{Plan, plan, plan_classified};
 pub use record::{Member, Ordinal, Record};
-pub use situation::{Judgement, Situation, judge};
+pub use replication::classified::Classified;
+pub use situation::{Judgement, Situation, judge, judge_classified, pending_scale_down_reason};
 pub use storage::retention::{Deletable, retention_seconds};

@@ -10,7 +10,6 @@ mod join;
 mod pods;
 mod primary;
 mod reconfigure;
-mod roles;
 mod rollback_retention;
 mod scale_down;
 mod settings;
@@ -20,26 +19,11 @@ mod volumes;
 use crate::action::{Action, AgentCommand};
 use crate::observed::{Observed, OperatingMode};
 use crate::record::{Ordinal, Record};
+use crate::replication::classified::Classified;
+use crate::replication::roles;
 use crate::requests::approval;
 use crate::situation::{Judgement, Situation};
 use crate::storage::terminating_pvc;
-
-pub(crate) use durability::pending_level_reason as level_lacks;
-pub(crate) use join::is_acker_or_rejoining;
-pub(crate) use pods::other_replicas_healthy;
-pub(crate) use reconfigure::{
-    REMOVAL_TIMEOUT_MILLISECONDS, is_unusable_for_failover, removal_blocker,
-    removal_wait_reason as removal_waits_for,
-};
-pub(crate) use roles::{first_mislabeled as wrongly_labelled, verified_role};
-pub use scale_down::pending_scale_down_reason;
-pub(crate) use scale_down::surplus_instance_reason;
-pub use switchover::switchover_cause;
-pub(crate) use switchover::{
-    is_primary_frozen, needs_disk_full_switchover, primary_with_failed_freeze,
-    switchover_blocker as switchover_hindrance, switchover_wait_reason as switchover_waits_for,
-};
-pub(crate) use volumes::pending_deletion_reason;
 
 /// What to do in this pass.
 #[derive(Debug, Clone, PartialEq)]
@@ -58,6 +42,11 @@ pub enum Plan {
 /// Returns the next safe step. Pod deletions that would destroy needed data on a terminating PVC
 /// are filtered out.
 pub fn plan(observed: &Observed, judgement: &Judgement) -> Plan {
+    plan_classified(&Classified::new(observed), judgement)
+}
+
+/// Like [`plan()`], but shares the replica states with the rest of the pass.
+pub fn plan_classified(observed: &Classified<'_>, judgement: &Judgement) -> Plan {
     let deletes_protected_pod = |action: &Action| matches!(action, Action::DeletePod { ordinal, .. } if terminating_pvc::is_pod_protected(observed, *ordinal));
     match plan_for_situation(observed, judgement) {
         Plan::Do(actions) if actions.iter().all(deletes_protected_pod) => {
@@ -72,7 +61,7 @@ pub fn plan(observed: &Observed, judgement: &Judgement) -> Plan {
 }
 
 /// Dispatches to the planner for the situation.
-fn plan_for_situation(observed: &Observed, judgement: &Judgement) -> Plan {
+fn plan_for_situation(observed: &Classified<'_>, judgement: &Judgement) -> Plan {
     let next = match judgement.situation {
         Situation::Deleting | Situation::Paused => return Plan::Wait(judgement.why.clone()),
         Situation::StatusBehind => return plan_stale_record(observed, judgement),
@@ -164,7 +153,7 @@ fn plan_stale_record(observed: &Observed, judgement: &Judgement) -> Plan {
 
 /// Plans for a running primary: enables writes, attaches replicas and applies the spec. The first
 /// record change wins, and commands wait for it.
-fn plan_running_primary(observed: &Observed) -> PlanBuilder {
+fn plan_running_primary(observed: &Classified<'_>) -> PlanBuilder {
     let mut steps = PlanBuilder::default();
     steps.set_record(
         primary::fall_back_to_async(observed)

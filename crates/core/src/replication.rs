@@ -1,13 +1,19 @@
-//! Replication rules: semi-sync membership, failure detection, elections, replica states and
-//! routing to the primary.
+//! Replication rules: semi-sync membership, failure detection, elections, switchovers, replica
+//! states, role labels and routing to the primary.
 
 pub(crate) mod binlog_truncation;
+pub(crate) mod classified;
 pub(crate) mod data_loss;
+pub(crate) mod durability;
 pub mod election;
+pub(crate) mod membership;
 pub mod primary_health;
 pub mod replica_state;
+pub(crate) mod roles;
+pub(crate) mod rollout;
 pub mod routing;
 pub mod semisync;
 pub(crate) mod stale_volume;
+pub mod switchover;
 pub(crate) mod unlogged_gtids;
 pub(crate) mod uuid_renewal;

@@ -2,6 +2,7 @@
 //! not used as evidence.
 
 pub(crate) mod degraded_reasons;
+mod scale_down;
 mod serving;
 mod stale_record;
 
@@ -12,6 +13,7 @@ use crate::reason::{
     PrimaryReason, Reason, SwitchoverReason,
 };
 use crate::record::{Member, Transition, TransitionPhase};
+use crate::replication::classified::Classified;
 use crate::replication::data_loss::acked_data_uncertain;
 use crate::replication::election::{Election, elect};
 use crate::replication::primary_health::{
@@ -19,10 +21,11 @@ use crate::replication::primary_health::{
     check_restart_in_place, classify_primary, detect_failure, unreplicated_commits_reason,
     unverified_adoption_reason,
 };
-use crate::replication::replica_state::{ReplicaState, classify_replica, pod_problem};
+use crate::replication::replica_state::{ReplicaState, pod_problem};
 use crate::replication::semisync::{
     Fenced, FencingShortfall, attached_ackers, electable_non_members, replica_ordinals,
 };
+use crate::replication::switchover::freeze::switchover_wait_reason;
 use crate::replication::uuid_renewal::uuid_renewal_step;
 use crate::requests::adoption::is_adopting_volumes;
 use crate::requests::annotations;
@@ -30,6 +33,8 @@ use crate::requests::approval::{suggest_accept_loss, suggest_choose};
 use crate::requests::manual_fence;
 use crate::storage::fsync_latency;
 use crate::storage::terminating_pvc;
+
+pub use scale_down::pending_scale_down_reason;
 
 /// The phase of a cluster. The first that applies wins. The names appear in the status, events,
 /// metrics and docs.
@@ -112,6 +117,11 @@ impl Diagnosis {
 /// Classifies the cluster. The message also covers manual fences, slow volumes, terminating PVCs
 /// and rejected annotations.
 pub fn judge(observed: &Observed) -> Judgement {
+    judge_classified(&Classified::new(observed))
+}
+
+/// Like [`judge`], but shares the replica states with the rest of the pass.
+pub fn judge_classified(observed: &Classified<'_>) -> Judgement {
     let diagnosis = first_matching_situation(observed);
     let situation = diagnosis.situation;
     let is_stopped = matches!(situation, Situation::Deleting | Situation::Offline);
@@ -131,23 +141,18 @@ pub fn judge(observed: &Observed) -> Judgement {
 }
 
 /// Whether `reason` is among the reasons for the cluster's situation.
-pub(crate) fn reports_reason(observed: &Observed, reason: &Reason) -> bool {
+fn reports_reason(observed: &Classified<'_>, reason: &Reason) -> bool {
     first_matching_situation(observed).reasons.contains(reason)
 }
 
 /// The order of the checks is the priority.
-fn first_matching_situation(observed: &Observed) -> Diagnosis {
-    let checks: [fn(&Observed) -> Option<Diagnosis>; 6] = [
-        judge_deleting,
-        stale_record::judge_stale_record,
-        judge_paused_or_offline,
-        judge_bootstrap,
-        judge_transition,
-        judge_primary_failure,
-    ];
-    checks
-        .iter()
-        .find_map(|check| check(observed))
+fn first_matching_situation(observed: &Classified<'_>) -> Diagnosis {
+    judge_deleting(observed)
+        .or_else(|| stale_record::judge_stale_record(observed))
+        .or_else(|| judge_paused_or_offline(observed))
+        .or_else(|| judge_bootstrap(observed))
+        .or_else(|| judge_transition(observed))
+        .or_else(|| judge_primary_failure(observed))
         .unwrap_or_else(|| serving::judge_running_primary(observed))
 }
 
@@ -162,7 +167,7 @@ fn judge_paused_or_offline(observed: &Observed) -> Option<Diagnosis> {
             // Also report the situation that would apply without the pause.
             let mut running = observed.clone();
             running.spec.mode = OperatingMode::Run;
-            let unpaused = first_matching_situation(&running);
+            let unpaused = first_matching_situation(&Classified::new(&running));
             let summary = LifecycleReason::Paused(unpaused.situation);
             Some(Diagnosis::new(Situation::Paused, summary).with(unpaused.reasons))
         }
@@ -192,15 +197,15 @@ fn judge_bootstrap(observed: &Observed) -> Option<Diagnosis> {
 }
 
 /// Returns the problems that keep instances from becoming semi-sync replicas until a user acts.
-fn join_blockers(observed: &Observed) -> Vec<InstanceReason> {
+fn join_blockers(observed: &Classified<'_>) -> Vec<InstanceReason> {
     let mut reasons = pod_problems(observed);
     for ordinal in replica_ordinals(observed) {
-        let state = classify_replica(observed, ordinal);
+        let state = observed.replica_state(ordinal);
         if matches!(
             state,
             ReplicaState::ErrantUnproven { .. } | ReplicaState::VolumeUnreadable(_)
         ) {
-            reasons.push(InstanceReason::State(ordinal, state));
+            reasons.push(InstanceReason::State(ordinal, state.clone()));
         }
     }
     reasons
@@ -218,7 +223,7 @@ fn pod_problems(observed: &Observed) -> Vec<InstanceReason> {
         .collect()
 }
 
-fn judge_transition(observed: &Observed) -> Option<Diagnosis> {
+fn judge_transition(observed: &Classified<'_>) -> Option<Diagnosis> {
     let transition = observed.record.transition.as_ref()?;
     match transition.step {
         TransitionPhase::Fencing => Some(judge_fencing(observed, transition)),
@@ -315,11 +320,10 @@ fn judge_demoting(observed: &Observed, transition: &Transition) -> Diagnosis {
         from: transition.from,
         to: transition.to,
     };
-    Diagnosis::new(Situation::SwitchingOver, summary)
-        .with(crate::plan::switchover_waits_for(observed))
+    Diagnosis::new(Situation::SwitchingOver, summary).with(switchover_wait_reason(observed))
 }
 
-fn judge_promoting(observed: &Observed) -> Option<Diagnosis> {
+fn judge_promoting(observed: &Classified<'_>) -> Option<Diagnosis> {
     let primary = observed.record.primary.as_ref()?;
     if uuid_renewal_step(observed).is_some() {
         return Some(Diagnosis::new(

@@ -6,12 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::observed::{
     Agent, ClientAccess, Observed, ReadPolicy, ReplicaShortagePolicy, Server, WaitDurations,
 };
-use crate::plan::{is_primary_frozen, primary_with_failed_freeze};
 use crate::record::Ordinal;
+use crate::replication::classified::Classified;
 use crate::replication::primary_health::{PrimaryState, classify_primary};
 use crate::replication::replica_state::is_disk_full_error;
 use crate::replication::routing::{is_misrouted, routes_writes_to};
 use crate::replication::semisync::{active_ackers, has_received_all, required_acks};
+use crate::replication::switchover::freeze::{is_primary_frozen, primary_with_failed_freeze};
 use crate::situation::degraded_reasons::is_acker_lagging;
 use crate::storage::disk_space::DiskSpace;
 use crate::storage::fsync_latency::is_volume_slow;
@@ -169,6 +170,7 @@ impl WaitTimers {
 
 /// Evaluates the timed conditions in a snapshot.
 pub fn timed_conditions(observed: &Observed) -> TimedConditions {
+    let observed = &Classified::new(observed);
     let record = &observed.record;
     let mut conditions = TimedConditions {
         too_few_ackers: false,

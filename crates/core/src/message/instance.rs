@@ -92,11 +92,7 @@ fn replica_state(observed: &Observed, instance: Ordinal, state: &ReplicaState) -
             &format!("is unreachable. Cause: {}", terminated(cause))
         }
         ReplicaState::ApplierStopped(error) => &applier_stopped(error),
-        ReplicaState::RelayLogsDamaged(error) => &format!(
-            "has corrupt relay logs. Error: {} Once it has left the semi-sync replicas, the \
-             relay logs are fetched again.",
-            terminated(error)
-        ),
+        ReplicaState::RelayLogsDamaged(error) => &relay_logs_damaged(error),
         ReplicaState::Busy(state) => &state.render(observed),
         ReplicaState::LacksRows(filter) => return missing_rows(observed, instance, filter),
         ReplicaState::VolumeUnreadable(error) => {
@@ -122,11 +118,7 @@ fn replica_state(observed: &Observed, instance: Ordinal, state: &ReplicaState) -
             terminated(error),
             reclone(observed, instance)
         ),
-        ReplicaState::ErrantInRelayLogs(errant) => &format!(
-            "has unacknowledged errant transactions in its relay logs. Once it is no \
-                      longer a semi-sync replica, {errant} is saved to a file and the relay logs \
-                      are reset."
-        ),
+        ReplicaState::ErrantInRelayLogs(errant) => &errant_in_relay_logs(errant),
         ReplicaState::NeedsTruncation {
             errant,
             justification,
@@ -156,6 +148,22 @@ fn replica_state(observed: &Observed, instance: Ordinal, state: &ReplicaState) -
         ReplicaState::NeedsReadsEnabled => "is waiting for reads to be enabled.",
     };
     format!("{name} {predicate}")
+}
+
+fn relay_logs_damaged(error: &str) -> String {
+    format!(
+        "has corrupt relay logs. Error: {} Once it has left the semi-sync replicas, the \
+         relay logs are fetched again.",
+        terminated(error)
+    )
+}
+
+fn errant_in_relay_logs(errant: &GtidSet) -> String {
+    format!(
+        "has unacknowledged errant transactions in its relay logs. Once it is no \
+         longer a semi-sync replica, {errant} is saved to a file and the relay logs \
+         are reset."
+    )
 }
 
 fn applier_stopped(error: &str) -> String {

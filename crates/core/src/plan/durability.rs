@@ -5,9 +5,9 @@
 //! share a version (R2).
 
 use crate::observed::{Observed, RelayLogDurability, Server};
-use crate::reason::{PendingChange, Reason};
 use crate::record::DurabilityLevel::{self, Fsynced, Received};
-use crate::record::{Member, Ordinal, Record};
+use crate::record::Record;
+use crate::replication::durability::is_member_fsynced;
 
 /// The next record change toward the level in the spec.
 pub(super) fn change_level(observed: &Observed) -> Option<Record> {
@@ -39,39 +39,10 @@ pub(super) fn change_level(observed: &Observed) -> Option<Record> {
     })
 }
 
-/// Whether the member has fsynced everything it acknowledged in its recorded incarnation.
-fn is_member_fsynced(observed: &Observed, member: &Member) -> bool {
-    observed.agent(member.ordinal).is_some_and(|agent| {
-        agent.incarnation == member.incarnation
-            && agent.server().is_some_and(|server| {
-                server.uuid == member.uuid && server.relay_log == RelayLogDurability::Fsynced
-            })
-    })
-}
-
 /// Whether the server's relay log setting differs from the enforced level.
 pub(super) fn needs_level_update(record: &Record, server: &Server) -> bool {
     match record.enforce {
         DurabilityLevel::Received => server.relay_log != RelayLogDurability::Written,
         DurabilityLevel::Fsynced => server.relay_log == RelayLogDurability::Written,
     }
-}
-
-/// Describes a pending level change; `None` if the level matches the spec.
-pub(crate) fn pending_level_reason(observed: &Observed) -> Option<Vec<Reason>> {
-    let (spec, record) = (&observed.spec, &observed.record);
-    if spec.acknowledge == record.acknowledge && spec.acknowledge == record.enforce {
-        return None;
-    }
-    let pending: Vec<Ordinal> = record
-        .ackers
-        .iter()
-        .filter(|member| !is_member_fsynced(observed, member))
-        .map(|member| member.ordinal)
-        .collect();
-    let mut reasons = vec![PendingChange::DurabilityLevel.into()];
-    if spec.acknowledge == Fsynced && !pending.is_empty() {
-        reasons.push(PendingChange::RelayLogFsync(pending).into());
-    }
-    Some(reasons)
 }

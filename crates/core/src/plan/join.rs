@@ -8,13 +8,15 @@ use crate::action::{Action, AgentCommand};
 use crate::observed::{ClientAccess, Observed, RebuildPolicy, Seen};
 use crate::reason::PodDeletionCause;
 use crate::record::{Member, Ordinal, Record, TransitionPhase};
-use crate::replication::replica_state::{ReplicaState, RollbackJustification, classify_replica};
+use crate::replication::classified::Classified;
+use crate::replication::membership::is_acker_or_rejoining;
+use crate::replication::replica_state::{ReplicaState, RollbackJustification};
 use crate::replication::semisync::attached_ackers;
 use crate::requests::approval;
 use crate::requests::manual_fence;
 
 /// Plans the commands for every instance except the primary.
-pub(super) fn plan_replicas(observed: &Observed) -> PlanBuilder {
+pub(super) fn plan_replicas(observed: &Classified<'_>) -> PlanBuilder {
     let mut steps = PlanBuilder::default();
     let Some(primary) = observed.record.primary_ordinal() else {
         return steps;
@@ -32,7 +34,7 @@ pub(super) fn plan_replicas(observed: &Observed) -> PlanBuilder {
             continue;
         }
         if manual_fence::is_active_or_imminent(observed, ordinal) {
-            if classify_replica(observed, ordinal) == ReplicaState::NeedsKill {
+            if *observed.replica_state(ordinal) == ReplicaState::NeedsKill {
                 steps.send(observed, ordinal, AgentCommand::FenceSelf);
             }
             continue;
@@ -41,14 +43,14 @@ pub(super) fn plan_replicas(observed: &Observed) -> PlanBuilder {
             steps.push(action);
             continue;
         }
-        let state = classify_replica(observed, ordinal);
-        if state == ReplicaState::NeedsClone {
+        let state = observed.replica_state(ordinal);
+        if *state == ReplicaState::NeedsClone {
             if !std::mem::take(&mut may_clone) {
                 continue;
             }
             plan_clone(observed, ordinal, &mut steps);
         } else {
-            plan_replica(observed, ordinal, state, &mut steps);
+            plan_replica(observed, ordinal, state.clone(), &mut steps);
         }
         enforce_durability(observed, ordinal, &mut steps);
     }
@@ -75,7 +77,7 @@ fn is_terminating(observed: &Observed, ordinal: Ordinal) -> bool {
         .is_some_and(|agent| agent.terminating)
 }
 
-fn plan_clone(observed: &Observed, ordinal: Ordinal, steps: &mut PlanBuilder) {
+fn plan_clone(observed: &Classified<'_>, ordinal: Ordinal, steps: &mut PlanBuilder) {
     let Some(donor) = select_donor(observed) else {
         if is_clone_deadlocked(observed, ordinal) {
             stop_primary(observed, steps);
@@ -98,7 +100,7 @@ fn plan_clone(observed: &Observed, ordinal: Ordinal, steps: &mut PlanBuilder) {
 
 /// Detects a deadlock: commits wait for a replica that must be cloned first, and cloning from a
 /// donor with waiting commits hangs (section 3, fact 16).
-fn is_clone_deadlocked(observed: &Observed, joiner: Ordinal) -> bool {
+fn is_clone_deadlocked(observed: &Classified<'_>, joiner: Ordinal) -> bool {
     let timeout = observed.spec.silence_milliseconds;
     let settled = observed
         .agent(joiner)
@@ -106,7 +108,7 @@ fn is_clone_deadlocked(observed: &Observed, joiner: Ordinal) -> bool {
     let gone = |ordinal: Ordinal| match observed.instances.get(&ordinal).map(|i| &i.agent) {
         Some(Seen::Unknown(failure)) => failure.milliseconds >= timeout,
         Some(Seen::Present(_) | Seen::Absent) | None => {
-            classify_replica(observed, ordinal) == ReplicaState::NeedsClone
+            *observed.replica_state(ordinal) == ReplicaState::NeedsClone
         }
     };
     settled
@@ -129,7 +131,7 @@ fn stop_primary(observed: &Observed, steps: &mut PlanBuilder) {
 }
 
 fn plan_replica(
-    observed: &Observed,
+    observed: &Classified<'_>,
     ordinal: Ordinal,
     state: ReplicaState,
     steps: &mut PlanBuilder,
@@ -145,11 +147,10 @@ fn plan_replica(
         }
         ReplicaState::NeedsDetach => steps.send(observed, ordinal, AgentCommand::Fence),
         ReplicaState::NeedsAttach => {
-            let within = server.written();
             let follow = AgentCommand::Follow {
                 source: primary.ordinal,
                 source_uuid: primary.uuid,
-                within,
+                within: server.written(),
             };
             steps.send(observed, ordinal, follow);
         }
@@ -185,13 +186,10 @@ fn plan_replica(
                 plan_reclone(observed, ordinal, epoch, kept, steps);
             }
         }
-        ReplicaState::NeedsAcksEnabled => steps.send(
-            observed,
-            ordinal,
-            AgentCommand::Admit {
-                source_uuid: primary.uuid,
-            },
-        ),
+        ReplicaState::NeedsAcksEnabled => {
+            let source_uuid = primary.uuid;
+            steps.send(observed, ordinal, AgentCommand::Admit { source_uuid });
+        }
         // The old primary may still have the primary label (decision 0004).
         ReplicaState::NeedsReadsEnabled if is_outgoing_primary(observed, ordinal) => {}
         ReplicaState::NeedsReadsEnabled => steps.send(observed, ordinal, AgentCommand::ServeReads),
@@ -238,7 +236,7 @@ fn disable_reads(observed: &Observed, ordinal: Ordinal, steps: &mut PlanBuilder)
 
 /// Re-clones in place if k other members are attached, otherwise onto a new volume (section 10).
 fn plan_reclone(
-    observed: &Observed,
+    observed: &Classified<'_>,
     ordinal: Ordinal,
     epoch: u64,
     kept: gtid::GtidSet,
@@ -260,13 +258,13 @@ fn plan_reclone(
 }
 
 /// Whether k other replicas are members or about to be, which makes a new volume unnecessary.
-fn enough_replicas_rejoining(observed: &Observed, except: Ordinal) -> bool {
+fn enough_replicas_rejoining(observed: &Classified<'_>, except: Ordinal) -> bool {
     let primary = observed.record.primary_ordinal();
     let others = observed.instances.keys().copied();
     others
         .filter(|ordinal| *ordinal != except && Some(*ordinal) != primary)
         .filter(|ordinal| ordinal.0 < observed.spec.replicas)
-        .filter(|ordinal| is_acker_or_rejoining(&classify_replica(observed, *ordinal)))
+        .filter(|ordinal| is_acker_or_rejoining(observed.replica_state(*ordinal)))
         .count()
         >= observed.record.k as usize
 }
@@ -316,7 +314,7 @@ fn delete_pod_on_old_volume(observed: &Observed, ordinal: Ordinal) -> Option<Act
 
 /// Adds a replica to K before its acknowledgements are enabled (section 4). The same write closes
 /// the `deposed` entry of a verified former primary.
-pub(super) fn admit_replica(observed: &Observed) -> Option<Record> {
+pub(super) fn admit_replica(observed: &Classified<'_>) -> Option<Record> {
     let record = &observed.record;
     if record
         .transition
@@ -330,7 +328,7 @@ pub(super) fn admit_replica(observed: &Observed) -> Option<Record> {
         .filter(|ordinal| {
             Some(*ordinal) != record.primary_ordinal() && !is_terminating(observed, *ordinal)
         })
-        .find(|ordinal| classify_replica(observed, *ordinal) == ReplicaState::Admissible)?;
+        .find(|ordinal| *observed.replica_state(*ordinal) == ReplicaState::Admissible)?;
     let agent = observed.agent(ordinal)?;
     let server = agent.server()?;
     let brings_to_k = record.ackers.len() + 1 == record.k as usize;
@@ -357,7 +355,7 @@ pub(super) fn admit_replica(observed: &Observed) -> Option<Record> {
 
 /// Clears the `deposed` entries once every replica is a healthy member, since none can then return
 /// with errant transactions. This includes surplus instances, which a scale-up may bring back.
-pub(super) fn clear_former_primaries(observed: &Observed) -> Option<Record> {
+pub(super) fn clear_former_primaries(observed: &Classified<'_>) -> Option<Record> {
     let record = &observed.record;
     if record.deposed.is_empty() || record.transition.is_some() {
         return None;
@@ -365,45 +363,9 @@ pub(super) fn clear_former_primaries(observed: &Observed) -> Option<Record> {
     let others = observed.instances.keys().copied();
     let all_verified = others
         .filter(|ordinal| Some(*ordinal) != record.primary_ordinal())
-        .all(|ordinal| classify_replica(observed, ordinal) == ReplicaState::Acker);
+        .all(|ordinal| *observed.replica_state(ordinal) == ReplicaState::Acker);
     all_verified.then(|| crate::record::Record {
         deposed: Vec::new(),
         ..record.next()
     })
-}
-
-/// Whether the instance is acknowledging, or will be without needing a clone.
-pub(crate) fn is_acker_or_rejoining(state: &ReplicaState) -> bool {
-    match state {
-        ReplicaState::NeedsStart
-        | ReplicaState::NeedsTruncation { .. }
-        | ReplicaState::NeedsAttach
-        | ReplicaState::CatchingUp
-        | ReplicaState::Admissible
-        | ReplicaState::Reincarnated
-        | ReplicaState::NeedsAcksEnabled
-        | ReplicaState::Draining
-        | ReplicaState::NeedsReadsEnabled
-        | ReplicaState::Acker => true,
-        ReplicaState::NoPod
-        | ReplicaState::PodTrouble(_)
-        | ReplicaState::Unreachable(_)
-        | ReplicaState::ApplierStopped(_)
-        | ReplicaState::RelayLogsDamaged(_)
-        | ReplicaState::LacksRows(_)
-        | ReplicaState::Busy(_)
-        | ReplicaState::DiskFull(_)
-        | ReplicaState::VolumeUnreadable(_)
-        | ReplicaState::NeedsClone
-        | ReplicaState::StartFails(_)
-        | ReplicaState::NeedsStop
-        | ReplicaState::Fenced(_)
-        | ReplicaState::NeedsKill
-        | ReplicaState::TakesWrites(_)
-        | ReplicaState::NeedsDetach
-        | ReplicaState::ErrantInRelayLogs(_)
-        | ReplicaState::BeyondBinlogs(_)
-        | ReplicaState::NeedsReclone { .. }
-        | ReplicaState::ErrantUnproven { .. } => false,
-    }
 }

@@ -6,9 +6,9 @@ use crate::action::{Action, AgentCommand};
 use crate::observed::{Mysqld, Observed, Pod, Seen};
 use crate::reason::PodDeletionCause;
 use crate::record::Ordinal;
-use crate::replication::replica_state::{ReplicaState, classify_replica};
+use crate::replication::classified::Classified;
+use crate::replication::rollout::{other_replicas_healthy, outdated_pods};
 use crate::requests::adoption::{is_adopting_volumes, newest_volume_generation};
-use crate::requests::manual_fence;
 use crate::storage::terminating_pvc;
 
 /// Creates Pods for required instances, including recorded members beyond `spec.replicas`. Waits
@@ -82,7 +82,7 @@ fn delete_pod(ordinal: Ordinal, pod: &Pod, cause: PodDeletionCause) -> Action {
 }
 
 /// Restarts one outdated Pod: replicas first, and the primary after a switchover.
-pub(super) fn rolling_restart(observed: &Observed) -> PlanBuilder {
+pub(super) fn rolling_restart(observed: &Classified<'_>) -> PlanBuilder {
     let mut steps = restart_unhealthy(observed);
     if outdated_pods(observed).any(|(ordinal, pod)| is_unhealthy(observed, ordinal, pod)) {
         return steps;
@@ -168,22 +168,6 @@ fn delete_terminated(observed: &Observed) -> PlanBuilder {
     steps
 }
 
-/// The outdated Pods, excluding terminating and manually fenced ones.
-fn outdated_pods(observed: &Observed) -> impl Iterator<Item = (Ordinal, &Pod)> {
-    let instances = observed.instances.iter();
-    let unfenced = instances
-        .filter(move |(ordinal, _)| !manual_fence::is_active_or_imminent(observed, **ordinal));
-    unfenced.filter_map(|(ordinal, instance)| {
-        Some((
-            *ordinal,
-            instance
-                .pod
-                .present()
-                .filter(|pod| pod.outdated && !pod.deleting)?,
-        ))
-    })
-}
-
 fn is_unhealthy(observed: &Observed, ordinal: Ordinal, pod: &Pod) -> bool {
     let fails_to_start = observed.agent(ordinal).is_some_and(
         |agent| matches!(agent.mysqld, Mysqld::Stopped { failed_starts, .. } if failed_starts > 0),
@@ -192,41 +176,4 @@ fn is_unhealthy(observed: &Observed, ordinal: Ordinal, pod: &Pod) -> bool {
         .agent(ordinal)
         .is_some_and(|agent| agent.job_failure.is_some());
     fails_to_start || job_failed || (pod.problem.is_some() && observed.agent(ordinal).is_none())
-}
-
-pub(crate) fn other_replicas_healthy(observed: &Observed, except: Ordinal) -> bool {
-    let primary = observed.record.primary_ordinal();
-    (0..observed.spec.replicas)
-        .map(Ordinal)
-        .filter(|ordinal| *ordinal != except && Some(*ordinal) != primary)
-        .all(|ordinal| {
-            is_pod_stable(observed, ordinal)
-                && classify_replica(observed, ordinal) == ReplicaState::Acker
-        })
-        && observed.record.transition.is_none()
-}
-
-/// False if the Pod is terminating or due to move to a new volume, even while it still
-/// acknowledges.
-fn is_pod_stable(observed: &Observed, ordinal: Ordinal) -> bool {
-    let instance = observed.instances.get(&ordinal);
-    let pod = instance.and_then(|instance| instance.pod.present());
-    let pvc = instance.and_then(|instance| instance.pvc.present());
-    let newest = observed.record.generation(ordinal);
-    pod.is_some_and(|pod| !pod.deleting && !pod.terminated)
-        && pvc.is_none_or(|pvc| pvc.generation >= newest)
-        && observed
-            .agent(ordinal)
-            .is_some_and(|agent| !agent.terminating)
-}
-
-/// Whether only the primary is outdated and all replicas are healthy, so it can switch over.
-pub(super) fn primary_is_last_outdated(observed: &Observed) -> bool {
-    let Some(primary) = observed.record.primary_ordinal() else {
-        return false;
-    };
-    let outdated: Vec<Ordinal> = outdated_pods(observed)
-        .map(|(ordinal, _)| ordinal)
-        .collect();
-    outdated == [primary] && observed.spec.replicas > 1 && other_replicas_healthy(observed, primary)
 }

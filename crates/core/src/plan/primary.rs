@@ -5,10 +5,9 @@ use super::{PlanBuilder, join};
 use crate::action::{Action, AgentCommand};
 use crate::observed::{ClientAccess, Mysqld, Observed, ReadPolicy, Server};
 use crate::record::{Record, Transition, TransitionPhase, TransitionType};
+use crate::replication::classified::Classified;
 use crate::replication::primary_health::{has_login_deadlock, unreplicated_commits_reason};
-use crate::replication::replica_state::{
-    RESTART_AFTER_MILLISECONDS, ReplicaState, classify_replica,
-};
+use crate::replication::replica_state::{RESTART_AFTER_MILLISECONDS, ReplicaState};
 use crate::replication::semisync::{
     active_ackers, attached_ackers, desired_acks, has_received_all, is_any_replica_connecting,
     is_fully_replicated, min_ackers_to_raise_acks,
@@ -18,7 +17,7 @@ use crate::replication::uuid_renewal::{UuidRenewalStep, uuid_renewal_step};
 use crate::waits::{may_serve_reads_early, should_fall_back_to_async};
 
 /// Restarts the recorded primary in place (re-1).
-pub(super) fn resume(observed: &Observed) -> PlanBuilder {
+pub(super) fn resume(observed: &Classified<'_>) -> PlanBuilder {
     let mut steps = PlanBuilder::default();
     let Some(primary) = &observed.record.primary else {
         return steps;
@@ -68,7 +67,7 @@ fn start_members(observed: &Observed) -> PlanBuilder {
 }
 
 /// Promotes the newly recorded primary and enables writes (fo-6, so-5).
-pub(super) fn promote(observed: &Observed) -> PlanBuilder {
+pub(super) fn promote(observed: &Classified<'_>) -> PlanBuilder {
     let mut steps = PlanBuilder::default();
     let record = &observed.record;
     if let (Some(renewal), Some(primary)) = (uuid_renewal_step(observed), record.primary_ordinal())
@@ -93,7 +92,7 @@ pub(super) fn promote(observed: &Observed) -> PlanBuilder {
     let promoted = server.replication.is_none() && server.semi_sync.is_some();
     // A member with a new incarnation needs its own transition (R5), so this one must end.
     let has_restarted = |member: &crate::record::Member| {
-        classify_replica(observed, member.ordinal) == ReplicaState::Reincarnated
+        *observed.replica_state(member.ordinal) == ReplicaState::Reincarnated
     };
     let others_wait = promoted && record.ackers.iter().any(has_restarted);
     if server.as_of_version >= since && (opened || others_wait) {
@@ -374,7 +373,7 @@ pub(super) fn is_clone_running(observed: &Observed) -> bool {
 }
 
 /// Selects a clone donor: a healthy member, or else a primary without waiting commits (section 10).
-pub(super) fn select_donor(observed: &Observed) -> Option<crate::record::Ordinal> {
+pub(super) fn select_donor(observed: &Classified<'_>) -> Option<crate::record::Ordinal> {
     let primary = observed.record.primary_ordinal()?;
     let replica = observed
         .record
@@ -385,7 +384,7 @@ pub(super) fn select_donor(observed: &Observed) -> Option<crate::record::Ordinal
         .filter(|ordinal| missing_unlogged_gtids(observed, *ordinal).is_none())
         .find(|ordinal| {
             matches!(
-                classify_replica(observed, *ordinal),
+                observed.replica_state(*ordinal),
                 ReplicaState::Acker | ReplicaState::Draining | ReplicaState::NeedsReadsEnabled
             )
         });

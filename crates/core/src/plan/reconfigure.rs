@@ -6,20 +6,19 @@
 //! other is fenced at the source, where the primary locks its account and disconnects it. Removal
 //! requires a writable primary and at least k remaining members.
 
-use crate::observed::{Agent, ClientAccess, Observed, Seen, Volume};
-use crate::reason::RemovalWait;
+use crate::observed::{Agent, Observed, Seen};
 use crate::record::{Member, Ordinal, Record, Transition, TransitionPhase, TransitionType};
-use crate::replication::replica_state::{ReplicaState, classify_replica};
+use crate::replication::classified::Classified;
+use crate::replication::membership::{
+    REMOVAL_TIMEOUT_MILLISECONDS, active_reconfiguration, is_unusable_for_failover,
+    removal_blocker, required_remaining_ackers,
+};
+use crate::replication::replica_state::ReplicaState;
 use crate::replication::semisync::{FencedAtSource, attached_ackers, has_received_all};
-use crate::requests::manual_fence;
-use crate::situation::degraded_reasons::exceeds_lag_threshold;
 use crate::storage::disk_space::DiskSpace;
 
-/// A member that is unreachable for this long is removed from K, if enough others remain.
-pub(crate) const REMOVAL_TIMEOUT_MILLISECONDS: u64 = 30_000;
-
 /// Records the transition for the next member to remove or replace (step 0).
-pub(super) fn begin(observed: &Observed) -> Option<Record> {
+pub(super) fn begin(observed: &Classified<'_>) -> Option<Record> {
     if observed.record.transition.is_some() {
         return None;
     }
@@ -31,7 +30,7 @@ pub(super) fn begin(observed: &Observed) -> Option<Record> {
         return Some(record_transition(observed, member.ordinal, None));
     }
     let has_restarted =
-        |member: &&Member| classify_replica(observed, member.ordinal) == ReplicaState::Reincarnated;
+        |member: &&Member| *observed.replica_state(member.ordinal) == ReplicaState::Reincarnated;
     let restarted = members.iter().find(has_restarted);
     if let Some(member) = restarted {
         return Some(record_transition(
@@ -70,7 +69,7 @@ fn record_transition(observed: &Observed, out: Ordinal, to: Option<Ordinal>) -> 
     }
 }
 
-fn has_member_failed(observed: &Observed, member: &Member) -> bool {
+fn has_member_failed(observed: &Classified<'_>, member: &Member) -> bool {
     let agent = observed.instances.get(&member.ordinal).map(|i| &i.agent);
     match agent {
         Some(Seen::Unknown(failure)) => failure.milliseconds >= REMOVAL_TIMEOUT_MILLISECONDS,
@@ -86,92 +85,14 @@ fn has_member_failed(observed: &Observed, member: &Member) -> bool {
     }
 }
 
-/// Whether a reachable member is useless for a failover, so that it is removed without a timeout.
-pub(crate) fn is_unusable_for_failover(
-    observed: &Observed,
-    member: &Member,
-    agent: &Agent,
-) -> bool {
-    // A restarting agent has not read its volume yet.
-    let is_unread = matches!(agent.volume, Volume::Locked | Volume::Unreadable(_));
-    let lacks_data = agent.lacks_data_of(member.uuid)
-        && (!is_unread || agent.unchanged_milliseconds >= REMOVAL_TIMEOUT_MILLISECONDS);
-    // Keeping such a member would raise the failover quorum, possibly out of reach.
-    lacks_data
-        || agent.start_failure().is_some()
-        || classify_replica(observed, member.ordinal)
-            .data_fault()
-            .is_some()
-}
-
-/// The reason why a member cannot leave K yet; `None` if it can.
-pub(crate) fn removal_blocker(observed: &Observed, member: &Member) -> Option<RemovalWait> {
-    let record = &observed.record;
-    let k = required_remaining_ackers(observed, member.ordinal);
-    if record.ackers.len() <= k {
-        return Some(RemovalWait::TooFewRemaining {
-            remaining: record.ackers.len() - 1,
-            required: k,
-        });
-    }
-    let others = attached_ackers(observed)
-        .into_iter()
-        .filter(|acker| *acker != member.ordinal);
-    if others.count() < k {
-        return Some(RemovalWait::OtherAckers { required: k });
-    }
-    if observed.is_fence_requested(member.ordinal) && is_only_caught_up_member(observed, member) {
-        return Some(RemovalWait::OnlyCandidate);
-    }
-    let Some(server) = observed.primary_server() else {
-        return Some(RemovalWait::PrimaryUnreachable);
-    };
-    if server.access != ClientAccess::Writes {
-        return Some(RemovalWait::PrimaryNotWritable);
-    }
-    server
-        .unlocked_accounts
-        .is_none()
-        .then_some(RemovalWait::AccountsUnknown)
-}
-
-/// The number of members that must remain. A manual fence can wait until the k for the spec is met;
-/// the removal of a failed member cannot.
-fn required_remaining_ackers(observed: &Observed, out: Ordinal) -> usize {
-    let k = match observed.is_fence_requested(out) {
-        true => manual_fence::acks_to_preserve(observed),
-        false => observed.record.k,
-    };
-    k as usize
-}
-
-/// Whether this is the only member whose applier keeps up with the primary.
-fn is_only_caught_up_member(observed: &Observed, member: &Member) -> bool {
-    let keeps_up = |ordinal: Ordinal| {
-        let server = observed.server(ordinal);
-        let replication = server.and_then(|server| server.replication.as_ref());
-        replication
-            .is_some_and(|replication| replication.applier && !exceeds_lag_threshold(replication))
-    };
-    let mut others = attached_ackers(observed).into_iter();
-    keeps_up(member.ordinal)
-        && required_remaining_ackers(observed, member.ordinal) > 0
-        && !others.any(|acker| acker != member.ordinal && keeps_up(acker))
-}
-
 /// Completes the transition (steps 1 to 4), or aborts it if it is no longer needed.
-pub(super) fn finish(observed: &Observed) -> Option<Record> {
+pub(super) fn finish(observed: &Classified<'_>) -> Option<Record> {
     let transition = active_reconfiguration(observed)?;
     let out = *transition.out.first()?;
     match transition.to {
         Some(_) => finish_replacement(observed, transition, out),
         None => finish_removal(observed, transition, out),
     }
-}
-
-fn active_reconfiguration(observed: &Observed) -> Option<&Transition> {
-    let transition = observed.record.transition.as_ref()?;
-    (transition.step == TransitionPhase::Removing).then_some(transition)
 }
 
 fn abort_transition(observed: &Observed) -> Record {
@@ -182,7 +103,11 @@ fn abort_transition(observed: &Observed) -> Record {
 }
 
 /// Completes a removal. Aborts if the member has recovered or too few others are attached.
-fn finish_removal(observed: &Observed, transition: &Transition, out: Ordinal) -> Option<Record> {
+fn finish_removal(
+    observed: &Classified<'_>,
+    transition: &Transition,
+    out: Ordinal,
+) -> Option<Record> {
     let Some(member) = observed.record.acker(out) else {
         return Some(abort_transition(observed));
     };
@@ -202,7 +127,7 @@ fn finish_removal(observed: &Observed, transition: &Transition, out: Ordinal) ->
             out,
             REMOVAL_TIMEOUT_MILLISECONDS.min(observed.spec.silence_milliseconds),
         )
-        && classify_replica(observed, out).data_fault().is_none();
+        && observed.replica_state(out).data_fault().is_none();
     if has_recovered || record.ackers.len() <= k || others.clone().count() < k {
         return Some(abort_transition(observed));
     }
@@ -222,12 +147,12 @@ fn record_without_member(observed: &Observed, locked_out: &FencedAtSource) -> Re
 }
 
 fn finish_replacement(
-    observed: &Observed,
+    observed: &Classified<'_>,
     transition: &Transition,
     out: Ordinal,
 ) -> Option<Record> {
     let record = &observed.record;
-    if classify_replica(observed, out) != ReplicaState::Reincarnated {
+    if *observed.replica_state(out) != ReplicaState::Reincarnated {
         return Some(abort_transition(observed));
     }
     let primary = observed.primary_server()?;
@@ -282,15 +207,4 @@ pub(super) fn needs_command(observed: &Observed) -> bool {
             })
     };
     primary.as_of_version < transition.since || transition.out.iter().any(locks)
-}
-
-/// Describes what a removal in progress is waiting for.
-pub(crate) fn removal_wait_reason(observed: &Observed, ordinal: Ordinal) -> Option<RemovalWait> {
-    let transition = active_reconfiguration(observed)?;
-    let member = observed.record.acker(ordinal)?;
-    if !observed.record.is_removing(ordinal) {
-        return None;
-    }
-    let wait = FencedAtSource::proven_by(observed, member, transition.since).err();
-    Some(wait.unwrap_or(RemovalWait::OthersCatchingUp))
 }

@@ -6,16 +6,13 @@
 
 use super::{PlanBuilder, volumes};
 use crate::action::{Action, AgentCommand};
-use crate::message::Render;
 use crate::observed::{Mysqld, Observed, Seen};
-use crate::reason::{PodDeletionCause, Reason, RemovalReason, RemovalWait, ScaleDownStep};
+use crate::reason::PodDeletionCause;
 use crate::record::{Ordinal, Record, Transition, TransitionPhase};
-use crate::replication::replica_state::{ReplicaState, classify_replica};
+use crate::replication::classified::Classified;
+use crate::replication::replica_state::ReplicaState;
 use crate::replication::semisync::desired_acks;
 use crate::requests::manual_fence;
-use crate::situation::{Judgement, Situation, reports_reason};
-use crate::storage::retention::{RetentionDecision, retention_decision};
-use crate::storage::terminating_pvc;
 
 /// The k to converge to. A surplus primary needs at least 1, because no switchover is possible with
 /// k = 0.
@@ -102,7 +99,7 @@ pub(super) fn plan(observed: &Observed) -> PlanBuilder {
 }
 
 /// Stops manually fenced non-members once their role label is removed.
-pub(super) fn stop_fenced_instances(observed: &Observed) -> PlanBuilder {
+pub(super) fn stop_fenced_instances(observed: &Classified<'_>) -> PlanBuilder {
     let mut steps = PlanBuilder::default();
     for (ordinal, instance) in &observed.instances {
         let is_labelled = instance.pod.present().is_some_and(|pod| pod.role.is_some());
@@ -111,69 +108,10 @@ pub(super) fn stop_fenced_instances(observed: &Observed) -> PlanBuilder {
             .present()
             .is_some_and(|agent| manual_fence::needs_stop(agent, *ordinal));
         // A server that still accepts writes is killed by the join planner instead.
-        let stops = is_running && classify_replica(observed, *ordinal) != ReplicaState::NeedsKill;
+        let stops = is_running && *observed.replica_state(*ordinal) != ReplicaState::NeedsKill;
         if manual_fence::is_active(observed, *ordinal) && stops && !is_labelled {
             steps.send(observed, *ordinal, AgentCommand::Stop);
         }
     }
     steps
-}
-
-/// Describes what an instance's removal is waiting for.
-pub(crate) fn removal_progress(observed: &Observed, ordinal: Ordinal) -> ScaleDownStep {
-    let record = &observed.record;
-    if manual_fence::is_active(observed, ordinal) {
-        return ScaleDownStep::ManuallyFenced;
-    }
-    if record.primary_ordinal() == Some(ordinal) {
-        return ScaleDownStep::Waiting(RemovalWait::Switchover);
-    }
-    if record.acker(ordinal).is_none()
-        && let Some(waits) = terminating_pvc::scale_down_progress(observed, ordinal)
-    {
-        return waits;
-    }
-    let Some(member) = record.acker(ordinal) else {
-        return match retention_decision(observed, ordinal) {
-            RetentionDecision::Pending => ScaleDownStep::AwaitingAgent,
-            RetentionDecision::Delete | RetentionDecision::Retain { .. } => ScaleDownStep::Stopping,
-        };
-    };
-    let wait = super::reconfigure::removal_wait_reason(observed, ordinal)
-        .or_else(|| super::reconfigure::removal_blocker(observed, member));
-    ScaleDownStep::Waiting(wait.unwrap_or(RemovalWait::AckerRemoval))
-}
-
-/// Describes the removal of the first surplus instance.
-pub(crate) fn surplus_instance_reason(observed: &Observed) -> Option<RemovalReason> {
-    let mut surplus = observed.instances.keys().copied();
-    let surplus = surplus.find(|ordinal| observed.is_surplus(*ordinal))?;
-    Some(RemovalReason::ScaleDown(
-        surplus,
-        removal_progress(observed, surplus),
-    ))
-}
-
-/// The reason why a scale-down is pending, unless the status message already gives it.
-pub fn pending_scale_down_reason(observed: &Observed, judgement: &Judgement) -> Option<String> {
-    let all: Vec<Ordinal> = observed
-        .instances
-        .keys()
-        .copied()
-        .filter(|ordinal| observed.is_surplus(*ordinal))
-        .collect();
-    if all.is_empty() {
-        return None;
-    }
-    if matches!(
-        judgement.situation,
-        Situation::Deleting | Situation::StatusBehind
-    ) {
-        return None;
-    }
-    if judgement.situation.has_stable_primary() {
-        let reason = Reason::from(surplus_instance_reason(observed)?);
-        return (!reports_reason(observed, &reason)).then(|| reason.render(observed));
-    }
-    Some(RemovalReason::ScaleDownDeferred(all).render(observed))
 }

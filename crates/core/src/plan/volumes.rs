@@ -5,7 +5,7 @@ use super::{PlanBuilder, scale_down};
 use crate::action::Action;
 use crate::message::Render;
 use crate::observed::{Mysqld, Observed, Pvc, RetentionReason, Seen, UnusedPvc};
-use crate::reason::{PvcRetentionCause, StorageReason};
+use crate::reason::PvcRetentionCause;
 use crate::record::{Ordinal, PendingPvcDeletion, Record};
 use crate::storage::retention::{
     Deletable, RetentionDecision, retention_decision, retention_seconds,
@@ -146,18 +146,5 @@ fn unused_pvc_action(observed: &Observed, volume: &UnusedPvc) -> Option<Action> 
         uid: uid.clone(),
         gtids: None,
         reason,
-    })
-}
-
-/// Describes the first PVC that is pending deletion.
-pub(crate) fn pending_deletion_reason(observed: &Observed) -> Option<StorageReason> {
-    let PendingPvcDeletion {
-        instance,
-        generation,
-        volume: _,
-    } = observed.record.given_up.first()?;
-    Some(StorageReason::PendingDeletion {
-        instance: *instance,
-        generation: *generation,
     })
 }

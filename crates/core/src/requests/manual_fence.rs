@@ -9,11 +9,12 @@ mod required;
 use std::collections::BTreeSet;
 
 use crate::observed::{Agent, ClientAccess, Mysqld, Observed, Seen, StoredRecord};
-use crate::plan::{removal_blocker, removal_waits_for};
 use crate::reason::{
     AnnotationProblem, ContactFailure, InstanceReason, Reason, RemovalReason, RemovalWait,
 };
 use crate::record::{Member, Ordinal};
+use crate::replication::classified::Classified;
+use crate::replication::membership::{removal_blocker, removal_wait_reason};
 use crate::replication::replica_state::ReplicaState;
 use crate::replication::semisync::{active_ackers, desired_acks, required_acks};
 use crate::situation::Situation;
@@ -27,14 +28,10 @@ pub(crate) fn is_active(observed: &Observed, ordinal: Ordinal) -> bool {
 
 /// The instances shown as `Fenced` in `status.instances`, from where the next pass reads them.
 pub fn fenced_instances(observed: &Observed) -> BTreeSet<Ordinal> {
+    let observed = &Classified::new(observed);
     let fenced = observed.manual_fences.requested.iter().copied();
     fenced
-        .filter(|ordinal| {
-            matches!(
-                crate::replication::replica_state::classify_replica(observed, *ordinal),
-                ReplicaState::Fenced(_)
-            )
-        })
+        .filter(|ordinal| matches!(observed.replica_state(*ordinal), ReplicaState::Fenced(_)))
         .collect()
 }
 
@@ -128,7 +125,7 @@ fn pending_fence_reason(observed: &Observed, ordinal: Ordinal) -> RemovalWait {
             required: required_acks(observed) as usize,
         },
         None => primary_fence_blocker(observed).unwrap_or(RemovalWait::Switchover),
-        Some(member) => removal_waits_for(observed, ordinal)
+        Some(member) => removal_wait_reason(observed, ordinal)
             .or_else(|| removal_blocker(observed, member))
             .unwrap_or(RemovalWait::AckerRemoval),
     }

@@ -1,39 +1,45 @@
 //! The reasons why a serving cluster is degraded.
 
-use crate::observed::{Observed, Pod, Replication};
-use crate::plan::REMOVAL_TIMEOUT_MILLISECONDS;
+use crate::observed::{Observed, Pod};
 use crate::reason::{
     ExternalChange, InstanceReason, PendingChange, Reason, RemovalReason, RemovalWait,
     ServingReason,
 };
 use crate::record::Ordinal;
-use crate::replication::replica_state::{ReplicaState, classify_replica};
+use crate::replication::classified::Classified;
+use crate::replication::durability::pending_level_reason;
+use crate::replication::membership::{
+    LAG_SECONDS_MAX, REMOVAL_TIMEOUT_MILLISECONDS, exceeds_lag_threshold, is_unusable_for_failover,
+    removal_blocker, removal_wait_reason,
+};
+use crate::replication::replica_state::ReplicaState;
+use crate::replication::roles::first_mislabeled;
 use crate::replication::semisync::{
     active_ackers, desired_acks, min_ackers_to_raise_acks, misses_heartbeats,
 };
+use crate::replication::switchover::switchover_blocker;
 use crate::requests::manual_fence;
+use crate::situation::scale_down::surplus_instance_reason;
 use crate::storage::fsync_latency;
+use crate::storage::retention::pending_deletion_reason;
 use crate::waits::is_persistently_lagging;
 
-/// Greater lag is reported, because it means stale reads and a slow failover.
-const LAG_SECONDS_MAX: u64 = 30;
-
 /// Returns the reasons for the most important deviation from the spec. `None` means Healthy.
-pub(crate) fn first_degraded_reason(observed: &Observed) -> Option<Vec<Reason>> {
+pub(crate) fn first_degraded_reason(observed: &Classified<'_>) -> Option<Vec<Reason>> {
     let primary = observed.record.primary_ordinal()?;
     crate::replication::primary_health::unverified_adoption_reason(observed)
         .map(single)
         .or_else(|| crate::replication::routing::misrouting_reason(observed).map(single))
         // An unlogged import blocks switchovers, so it is reported first.
         .or_else(|| crate::replication::unlogged_gtids::unlogged_gtids_reason(observed).map(single))
-        .or_else(|| crate::plan::switchover_hindrance(observed).map(single))
+        .or_else(|| switchover_blocker(observed).map(single))
         .or_else(|| external_change(observed).map(single))
         .or_else(|| force_deleted_pod_reason(observed).map(single))
         .or_else(|| too_few_reachable_reason(observed))
         .or_else(|| first_unhealthy_replica(observed, primary))
-        .or_else(|| crate::plan::surplus_instance_reason(observed).map(single))
-        .or_else(|| crate::plan::pending_deletion_reason(observed).map(single))
-        .or_else(|| crate::plan::level_lacks(observed))
+        .or_else(|| surplus_instance_reason(observed).map(single))
+        .or_else(|| pending_deletion_reason(observed).map(single))
+        .or_else(|| pending_level_reason(observed))
         .or_else(|| required_acks_change(observed).map(single))
         .or_else(|| pending_setup_reason(observed).map(single))
         .or_else(|| outdated_pod_reason(observed).map(single))
@@ -65,7 +71,7 @@ fn external_change(observed: &Observed) -> Option<ExternalChange> {
         .or_else(|| observed.external_source_reason())
 }
 
-fn first_unhealthy_replica(observed: &Observed, primary: Ordinal) -> Option<Vec<Reason>> {
+fn first_unhealthy_replica(observed: &Classified<'_>, primary: Ordinal) -> Option<Vec<Reason>> {
     let reasons = (0..observed.spec.replicas)
         .map(Ordinal)
         .filter(|ordinal| {
@@ -103,7 +109,7 @@ fn force_deleted_pod_reason(observed: &Observed) -> Option<PendingChange> {
 }
 
 /// Reports fewer than k confirmed members. Commits may still succeed, or block at any time.
-fn too_few_reachable_reason(observed: &Observed) -> Option<Vec<Reason>> {
+fn too_few_reachable_reason(observed: &Classified<'_>) -> Option<Vec<Reason>> {
     let k = observed.record.k as usize;
     let reachable = active_ackers(observed).len();
     (reachable < k).then(|| {
@@ -114,7 +120,7 @@ fn too_few_reachable_reason(observed: &Observed) -> Option<Vec<Reason>> {
 }
 
 /// Describes each member that is not acknowledging, and its pending removal.
-pub(crate) fn missing_ackers(observed: &Observed) -> Vec<Reason> {
+pub(crate) fn missing_ackers(observed: &Classified<'_>) -> Vec<Reason> {
     let ordinals = observed.record.ackers.iter().map(|member| member.ordinal);
     let acknowledging = active_ackers(observed);
     ordinals
@@ -125,7 +131,7 @@ pub(crate) fn missing_ackers(observed: &Observed) -> Vec<Reason> {
 }
 
 /// Returns a replica's problems, followed by the state of its removal from the acker set.
-fn problems_and_removal(observed: &Observed, ordinal: Ordinal) -> Option<Vec<Reason>> {
+fn problems_and_removal(observed: &Classified<'_>, ordinal: Ordinal) -> Option<Vec<Reason>> {
     let mut reasons = replica_problem(observed, ordinal)?;
     let removal = member_removal_note(observed, ordinal);
     reasons.extend(removal.map(|wait| RemovalReason::Acker(ordinal, wait).into()));
@@ -133,16 +139,15 @@ fn problems_and_removal(observed: &Observed, ordinal: Ordinal) -> Option<Vec<Rea
 }
 
 /// Describes when an unreachable or faulty member leaves K; `None` for other instances.
-fn member_removal_note(observed: &Observed, ordinal: Ordinal) -> Option<RemovalWait> {
+fn member_removal_note(observed: &Classified<'_>, ordinal: Ordinal) -> Option<RemovalWait> {
     let member = observed.record.acker(ordinal)?;
     let agent = observed.agent(ordinal);
-    let immediate =
-        agent.is_some_and(|state| crate::plan::is_unusable_for_failover(observed, member, state));
+    let immediate = agent.is_some_and(|state| is_unusable_for_failover(observed, member, state));
     if !(immediate || agent.is_none() || observed.is_unresponsive(ordinal)) {
         return None;
     }
-    let reason = crate::plan::removal_waits_for(observed, ordinal)
-        .or_else(|| crate::plan::removal_blocker(observed, member));
+    let reason =
+        removal_wait_reason(observed, ordinal).or_else(|| removal_blocker(observed, member));
     Some(match reason {
         Some(wait) => wait,
         None if immediate => RemovalWait::AckerRemoval,
@@ -168,7 +173,7 @@ fn pending_setup_reason(observed: &Observed) -> Option<PendingChange> {
     {
         return Some(PendingChange::RecordDelivery);
     }
-    let ordinal = crate::plan::wrongly_labelled(observed)?;
+    let ordinal = first_mislabeled(observed)?;
     Some(PendingChange::RoleLabel(ordinal))
 }
 
@@ -188,13 +193,13 @@ fn outdated_pod_reason(observed: &Observed) -> Option<PendingChange> {
 }
 
 /// A replica's problem, including the error of its last clone attempt; `None` if healthy.
-pub(crate) fn replica_problem(observed: &Observed, ordinal: Ordinal) -> Option<Vec<Reason>> {
-    let state = classify_replica(observed, ordinal);
-    if state == ReplicaState::Acker {
+pub(crate) fn replica_problem(observed: &Classified<'_>, ordinal: Ordinal) -> Option<Vec<Reason>> {
+    let state = observed.replica_state(ordinal);
+    if *state == ReplicaState::Acker {
         return None;
     }
-    let failure = job_failure(observed, ordinal).filter(|_| state == ReplicaState::NeedsClone);
-    let mut reasons = single(InstanceReason::State(ordinal, state));
+    let failure = job_failure(observed, ordinal).filter(|_| *state == ReplicaState::NeedsClone);
+    let mut reasons = single(InstanceReason::State(ordinal, state.clone()));
     reasons.extend(failure.map(Reason::from));
     Some(reasons)
 }
@@ -212,27 +217,21 @@ fn missed_heartbeats_reason(observed: &Observed) -> Option<InstanceReason> {
     Some(InstanceReason::NoHeartbeat(ordinal))
 }
 
-fn first_lag_reason(observed: &Observed) -> Option<InstanceReason> {
+fn first_lag_reason(observed: &Classified<'_>) -> Option<InstanceReason> {
     let mut ackers = observed.record.ackers.iter().map(|member| member.ordinal);
     ackers.find_map(|ordinal| lag_reason(observed, ordinal))
 }
 
-/// Whether the current lag exceeds the threshold.
-pub(crate) fn exceeds_lag_threshold(replication: &Replication) -> bool {
-    let lag = replication.lag_seconds;
-    lag.is_some_and(|seconds| seconds > LAG_SECONDS_MAX)
-}
-
 /// Whether an otherwise healthy member is lagging, however briefly.
-pub(crate) fn is_acker_lagging(observed: &Observed, ordinal: Ordinal) -> bool {
+pub(crate) fn is_acker_lagging(observed: &Classified<'_>, ordinal: Ordinal) -> bool {
     let server = observed.server(ordinal);
     let replication = server.and_then(|server| server.replication.as_ref());
     replication.is_some_and(exceeds_lag_threshold)
-        && classify_replica(observed, ordinal) == ReplicaState::Acker
+        && *observed.replica_state(ordinal) == ReplicaState::Acker
 }
 
 /// Reports persistent lag. Omits the value, which would change the status on every pass.
-pub(crate) fn lag_reason(observed: &Observed, ordinal: Ordinal) -> Option<InstanceReason> {
+pub(crate) fn lag_reason(observed: &Classified<'_>, ordinal: Ordinal) -> Option<InstanceReason> {
     if !(is_acker_lagging(observed, ordinal) && is_persistently_lagging(observed, ordinal)) {
         return None;
     }

@@ -7,10 +7,12 @@ use super::{Diagnosis, Situation, join_blockers};
 use crate::observed::{ClientAccess, Observed, ReadPolicy, ReplicaShortagePolicy, Server};
 use crate::reason::{OpeningReason, PrimaryReason, Reason, ServingReason, StorageReason};
 use crate::record::Ordinal;
+use crate::replication::classified::Classified;
 use crate::replication::semisync::{
     active_ackers, attached_ackers, desired_acks, is_fully_replicated, may_have_enough_ackers,
     min_ackers_to_raise_acks, responsive_ackers,
 };
+use crate::replication::switchover::{needs_disk_full_switchover, switchover_blocker};
 use crate::situation::degraded_reasons;
 use crate::storage::fsync_latency::fsync_stalls_commits;
 
@@ -89,9 +91,9 @@ fn read_access_note(observed: &Observed, access: ClientAccess) -> Option<Opening
 }
 
 /// Describes a full primary volume and whether a switchover is possible.
-fn disk_full_reason(observed: &Observed, primary: Ordinal) -> Diagnosis {
-    let blocker = crate::plan::switchover_hindrance(observed);
-    let next = match (blocker, crate::plan::needs_disk_full_switchover(observed)) {
+fn disk_full_reason(observed: &Classified<'_>, primary: Ordinal) -> Diagnosis {
+    let blocker = switchover_blocker(observed);
+    let next = match (blocker, needs_disk_full_switchover(observed)) {
         (Some(blocked), _) => Reason::from(blocked),
         (None, true) => StorageReason::SwitchingToFreeSpace.into(),
         (None, false) => StorageReason::NoReplicaWithSpace.into(),
@@ -102,7 +104,7 @@ fn disk_full_reason(observed: &Observed, primary: Ordinal) -> Diagnosis {
 }
 
 /// Explains why a running primary does not accept writes yet.
-fn judge_opening(observed: &Observed, server: &Server) -> Diagnosis {
+fn judge_opening(observed: &Classified<'_>, server: &Server) -> Diagnosis {
     let attached = attached_ackers(observed).len();
     let (k, desired) = (observed.record.k, desired_acks(observed.spec.replicas));
     let reason = match (
@@ -145,7 +147,7 @@ fn semi_sync_off_warning(observed: &Observed) -> Option<ServingReason> {
 }
 
 /// Classifies a cluster whose recorded primary is running.
-pub(super) fn judge_running_primary(observed: &Observed) -> Diagnosis {
+pub(super) fn judge_running_primary(observed: &Classified<'_>) -> Diagnosis {
     let (Some(primary), Some(server)) = (&observed.record.primary, observed.primary_server())
     else {
         return Diagnosis::new(Situation::PrimaryUnclear, PrimaryReason::NotObserved);

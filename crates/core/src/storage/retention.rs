@@ -11,9 +11,9 @@ use crate::observed::{
     Agent, Mysqld, ObservationFailure, Observed, RetentionReason, ScaleDownPolicy, Seen, UnusedPvc,
     Volume,
 };
-use crate::plan::REMOVAL_TIMEOUT_MILLISECONDS;
-use crate::reason::{PvcDeletionBlocker, PvcRetentionCause};
-use crate::record::Ordinal;
+use crate::reason::{PvcDeletionBlocker, PvcRetentionCause, StorageReason};
+use crate::record::{Ordinal, PendingPvcDeletion};
+use crate::replication::membership::REMOVAL_TIMEOUT_MILLISECONDS;
 
 /// The decision about a PVC after a scale-down.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -179,4 +179,17 @@ impl Deletable {
     pub fn uid(&self) -> &str {
         &self.uid
     }
+}
+
+/// Describes the first PVC that is pending deletion.
+pub(crate) fn pending_deletion_reason(observed: &Observed) -> Option<StorageReason> {
+    let PendingPvcDeletion {
+        instance,
+        generation,
+        volume: _,
+    } = observed.record.given_up.first()?;
+    Some(StorageReason::PendingDeletion {
+        instance: *instance,
+        generation: *generation,
+    })
 }

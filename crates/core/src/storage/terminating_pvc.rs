@@ -12,10 +12,11 @@ use crate::observed::{
     Agent, ClientAccess, DeferredChanges, Mysqld, Observed, OperatingMode, Pvc, Seen, Server, Spec,
     Volume,
 };
-use crate::plan::other_replicas_healthy;
 use crate::reason::{PvcReleaseBlocker, ScaleDownStep, StorageReason, TerminatingPvcStep};
 use crate::record::Ordinal;
-use crate::replication::replica_state::{ReplicaState, classify_replica};
+use crate::replication::classified::Classified;
+use crate::replication::replica_state::ReplicaState;
+use crate::replication::rollout::other_replicas_healthy;
 use crate::replication::semisync::active_ackers;
 use crate::requests::manual_fence;
 
@@ -113,7 +114,7 @@ pub(crate) fn gtids_missing_on_primary(observed: &Observed, ordinal: Ordinal) ->
 
 /// Checks that the other instances have all the data and stay healthy without this one.
 fn check_instance_redundant(
-    observed: &Observed,
+    observed: &Classified<'_>,
     ordinal: Ordinal,
 ) -> Result<(), PvcReleaseBlocker> {
     let record = &observed.record;
@@ -155,17 +156,20 @@ fn check_instance_redundant(
 }
 
 /// Whether the operator must keep this instance's Pod.
-pub(crate) fn is_pod_protected(observed: &Observed, ordinal: Ordinal) -> bool {
+pub(crate) fn is_pod_protected(observed: &Classified<'_>, ordinal: Ordinal) -> bool {
     has_data_on_terminating_pvc(observed, ordinal)
         && check_pod_deletable(observed, ordinal).is_err()
 }
 
 /// Checks that the Pod, and so its data, may be deleted. Unless the instance is surplus, that is a
 /// rebuild and needs approval.
-fn check_pod_deletable(observed: &Observed, ordinal: Ordinal) -> Result<(), PvcReleaseBlocker> {
+fn check_pod_deletable(
+    observed: &Classified<'_>,
+    ordinal: Ordinal,
+) -> Result<(), PvcReleaseBlocker> {
     check_instance_redundant(observed, ordinal)?;
     // Wait until the instance has joined, because a command may be in flight.
-    if !observed.is_surplus(ordinal) && classify_replica(observed, ordinal) != ReplicaState::Acker {
+    if !observed.is_surplus(ordinal) && *observed.replica_state(ordinal) != ReplicaState::Acker {
         return Err(PvcReleaseBlocker::NotAcker);
     }
     match observed.is_surplus(ordinal) {
@@ -176,10 +180,11 @@ fn check_pod_deletable(observed: &Observed, ordinal: Ordinal) -> Result<(), PvcR
 
 /// Reports the terminating PVCs and the next step; `None` if there are none.
 pub fn terminating_pvc_reason(observed: &Observed) -> Option<String> {
+    let observed = &Classified::new(observed);
     terminating_reason(observed).map(|reason| reason.render(observed))
 }
 
-pub(crate) fn terminating_reason(observed: &Observed) -> Option<StorageReason> {
+pub(crate) fn terminating_reason(observed: &Classified<'_>) -> Option<StorageReason> {
     let instances: Vec<Ordinal> = affected_instances(observed).collect();
     let primary = observed.record.primary_ordinal();
     let replica = instances.iter().find(|ordinal| Some(**ordinal) != primary);
@@ -196,7 +201,7 @@ pub fn retain_pv_command(namespace: &str, pvc: &str) -> String {
     )
 }
 
-fn next_recovery_step(observed: &Observed, next: Ordinal) -> TerminatingPvcStep {
+fn next_recovery_step(observed: &Classified<'_>, next: Ordinal) -> TerminatingPvcStep {
     let replicas = observed.spec.replicas;
     if observed.primary_server().is_none() {
         return TerminatingPvcStep::RetainVolume(next);
@@ -217,7 +222,10 @@ fn next_recovery_step(observed: &Observed, next: Ordinal) -> TerminatingPvcStep 
 }
 
 /// The scale-down progress of a surplus non-member; `None` unless its PVC is terminating.
-pub(crate) fn scale_down_progress(observed: &Observed, ordinal: Ordinal) -> Option<ScaleDownStep> {
+pub(crate) fn scale_down_progress(
+    observed: &Classified<'_>,
+    ordinal: Ordinal,
+) -> Option<ScaleDownStep> {
     has_data_on_terminating_pvc(observed, ordinal).then(|| {
         match check_pod_deletable(observed, ordinal) {
             Ok(()) => ScaleDownStep::ReleasingPvc,

@@ -20,23 +20,7 @@ fn parse_action(
     kind: ApprovalKind,
     text: &str,
 ) -> Result<ApprovedAction, ApprovalSyntaxError> {
-    let required: &[&str] = match kind {
-        ApprovalKind::AcceptLoss | ApprovalKind::Choose => &["epoch", "instance", "gtids"],
-        ApprovalKind::Discard => &["instance", "uuid", "gtids"],
-        ApprovalKind::Rebuild => &["instance", "volume"],
-        ApprovalKind::Adopt => &["version", "primary", "uuid"],
-    };
-    for field in text.split_whitespace() {
-        let known = field
-            .split_once('=')
-            .is_some_and(|(name, _)| required.contains(&name));
-        if !known {
-            return Err(ApprovalSyntaxError::UnknownField {
-                word: field.to_owned(),
-                expected: required,
-            });
-        }
-    }
+    check_field_names(kind, text)?;
     let field = |name: &'static str| {
         let mut found = text
             .split_whitespace()
@@ -91,6 +75,27 @@ fn parse_action(
             uuid: server()?,
         }),
     }
+}
+
+fn check_field_names(kind: ApprovalKind, text: &str) -> Result<(), ApprovalSyntaxError> {
+    let required: &[&str] = match kind {
+        ApprovalKind::AcceptLoss | ApprovalKind::Choose => &["epoch", "instance", "gtids"],
+        ApprovalKind::Discard => &["instance", "uuid", "gtids"],
+        ApprovalKind::Rebuild => &["instance", "volume"],
+        ApprovalKind::Adopt => &["version", "primary", "uuid"],
+    };
+    for field in text.split_whitespace() {
+        let known = field
+            .split_once('=')
+            .is_some_and(|(name, _)| required.contains(&name));
+        if !known {
+            return Err(ApprovalSyntaxError::UnknownField {
+                word: field.to_owned(),
+                expected: required,
+            });
+        }
+    }
+    Ok(())
 }
 
 fn parse_gtids(text: &str) -> Result<GtidSet, ApprovalSyntaxError> {

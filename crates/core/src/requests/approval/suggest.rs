@@ -8,7 +8,8 @@ use super::{Approval, ApprovalKind, parse};
 use crate::observed::{Agent, Observed};
 use crate::reason::{ApprovalBlocker, ApprovalOffer, PromotionBlocker, PromotionOption};
 use crate::record::Ordinal;
-use crate::replication::replica_state::{ReplicaState, classify_replica};
+use crate::replication::classified::Classified;
+use crate::replication::replica_state::ReplicaState;
 use crate::replication::semisync::replica_ordinals;
 use crate::requests::adoption::{ReconstructedRecord, reconstruct_record};
 use crate::situation::Situation;
@@ -134,6 +135,7 @@ pub(crate) fn discard_value(
 
 /// The approvals that would apply now, as they would be parsed from annotations.
 pub fn suggested_approvals(observed: &Observed, situation: Situation) -> Vec<Approval> {
+    let observed = &Classified::new(observed);
     let read = |kind: ApprovalKind, value: &str| parse(&observed.cluster, kind, value);
     let kind = match situation {
         Situation::StatusBehind => {
@@ -169,11 +171,10 @@ pub fn suggested_approvals(observed: &Observed, situation: Situation) -> Vec<App
         .into_iter()
         .map(|(ordinal, set)| read(kind, &promotion_value(observed, ordinal, &set)));
     let discards = replica_ordinals(observed).filter_map(|ordinal| {
-        let ReplicaState::ErrantUnproven { errant, .. } = classify_replica(observed, ordinal)
-        else {
+        let ReplicaState::ErrantUnproven { errant, .. } = observed.replica_state(ordinal) else {
             return None;
         };
-        let value = discard_value(observed, ordinal, &errant)?;
+        let value = discard_value(observed, ordinal, errant)?;
         Some(read(ApprovalKind::Discard, &value))
     });
     let promotions = promotions.filter(|approval| {

@@ -3,8 +3,8 @@
 //! because an administrator may be working on its files.
 
 use crate::observed::{Observed, Seen};
-use crate::plan::{REMOVAL_TIMEOUT_MILLISECONDS, is_acker_or_rejoining};
 use crate::record::Ordinal;
+use crate::replication::membership::{REMOVAL_TIMEOUT_MILLISECONDS, is_acker_or_rejoining};
 use crate::replication::replica_state::classify_replica;
 use crate::replication::semisync::{replica_ordinals, required_acks};
 use crate::waits::lacks_ackers_for;
@@ -43,7 +43,8 @@ fn can_substitute(observed: &Observed, other: Ordinal, absent: Ordinal) -> bool 
     match observed.is_fence_requested(other) {
         // Of several instances with a pending fence, the lowest ordinal rejoins first.
         true => other < absent && !observed.manual_fences.active.contains(&other),
-        // An instance that needs a clone or is excluded will not acknowledge soon.
+        // An instance that needs a clone or is excluded will not acknowledge soon. This runs
+        // while `absent` is being classified, so it cannot use `Classified`.
         false => {
             observed.agent(other).is_none()
                 || is_acker_or_rejoining(&classify_replica(observed, other))

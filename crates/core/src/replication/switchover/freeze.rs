@@ -8,14 +8,14 @@ use crate::replication::semisync::Fenced;
 use crate::waits::{CATCH_UP_TIMEOUT_MILLISECONDS, is_catch_up_timed_out};
 
 /// Whether the server is confirmed read-only under this transition, with no waiting commits.
-pub(super) fn is_freeze_confirmed(server: &Server, transition: &Transition) -> bool {
+pub(crate) fn is_freeze_confirmed(server: &Server, transition: &Transition) -> bool {
     server.as_of_version >= transition.since
         && matches!(server.access, ClientAccess::Closed | ClientAccess::Reads)
         && !server.has_waiting_commits
 }
 
 /// Whether the agent rejected the freeze, for example because of a long transaction.
-pub(super) fn is_freeze_rejected(
+pub(crate) fn is_freeze_rejected(
     observed: &Observed,
     transition: &Transition,
     primary: Ordinal,
@@ -30,7 +30,7 @@ pub(super) fn is_freeze_rejected(
 }
 
 /// Whether the primary's agent has received SIGTERM, after which it never re-enables writes.
-pub(super) fn is_primary_terminating(observed: &Observed) -> bool {
+pub(crate) fn is_primary_terminating(observed: &Observed) -> bool {
     let primary = observed.record.primary_ordinal();
     let agent = primary.and_then(|primary| observed.agent(primary));
     agent.is_some_and(|agent| agent.terminating)
@@ -61,12 +61,12 @@ pub(crate) fn is_primary_frozen(observed: &Observed) -> bool {
 }
 
 /// Whether the freeze has lasted too long. A terminating primary has no limit.
-pub(super) fn is_freeze_timed_out(observed: &Observed) -> bool {
+pub(crate) fn is_freeze_timed_out(observed: &Observed) -> bool {
     is_catch_up_timed_out(observed) && !is_primary_terminating(observed)
 }
 
 /// Whether the target is receiving and applying, so that it will catch up.
-pub(super) fn is_catching_up(candidate: &Server, primary: &Server) -> bool {
+pub(crate) fn is_catching_up(candidate: &Server, primary: &Server) -> bool {
     candidate
         .replication_from(primary.uuid)
         .is_some_and(|r| r.applier && r.applier_error.is_none())

@@ -15,7 +15,7 @@ use crate::requests::manual_fence;
 use crate::waits::may_serve_reads_early;
 
 /// The label changes to make. An empty record changes none, because it may have been lost (R4).
-pub(super) fn label_changes(observed: &Observed) -> Vec<Action> {
+pub(crate) fn label_changes(observed: &Observed) -> Vec<Action> {
     if observed.record.version == 0 {
         return Vec::new();
     }

@@ -1,0 +1,60 @@
+//! Finds outdated Pods and decides whether the other replicas can tolerate a restart.
+
+use crate::observed::{Observed, Pod};
+use crate::record::Ordinal;
+use crate::replication::classified::Classified;
+use crate::replication::replica_state::ReplicaState;
+use crate::requests::manual_fence;
+
+/// The outdated Pods, excluding terminating and manually fenced ones.
+pub(crate) fn outdated_pods(observed: &Observed) -> impl Iterator<Item = (Ordinal, &Pod)> {
+    let instances = observed.instances.iter();
+    let unfenced = instances
+        .filter(move |(ordinal, _)| !manual_fence::is_active_or_imminent(observed, **ordinal));
+    unfenced.filter_map(|(ordinal, instance)| {
+        Some((
+            *ordinal,
+            instance
+                .pod
+                .present()
+                .filter(|pod| pod.outdated && !pod.deleting)?,
+        ))
+    })
+}
+
+pub(crate) fn other_replicas_healthy(observed: &Classified<'_>, except: Ordinal) -> bool {
+    let primary = observed.record.primary_ordinal();
+    (0..observed.spec.replicas)
+        .map(Ordinal)
+        .filter(|ordinal| *ordinal != except && Some(*ordinal) != primary)
+        .all(|ordinal| {
+            is_pod_stable(observed, ordinal)
+                && *observed.replica_state(ordinal) == ReplicaState::Acker
+        })
+        && observed.record.transition.is_none()
+}
+
+/// False if the Pod is terminating or due to move to a new volume, even while it still
+/// acknowledges.
+fn is_pod_stable(observed: &Observed, ordinal: Ordinal) -> bool {
+    let instance = observed.instances.get(&ordinal);
+    let pod = instance.and_then(|instance| instance.pod.present());
+    let pvc = instance.and_then(|instance| instance.pvc.present());
+    let newest = observed.record.generation(ordinal);
+    pod.is_some_and(|pod| !pod.deleting && !pod.terminated)
+        && pvc.is_none_or(|pvc| pvc.generation >= newest)
+        && observed
+            .agent(ordinal)
+            .is_some_and(|agent| !agent.terminating)
+}
+
+/// Whether only the primary is outdated and all replicas are healthy, so it can switch over.
+pub(crate) fn primary_is_last_outdated(observed: &Classified<'_>) -> bool {
+    let Some(primary) = observed.record.primary_ordinal() else {
+        return false;
+    };
+    let outdated: Vec<Ordinal> = outdated_pods(observed)
+        .map(|(ordinal, _)| ordinal)
+        .collect();
+    outdated == [primary] && observed.spec.replicas > 1 && other_replicas_healthy(observed, primary)
+}
