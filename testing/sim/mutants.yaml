@@ -32,7 +32,7 @@
   breaks: [I7]
   edits:
     - file: crates/core/src/plan/primary.rs
-      find: let enforced = server.semi_sync == Some(wanted) && server.as_of_version >= since;
+      find: let enforced = server.semi_sync == Some(desired) && server.as_of_version >= since;
       put: let enforced = since > 0;
 
 - name: r5-does-not-wait
@@ -45,7 +45,7 @@
   breaks: [I1, I5]
   edits:
     - file: crates/core/src/plan/reconfigure.rs
-      find: "if primary.as_of_version < transition.since || !holds(observed, out, primary) {"
+      find: "if primary.as_of_version < transition.since || !has_received_all(observed, out, primary) {"
       put: "if primary.as_of_version < transition.since {"
     - file: crates/core/src/plan/reconfigure.rs
       find: (holders >= k || record.ackers.len() < k)
@@ -70,8 +70,8 @@
   breaks: [I1, I2, I5]
   edits:
     - file: crates/core/src/replication/semisync.rs
-      find: if member.is_as_good_in(&agent.incarnation, level) {
-      put: if member.is_as_good_in(&agent.incarnation, level) || !agent.incarnation.is_empty() {
+      find: if member.retains_acked_data(&agent.incarnation, level) {
+      put: if member.retains_acked_data(&agent.incarnation, level) || !agent.incarnation.is_empty() {
 
 - name: retrieved-only
   rule: section 1
@@ -102,7 +102,7 @@
   breaks: [I1, I5]
   edits:
     - file: crates/core/src/replication/election.rs
-      find: .filter(|m| m.member.ordinal != ordinal && m.received == everything)
+      find: .filter(|m| m.member.ordinal != ordinal && m.received == gtids)
       put: .filter(|m| m.member.ordinal != ordinal)
 
 - name: watermark-ignored
@@ -112,11 +112,11 @@
   breaks: [I1, I3, I6]
   edits:
     - file: crates/core/src/replication/election.rs
-      find: "if !everything.contains(&observed.record.watermark) {"
-      put: "if everything.is_empty() && !observed.record.watermark.is_empty() {"
+      find: "if !gtids.contains(&observed.record.watermark) {"
+      put: "if gtids.is_empty() && !observed.record.watermark.is_empty() {"
     - file: crates/core/src/replication/primary_health.rs
-      find: "true => watermark_reached(observed).and_then(|()| somebody_applies(observed)),"
-      put: "true => watermark_reached(observed).or(Ok(())),"
+      find: "true => check_watermark(observed).and_then(|()| check_any_member_can_apply(observed)),"
+      put: "true => check_watermark(observed).or(Ok(())),"
 
 - name: relay-log-recovery
   rule: section 15
@@ -169,7 +169,7 @@
   exhaust: [2, 2, 0, 1, 0]
   edits:
     - file: crates/core/src/plan/failover.rs
-      find: Some(_) | None => steps.record(begin(observed)),
+      find: Some(_) | None => steps.set_record(begin(observed)),
       put: |
         Some(_) | None => {
             let mut pretended = observed.clone();
@@ -189,34 +189,34 @@
   edits:
     - file: crates/core/src/plan.rs
       find: |
-        fn serving(observed: &Observed) -> Steps {
-            let mut steps = Steps::default();
+        fn plan_running_primary(observed: &Classified<'_>) -> PlanBuilder {
+            let mut steps = PlanBuilder::default();
       put: |
-        fn serving(observed: &Observed) -> Steps {
+        fn plan_running_primary(observed: &Classified<'_>) -> PlanBuilder {
             let begun = switchover::begin(observed).and_then(|begun| begun.transition);
             if let Some(transition) = begun {
-                let mut pretended = observed.clone();
+                let mut pretended = Observed::clone(observed);
                 pretended.record.transition = Some(crate::record::Transition {
                     since: observed.record.version,
                     ..transition
                 });
                 return switchover::plan(&pretended);
             }
-            let mut steps = Steps::default();
+            let mut steps = PlanBuilder::default();
     - file: crates/core/src/plan/switchover.rs
       find: |
-        if server.access != Access::Writes {
+        if server.access != ClientAccess::Writes {
             return None;
         }
-        let to = put_off(observed, &wish)
-            .and_then(|()| candidate(observed, &wish))
+        let to = check_retry_interval(observed, &pending)
+            .and_then(|()| select_target(observed, &pending))
             .ok()?;
       put: |
         let _ = server;
-        let to = put_off(observed, &wish)
-            .and_then(|()| candidate(observed, &wish))
+        let to = check_retry_interval(observed, &pending)
+            .and_then(|()| select_target(observed, &pending))
             .ok()
-            .or(wish.to)?;
+            .or(pending.to)?;
 
 - name: receivers-not-stopped
   rule: so-3
@@ -227,8 +227,8 @@
       find: let fenced = Fenced::proven_by(observed, transition.since).ok()?;
       put: let fenced = Fenced::proven_by(observed, 0).ok()?;
     - file: crates/core/src/replication/semisync.rs
-      find: "if replication.is_some_and(|r| r.receiver != Receiver::No || r.semi_sync_enabled) {"
-      put: "if since > 0 && replication.is_some_and(|r| r.receiver != Receiver::No || r.semi_sync_enabled) {"
+      find: "if replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
+      put: "if since > 0 && replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
 
 - name: receivers-not-stopped-in-the-big-world
   rule: so-3
@@ -241,8 +241,8 @@
       find: let fenced = Fenced::proven_by(observed, transition.since).ok()?;
       put: let fenced = Fenced::proven_by(observed, 0).ok()?;
     - file: crates/core/src/replication/semisync.rs
-      find: "if replication.is_some_and(|r| r.receiver != Receiver::No || r.semi_sync_enabled) {"
-      put: "if since > 0 && replication.is_some_and(|r| r.receiver != Receiver::No || r.semi_sync_enabled) {"
+      find: "if replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
+      put: "if since > 0 && replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
 
 - name: read-before-fence
   rule: fo-2
@@ -252,13 +252,13 @@
     - file: crates/core/src/replication/semisync.rs
       find: |
         if server.as_of_version < since {
-            return Err("its received set
+            return Err(FencingGap::GtidsNotRead);
       put: |
         if server.as_of_version < since && since == 0 {
-            return Err("its received set
+            return Err(FencingGap::GtidsNotRead);
     - file: crates/core/src/replication/semisync.rs
-      find: "if replication.is_some_and(|r| r.receiver != Receiver::No || r.semi_sync_enabled) {"
-      put: "if since == 0 && replication.is_some_and(|r| r.receiver != Receiver::No || r.semi_sync_enabled) {"
+      find: "if replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
+      put: "if since == 0 && replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
 
 - name: connecting-is-stopped
   rule: fo-1
@@ -266,15 +266,15 @@
   exhaust: [2, 1, 0, 1, 0]
   edits:
     - file: crates/core/src/replication/semisync.rs
-      find: "if replication.is_some_and(|r| r.receiver != Receiver::No || r.semi_sync_enabled) {"
-      put: "if replication.is_some_and(|r| r.receiver == Receiver::Yes) {"
+      find: "if replication.is_some_and(|r| r.receiver != ReceiverState::No || r.semi_sync_enabled) {"
+      put: "if replication.is_some_and(|r| r.receiver == ReceiverState::Yes) {"
     - file: testing/sim/src/model_check/commands.rs
       find: |
-        Directive::Fence => {
+        AgentCommand::Fence => {
             if let Some(body) = self.body(at) {
       put: |
-        Directive::Fence => {
-            if let Some(body) = self.body(at).filter(|body| body.receiver == Receiver::Yes) {
+        AgentCommand::Fence => {
+            if let Some(body) = self.body(at).filter(|body| body.receiver == ReceiverState::Yes) {
 
 - name: one-fence-less-in-the-small-world
   rule: fo-2
@@ -291,8 +291,8 @@
   exhaust: [2, 0, 0, 1, 0]
   edits:
     - file: crates/core/src/replication/semisync.rs
-      find: if member.is_as_good_in(&agent.incarnation, level) {
-      put: if member.is_as_good_in(&agent.incarnation, level) || !agent.incarnation.is_empty() {
+      find: if member.retains_acked_data(&agent.incarnation, level) {
+      put: if member.retains_acked_data(&agent.incarnation, level) || !agent.incarnation.is_empty() {
 
 - name: applier-not-waited-for
   rule: fo-4
@@ -301,7 +301,7 @@
   breaks: [I1]
   edits:
     - file: crates/core/src/replication/election.rs
-      find: "if holder.executed.contains(&everything) && holder.version.is_some() {"
+      find: "if holder.executed.contains(&gtids) && holder.version.is_some() {"
       put: "if holder.version.is_some() {"
     - file: testing/sim/src/sql_commands.rs
       find: |
@@ -339,7 +339,10 @@
   breaks: [I4]
   edits:
     - file: crates/core/src/replication/replica_state/proof.rs
-      find: let stopped = first.is_some_and(|first| data.tail.iter().skip(first).any(|file| file.stopped));
+      find: |
+        let stopped = first.is_some_and(|first| {
+            data.last_binlogs.iter().skip(first).any(|file| file.stopped)
+        });
       put: let stopped = first.is_none() && !in_binlog.is_empty();
     - file: crates/core/src/replication/binlog_truncation.rs
       find: "if !last.in_use || last.stopped {"
@@ -353,8 +356,11 @@
   breaks: [I4]
   edits:
     - file: crates/core/src/replication/replica_state/proof.rs
-      find: let stopped = first.is_some_and(|first| data.tail.iter().skip(first).any(|file| file.stopped));
-      put: let stopped = first.is_some() && data.tail.last().is_some_and(|file| file.stopped);
+      find: |
+        let stopped = first.is_some_and(|first| {
+            data.last_binlogs.iter().skip(first).any(|file| file.stopped)
+        });
+      put: let stopped = first.is_some() && data.last_binlogs.last().is_some_and(|file| file.stopped);
 
 - name: not-strict-ignored
   rule: fo-5, re-3
@@ -365,21 +371,21 @@
   breaks: [I4]
   edits:
     - file: crates/core/src/replication/replica_state/proof.rs
-      find: "if !deposed.strict {"
-      put: "if !deposed.strict && deposed.epoch == 0 {"
+      find: "if !former.strict {"
+      put: "if !former.strict && former.epoch == 0 {"
     - file: crates/core/src/replication/replica_state/proof.rs
-      find: "if agent.not_strict.contains(&deposed.epoch) {"
+      find: "if agent.not_strict.contains(&former.epoch) {"
       put: "if agent.not_strict.contains(&0) {"
     - file: crates/core/src/replication/replica_state/proof.rs
       find: |
         match data {
-            Some(data) if own => never_stopped_after(data, &errant.only(uuid))?,
+            Some(data) if own => check_no_clean_shutdown(data, &errant.only(uuid))?,
             Some(_) | None if own => {}
-            Some(_) | None => nobody_noted(observed, deposed)?,
+            Some(_) | None => check_epoch_strict_on_all_agents(observed, former)?,
         }
       put: |
         match data {
-            Some(data) if own => never_stopped_after(data, &errant.only(uuid))?,
+            Some(data) if own => check_no_clean_shutdown(data, &errant.only(uuid))?,
             Some(_) | None => {}
         }
 
@@ -414,12 +420,12 @@
       find: |
         body.acks_on = false;
         body.active = false;
-        body.receiver = Receiver::Connecting;
+        body.receiver = ReceiverState::Connecting;
         body.applier = true;
       put: |
         body.acks_on = true;
         body.active = false;
-        body.receiver = Receiver::Connecting;
+        body.receiver = ReceiverState::Connecting;
         body.applier = true;
 
 - name: relay-logs-purged-by-re-pointing
@@ -451,7 +457,7 @@
       put: |
         let errant = server.received().subtract(&source.written());
         if !errant.is_empty() {
-            return Standing::ToFollow;
+            return ReplicaState::NeedsAttach;
         }
         if errant.is_empty() {
     - file: crates/core/src/replication/replica_state.rs
@@ -463,7 +469,7 @@
         if errant.is_empty() {
       put: |
         let errant = data.binlog.union(&data.relay).subtract(&known);
-        if errant.is_empty() || data.undo.is_none() {
+        if errant.is_empty() || data.rollback.is_none() {
     - file: testing/sim/src/sql_commands.rs
       find: let errant = server.received(data).subtract(within);
       put: let errant = within.subtract(within);
@@ -487,14 +493,18 @@
   edits:
     - file: crates/core/src/replication/replica_state.rs
       find: |
-        match &data.undo {
-            Some(undo) => being_undone(observed, ordinal, data, undo, *failed_starts),
-            None => gated(observed, ordinal, agent, data),
+        match &data.rollback {
+            Some(rollback) => {
+                classify_rollback(observed, ordinal, data, rollback, *failed_starts)
+            }
+            None => classify_stopped(observed, ordinal, agent, data),
         }
       put: |
-        match &data.undo {
-            Some(undo) if *failed_starts > 1_000 => being_undone(observed, ordinal, data, undo, *failed_starts),
-            Some(_) | None => gated(observed, ordinal, agent, data),
+        match &data.rollback {
+            Some(rollback) if *failed_starts > 1_000 => {
+                classify_rollback(observed, ordinal, data, rollback, *failed_starts)
+            }
+            Some(_) | None => classify_stopped(observed, ordinal, agent, data),
         }
     - file: testing/sim/src/binlog_truncation.rs
       find: |
@@ -512,8 +522,8 @@
   breaks: [I1, I2, I8]
   edits:
     - file: crates/core/src/autonomous.rs
-      find: "if found >= told.k {"
-      put: "if found <= told.k {"
+      find: "if found >= topology.k {"
+      put: "if found <= topology.k {"
 
 - name: resumes-in-a-transition
   rule: section 12
@@ -524,8 +534,8 @@
   breaks: [I1, I2, I5, I7]
   edits:
     - file: crates/core/src/autonomous.rs
-      find: "if let Some(id) = &told.transition {"
-      put: "if let Some(id) = told.transition.as_ref().filter(|id| id.is_empty()) {"
+      find: "if let Some(id) = &topology.transition {"
+      put: "if let Some(id) = topology.transition.as_ref().filter(|id| id.is_empty()) {"
 
 - name: trim-not-looked-at
   rule: re-3 (fact 2)
@@ -534,8 +544,8 @@
   seeds: 300
   edits:
     - file: testing/sim/src/binlog_truncation.rs
-      find: let good = left.is_empty() && undo.how == Undoing::Trim;
-      put: let good = undo.how == Undoing::Trim;
+      find: let good = left.is_empty() && undo.method == RollbackMethod::Truncate;
+      put: let good = undo.method == RollbackMethod::Truncate;
 
 - name: trim-keeps-the-name
   rule: re-2, section 1 (fact 21)
@@ -578,13 +588,13 @@
     - file: crates/core/src/replication/semisync.rs
       find: |
         if server.as_of_version < since {
-            return Err("the primary has not locked
+            return Err(RemovalWait::AccountNotLocked);
       put: |
         if server.as_of_version < since && since == 0 {
-            return Err("the primary has not locked
+            return Err(RemovalWait::AccountNotLocked);
     - file: crates/core/src/replication/semisync.rs
-      find: "Some(open) if open.contains(&member.ordinal) => {"
-      put: "Some(open) if open.contains(&member.ordinal) && since == 0 => {"
+      find: "Some(unlocked) if unlocked.contains(&member.ordinal) => {"
+      put: "Some(unlocked) if unlocked.contains(&member.ordinal) && since == 0 => {"
 
 - name: former-member-let-in
   rule: R5, section 4
@@ -595,8 +605,8 @@
   breaks: [I1, I5, I7, I10]
   edits:
     - file: crates/core/src/replication/semisync.rs
-      find: silent && (no_data || has_heard(observed, ordinal, agent))
-      put: silent || !silent || no_data || has_heard(observed, ordinal, agent)
+      find: acks_off && (no_data || has_seen_record(observed, ordinal, agent))
+      put: acks_off || !acks_off || no_data || has_seen_record(observed, ordinal, agent)
 
 - name: losses-ignored-where-relay-logs-are-fsynced
   rule: section 2 (decision 0007)
@@ -608,8 +618,8 @@
   breaks: [I1, I4, I5]
   edits:
     - file: crates/core/src/replication/semisync.rs
-      find: if member.is_as_good_in(&agent.incarnation, level) {
-      put: if level == Acknowledge::Fsynced || member.is_as_good_in(&agent.incarnation, level) {
+      find: if member.retains_acked_data(&agent.incarnation, level) {
+      put: if level == DurabilityLevel::Fsynced || member.retains_acked_data(&agent.incarnation, level) {
 
 - name: life-outlives-what-it-lost
   rule: section 2 (decision 0007)
