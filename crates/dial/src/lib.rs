@@ -59,7 +59,16 @@ pub enum DialError {
         /// The response body.
         text: String,
     },
-    /// The body could not be read or does not match the wire format.
+    /// The watch stream is not established, so the request was not sent.
+    #[error("not connected to the agent")]
+    NotConnected,
+    /// The watch stream ended during a command, which the agent may have executed.
+    #[error("the connection to the agent was lost before it replied")]
+    Disconnected,
+    /// The watch stream delivered no data for this long.
+    #[error("the agent's watch stream timed out after {n} ms", n = .0.as_millis())]
+    StreamTimeout(Duration),
+    /// The body is too large or does not match the wire format.
     #[error("invalid response from the agent: {0}")]
     InvalidResponse(String),
 }
@@ -231,7 +240,10 @@ impl Connection {
         let body = Limited::new(response.into_body(), BODY_BYTES_MAX)
             .collect()
             .await
-            .map_err(|e| invalid_response(&e))?
+            .map_err(|error| match error.downcast::<hyper::Error>() {
+                Ok(error) => DialError::Http(*error),
+                Err(error) => invalid_response(&error),
+            })?
             .to_bytes();
         serde_json::from_slice(&body).map_err(|e| invalid_response(&e))
     }

@@ -6,18 +6,20 @@
 //! `action` would prevent aggregation into a series. Instead, each event is logged as "event
 //! published" in the span of its pass.
 
+mod note;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::Client;
 use kube::runtime::events::{Event, EventType, Recorder, Reporter};
-use leader::events::{series_action, truncate_note};
+use leader::events::series_action;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tracing::{Instrument, Span};
 
-use crate::cluster::resources::is_namespace_terminating;
+use crate::k8s::api_error::is_namespace_terminating;
 
 /// The limit on identical events per object and window. Recurrences show, but loops cannot flood.
 const MAX_REPEATS_PER_WINDOW: usize = 4;
@@ -408,7 +410,7 @@ async fn send_event(recorder: &Recorder, queued: QueuedEvent) {
         type_: cluster_event.reason.event_type(),
         action: series_action(&reason, &cluster_event.message),
         reason,
-        note: Some(truncate_note(cluster_event.message)),
+        note: Some(note::truncate(cluster_event.message)),
         secondary: None,
     };
     let (reason, note) = (&event.reason, event.note.as_deref());

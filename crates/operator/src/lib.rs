@@ -17,3 +17,6 @@ pub mod pki;
 mod run;
 
 pub use run::{Dependencies, Options, main, run, run_with};
+
+#[cfg(test)]
+mod layering_tests;

@@ -54,7 +54,7 @@ pub struct Metrics {
     pub surplus_instances: Family<ClusterLabels, Gauge>,
     /// PVCs that no instance uses.
     pub unused_pvcs: Family<ClusterLabels, Gauge>,
-    /// Removals of semi-sync replicas from the HA record (R5).
+    /// HA record updates that reduced the number of semi-sync replicas under the same primary (R5).
     pub ackers_removed: Family<ClusterLabels, Counter>,
     /// Completed failovers.
     pub failovers: Family<ClusterLabels, Counter>,
@@ -254,7 +254,7 @@ impl Metrics {
         let r = &mut self.registry;
         r.register(
             "cluster_ackers_removed",
-            "Removals of semi-sync replicas from the HA record",
+            "HA record updates that reduced the number of semi-sync replicas under the same primary",
             self.ackers_removed.clone(),
         );
         r.register(

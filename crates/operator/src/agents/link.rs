@@ -108,8 +108,7 @@ impl AgentLink {
 impl LinkState {
     fn connection(&self) -> Result<Connection, DialError> {
         let connection = lock(&self.connection).clone();
-        connection
-            .ok_or_else(|| DialError::InvalidResponse("watch stream is not connected".to_owned()))
+        connection.ok_or(DialError::NotConnected)
     }
 
     /// Sends a request that has no side effects.
@@ -131,7 +130,7 @@ impl LinkState {
             biased;
             reply = connection.post(wire::PATH_COMMAND, request) => reply?,
             () = connection.closed.cancelled() => {
-                return Err(DialError::InvalidResponse("watch stream disconnected during the command".to_owned()));
+                return Err(DialError::Disconnected);
             }
         };
         let change = {
@@ -186,8 +185,8 @@ async fn connect_and_watch(
     let watching = tokio::time::timeout(STREAM_TIMEOUT, connection.get(wire::PATH_WATCH));
     let body = watching
         .await
-        .unwrap_or(Err(DialError::Timeout(address.socket)))?;
-    let _cut = connection.closed.clone().drop_guard();
+        .unwrap_or(Err(DialError::StreamTimeout(STREAM_TIMEOUT)))?;
+    let _close_guard = connection.closed.clone().drop_guard();
     *lock(&shared.connection) = Some(connection);
     let _connected = trigger.track_connection();
     read_frames(body, |frame| {
@@ -207,9 +206,7 @@ async fn read_frames(
     loop {
         let next = tokio::time::timeout(STREAM_TIMEOUT, body.frame());
         let Ok(next) = next.await else {
-            return Err(DialError::InvalidResponse(
-                "watch stream timed out".to_owned(),
-            ));
+            return Err(DialError::StreamTimeout(STREAM_TIMEOUT));
         };
         let Some(part) = next else { return Ok(()) };
         let Ok(data) = part?.into_data() else {

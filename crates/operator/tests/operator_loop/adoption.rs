@@ -179,7 +179,7 @@ async fn no_adoption_or_failover_while_agent_is_unreachable() {
             .as_str()
             .unwrap_or_default()
             .to_owned();
-        is_status_behind(env) && why.contains(&format!("the agent of {other} does not answer"))
+        is_status_behind(env) && why.contains(&format!("{other} is unreachable ("))
     };
     // A stream that stands goes on: the agent is dialled anew when its process is.
     let ordinal = Ordinal((primary.0 + 1) % 3);

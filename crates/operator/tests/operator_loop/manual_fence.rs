@@ -106,7 +106,8 @@ async fn rejected_fence_is_reported_in_status_event_and_metric() {
     env.wait_until("it is told", WAIT_TIMEOUT, is_told).await;
     assert_idle(&env).await;
     let why = env.status("shop")["why"].clone();
-    let names_it = "names shop-7, and there is no such instance";
+    let names_it =
+        "shop-7 in annotation mysql.katazuke.dev/fenced was ignored: it is not an instance";
     assert!(why.as_str().unwrap().contains(names_it), "{why}");
     assert!(env.is_healthy("shop"), "{why}");
     let counted = r#"katazuke_cluster_refusals_total{namespace="db",cluster="shop",act="fenced",gate="Fence"} 1"#;

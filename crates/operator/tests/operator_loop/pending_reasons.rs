@@ -50,8 +50,9 @@ async fn reports_provisioning_failure_until_pvc_is_bound() {
     emit_provisioning_failure(&env, &"uid-of-another".into(), "nothing of ours");
     let uid = get_pvc(&env).unwrap()["metadata"]["uid"].clone();
     emit_provisioning_failure(&env, &uid, "no space left");
-    let said =
-        format!("shop-0: PVC {PVC_NAME} without a storage class is not bound: no space left");
+    let said = format!(
+        "shop-0 is not running. Cause: PVC {PVC_NAME} without a storage class is not bound: no space left"
+    );
     env.wait_until("it is said", WAIT_TIMEOUT, |env| {
         status_message_contains(env, &said)
     })

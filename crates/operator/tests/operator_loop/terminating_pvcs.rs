@@ -38,7 +38,7 @@ async fn single_instance_with_terminating_pvc_is_not_restarted() {
     assert_eq!(durable["reason"], "VolumeBeingDeleted", "{durable}");
     let told = cluster_event_messages(&env, "VolumeBeingDeleted");
     assert_eq!(told.len(), 1, "{told:?}");
-    assert!(told[0].contains("data-shop-0-0") && told[0].contains("Write 3 into spec.replicas"));
+    assert!(told[0].contains("data-shop-0-0") && told[0].contains("Set spec.replicas to 3"));
 }
 
 #[tokio::test(start_paused = true)]
@@ -52,6 +52,6 @@ async fn cluster_with_all_pvcs_terminating_stays_online() {
     assert_idle(&env).await;
     assert_eq!(uids(&env, "pods"), pods, "nobody ended the last use");
     let why = env.status("shop")["why"].to_string();
-    assert!(why.contains("spec.offline waits for that"), "{why}");
+    assert!(why.contains("spec.offline is deferred"), "{why}");
     assert_eq!(env.violation(), None);
 }

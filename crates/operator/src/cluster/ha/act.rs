@@ -4,6 +4,7 @@
 
 pub(crate) mod backoff;
 pub(crate) mod commands;
+mod outcome;
 pub(crate) mod pvcs;
 pub(crate) mod results;
 
@@ -18,7 +19,7 @@ use kube::{Api, ResourceExt};
 use manifests::{ConflictPolicy, FieldManager, names};
 use serde_json::json;
 use tokio::time::Instant;
-use wire::{CommandOutcome, RejectionReason};
+use wire::CommandOutcome;
 
 use super::error::ActionError;
 use super::observe::labels_for_role;
@@ -35,6 +36,7 @@ use crate::k8s::ownership::is_created_by;
 use crate::k8s::write_limits::ObjectPath;
 use crate::metrics::{CommandLabels, CommandOutcomeLabels};
 use commands::ClusterIdentity;
+pub(super) use outcome::ActionOutcome;
 use pvcs::PvcRef;
 
 /// The inputs shared by all actions of one pass.
@@ -70,66 +72,6 @@ impl ExecutedAction<'_> {
     }
 }
 
-/// The outcome of an action that received a response.
-pub(super) enum ActionOutcome {
-    /// The HA record was written. Holds the updated MySQLCluster.
-    RecordWritten(Box<MySQLCluster>),
-    /// The agent completed the command.
-    Done,
-    /// The agent started the command in the background.
-    Started,
-    /// The agent rejected the command.
-    Refused {
-        /// The precondition that failed.
-        precondition: RejectionReason,
-        message: String,
-    },
-    /// The command failed on the agent.
-    Failed(String),
-    /// The API server applied the change.
-    Applied,
-    /// The role label was set.
-    RoleLabelSet {
-        /// The Pod's resource version after the update.
-        version: Option<String>,
-        /// The field managers that previously owned the label, if any.
-        previous_managers: String,
-    },
-    /// Nothing was changed, usually because the cache was stale.
-    Unchanged,
-}
-
-impl std::fmt::Display for ActionOutcome {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::RecordWritten(cluster) => {
-                let version = cluster.resource_version().unwrap_or_default();
-                write!(f, "HA record written (resourceVersion {version})")
-            }
-            Self::Done => f.write_str("done"),
-            Self::Started => f.write_str("started"),
-            Self::Refused {
-                precondition,
-                message,
-            } => write!(f, "rejected ({precondition}): {message}"),
-            Self::Failed(message) => write!(f, "failed: {message}"),
-            Self::Applied => f.write_str("applied"),
-            Self::RoleLabelSet {
-                version,
-                previous_managers,
-            } => {
-                let version = version.as_deref().unwrap_or_default();
-                write!(f, "role label set (resourceVersion {version})")?;
-                if !previous_managers.is_empty() {
-                    write!(f, ", previously managed by {previous_managers}")?;
-                }
-                Ok(())
-            }
-            Self::Unchanged => f.write_str("unchanged"),
-        }
-    }
-}
-
 /// Executes the actions concurrently. The actions of a plan are independent.
 pub(super) async fn execute_actions<'a>(
     ctx: &ActionContext<'_>,
@@ -153,7 +95,7 @@ async fn execute_action(
     match action {
         Action::WriteRecord(record) => write_record(ctx, record).await,
         Action::SendCommand { to, uuid, command } => send_command(ctx, *to, *uuid, command).await,
-        Action::SetRoleLabel { ordinal: of, role } => set_role_label(ctx, *of, *role).await,
+        Action::SetRoleLabel { ordinal, role } => set_role_label(ctx, *ordinal, *role).await,
         Action::SetFallbackEndpoint { to } => update_fallback_endpoints(ctx, *to).await,
         Action::CreateInstance {
             ordinal,

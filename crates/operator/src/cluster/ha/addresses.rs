@@ -7,8 +7,8 @@ use k8s_openapi::api::core::v1::Pod;
 use katazuke_core::record::Ordinal;
 use kube::ResourceExt;
 
-use super::parse_ordinal;
 use crate::agents::AgentAddress;
+use crate::cluster::ordinal::parse_ordinal;
 use crate::context::Caches;
 use crate::k8s::cache::ClusterKey;
 use crate::k8s::ownership::is_created_by;

@@ -18,8 +18,9 @@ use tokio::time::Instant;
 use super::act::pvcs::{GTIDS_BYTES_MAX, annotate_pvc};
 use super::addresses::agent_addresses;
 use super::observe::received_gtids;
-use super::{HaReconciler, parse_ordinal, status};
+use super::{HaReconciler, status};
 use crate::agents::{AgentPool, AgentSnapshot};
+use crate::cluster::ordinal::parse_ordinal;
 use crate::cluster::pvc_usage::{
     has_retention_annotation, is_cluster_pvc, mounted_pvc_names, mounts_pvc,
 };

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use api::MySQLCluster;
 
-use super::{HaReconciler, parse_ordinal};
+use super::HaReconciler;
 use crate::cluster::config_validation::ConfigValidationResult;
+use crate::cluster::ordinal::parse_ordinal;
 
 /// The delay before retrying when no agent could validate the configuration.
 const VALIDATION_RETRY_INTERVAL: Duration = Duration::from_millis(500);

@@ -7,7 +7,7 @@ use leader::NotLeader;
 
 use crate::cluster::crd_check::MissingCrdFields;
 use crate::cluster::record::RecordParseError;
-use crate::cluster::resources::{api_error_message, is_namespace_terminating};
+use crate::k8s::api_error::{api_error_message, is_namespace_terminating};
 
 /// An error that aborts a pass.
 #[derive(Debug, thiserror::Error)]

@@ -13,10 +13,10 @@ mod situations;
 use std::collections::BTreeMap;
 
 use katazuke_core::conditions::InstanceReport;
-use katazuke_core::plan::switchover_cause;
 use katazuke_core::record::{
     Ordinal, Record, Transition, TransitionPhase, TransitionType, request_id,
 };
+use katazuke_core::replication::switchover::switchover_cause;
 use katazuke_core::storage::terminating_pvc::has_data_on_terminating_pvc;
 use katazuke_core::{Judgement, Observed};
 
@@ -91,7 +91,7 @@ pub(super) fn record_update_events(
         events.push(cluster_event(
             EventReason::SwitchoverRefused,
             format!(
-                "Switchover request {id} was rejected: {}",
+                "Switchover request {id} was rejected. {}",
                 rejection_reason(observed, judgement)
             ),
         ));
@@ -161,7 +161,7 @@ fn transition_started_event(
         TransitionType::Switchover => {
             let to = instance_name_or_none(observed, started.to);
             let message = format!(
-                "Switchover from {from} to {to} started: {}",
+                "Switchover from {from} to {to} started: {}.",
                 switchover_cause(id)
             );
             Some(cluster_event(EventReason::SwitchoverStarted, message))
@@ -175,7 +175,10 @@ fn rejection_reason(observed: &Observed, judgement: &Judgement) -> String {
     let primary = observed.record.primary_ordinal();
     let refusal = primary.and_then(|ordinal| observed.instances.get(&ordinal)?.rejection.as_ref());
     match (refusal, &observed.request) {
-        (Some(refusal), _) => refusal.message.clone(),
+        (Some(refusal), _) => format!(
+            "The primary's agent rejected a command: {}.",
+            refusal.message.trim_end_matches('.')
+        ),
         (None, Some(request)) if request.to.is_some() && request.to == primary => {
             "The target instance is already the primary.".to_owned()
         }
@@ -202,7 +205,7 @@ fn transition_ended_event(
         (TransitionType::Switchover, TransitionPhase::Promoting) => (
             EventReason::SwitchoverCompleted,
             format!(
-                "Switchover completed from {from} to {primary} (epoch {epoch}): {}",
+                "Switchover completed from {from} to {primary} (epoch {epoch}): {}.",
                 switchover_cause(id)
             ),
         ),
@@ -212,7 +215,7 @@ fn transition_ended_event(
         ) => (
             EventReason::TransitionAborted,
             format!(
-                "Primary change {id} was aborted and {primary} remains the primary: {}",
+                "Primary change {id} was aborted and {primary} remains the primary. {}",
                 rejection_reason(observed, judgement)
             ),
         ),
@@ -321,11 +324,10 @@ pub(super) fn instance_change_events(
             pvc_terminating: has_data_on_terminating_pvc(observed, ordinal),
         };
         if state.situation == "ErrantUnproven" && previous.situation != "ErrantUnproven" {
-            let gtids = report.errant.clone().unwrap_or_default();
             events.push(instance_event(
                 ordinal,
                 EventReason::ErrantUnproven,
-                format!("{name} has errant transactions {gtids}. {}", report.message),
+                report.message.clone(),
             ));
         }
         if previous.cloning && !state.cloning && agent.is_some() && state.job_failure.is_none() {
@@ -335,28 +337,7 @@ pub(super) fn instance_change_events(
                 format!("{name} finished cloning."),
             ));
         }
-        if let Some(failure) = state
-            .job_failure
-            .as_ref()
-            .filter(|_| state.job_failure != previous.job_failure)
-        {
-            events.push(instance_event(
-                ordinal,
-                EventReason::JobFailed,
-                format!("A background job failed on {name}: {failure}"),
-            ));
-        }
-        if let Some(problem) = state
-            .pod_problem
-            .as_ref()
-            .filter(|_| state.pod_problem != previous.pod_problem)
-        {
-            events.push(instance_event(
-                ordinal,
-                EventReason::InstanceTrouble,
-                format!("Pod {name} is not running: {problem}"),
-            ));
-        }
+        events.extend(failure_events(ordinal, &name, &state, &previous));
         events.extend(pvcs::scale_down_event(observed, ordinal, &state, &previous));
         events.extend(pvcs::pvc_terminating_event(
             observed, ordinal, &state, &previous,
@@ -370,6 +351,39 @@ pub(super) fn instance_change_events(
         current_states.insert(ordinal, state);
     }
     *previous_states = current_states;
+    events
+}
+
+/// Reports a new background job failure or Pod problem.
+fn failure_events(
+    ordinal: Ordinal,
+    name: &str,
+    state: &InstanceEventState,
+    previous: &InstanceEventState,
+) -> Vec<HaEvent> {
+    let mut events = Vec::new();
+    if let Some(failure) = state
+        .job_failure
+        .as_ref()
+        .filter(|_| state.job_failure != previous.job_failure)
+    {
+        events.push(instance_event(
+            ordinal,
+            EventReason::JobFailed,
+            format!("A background job failed on {name}: {failure}"),
+        ));
+    }
+    if let Some(problem) = state
+        .pod_problem
+        .as_ref()
+        .filter(|_| state.pod_problem != previous.pod_problem)
+    {
+        events.push(instance_event(
+            ordinal,
+            EventReason::InstanceTrouble,
+            format!("Pod {name} is not running: {problem}"),
+        ));
+    }
     events
 }
 

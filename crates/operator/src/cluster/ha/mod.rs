@@ -40,13 +40,7 @@ use observe::role_labels::RoleLabelCache;
 use observe::wait_clock::WaitClock;
 use requeue::{API_ERROR_BACKOFF, MIN_PASS_INTERVAL, Requeue};
 
-pub(crate) use crate::cluster::pvc_usage::{
-    has_retention_annotation, is_cluster_pvc, mounts_pvc, own_and_adopted_uids, terminating_pvc_of,
-};
-pub use crate::cluster::record::{RecordParseError, read_ha_record};
-pub(crate) use crate::k8s::ownership::{is_created_by, is_owned_by, orphan_cluster_uid};
 pub(crate) use cleanup::clusters_needing_cleanup;
-pub use observe::parse_ordinal;
 
 /// Reconciles a cluster until it is deleted or leadership is lost, then cleans up.
 pub async fn run(

@@ -33,6 +33,7 @@ pub(super) use agent::received_gtids;
 use super::events::FENCED;
 use super::observe::role_labels::RoleLabelCache;
 use crate::agents::AgentSnapshot;
+use crate::cluster::ordinal::parse_ordinal;
 use crate::cluster::pvc_usage::{has_retention_annotation, is_cluster_pvc, own_and_adopted_uids};
 use crate::cluster::record::durability_from_api;
 use crate::cluster::resources::EventMessages;
@@ -102,12 +103,6 @@ pub(super) fn observe(inputs: &SnapshotInputs<'_>) -> Observed {
         cluster: name,
         instances,
     })
-}
-
-/// Parses the ordinal from an instance name, such as `2` from `shop-2`.
-pub fn parse_ordinal(cluster: &str, instance: &str) -> Option<Ordinal> {
-    let number = instance.strip_prefix(cluster)?.strip_prefix('-')?;
-    number.parse().ok().map(Ordinal)
 }
 
 fn convert_spec(cluster: &MySQLCluster, replicas: u32) -> Spec {

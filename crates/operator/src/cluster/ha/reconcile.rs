@@ -8,7 +8,9 @@ use std::sync::Arc;
 
 use api::MySQLCluster;
 use katazuke_core::record::{Ordinal, Record};
-use katazuke_core::{Action, Plan, Situation, judge, notation, plan};
+use katazuke_core::{
+    Action, Classified, Plan, Situation, judge_classified, notation, plan_classified,
+};
 use kube::{Api, ResourceExt};
 use time::OffsetDateTime;
 use tokio::time::Instant;
@@ -18,8 +20,9 @@ use super::addresses::agent_addresses;
 use super::error::PassError;
 use super::observe::{SnapshotInputs, observe};
 use super::requeue::{API_ERROR_BACKOFF, Requeue, needs_fast_requeue};
-use super::{HaReconciler, PassDecision, events, now_seconds, read_ha_record};
+use super::{HaReconciler, PassDecision, events, now_seconds};
 use crate::agents::AgentSnapshot;
+use crate::cluster::record::read_ha_record;
 use crate::context::ResourceReport;
 
 impl HaReconciler {
@@ -177,8 +180,9 @@ impl HaReconciler {
             refusals: &self.refusals,
             now_seconds: now_seconds(),
         });
-        let judgement = judge(&observed);
-        let plan = plan(&observed, &judgement);
+        let classified = Classified::new(&observed);
+        let judgement = judge_classified(&classified);
+        let plan = plan_classified(&classified, &judgement);
         Ok(PassDecision {
             observed,
             judgement,

@@ -17,7 +17,7 @@ use super::error::ReconcileError;
 use super::fetch::OwnedObjects;
 use super::secrets::{certificate_and_key, check_ownership, fetch_secret, key_pair, secret_value};
 use super::{ResourceReconciler, ValidatedSpec, game_days};
-use crate::cluster::ha::own_and_adopted_uids;
+use crate::cluster::pvc_usage::own_and_adopted_uids;
 use crate::context::object_reference;
 use crate::events::{ClusterEvent, EventReason};
 use crate::k8s::conflict::{last_external_manager, last_manager_sentence};

@@ -20,7 +20,8 @@ use super::error::ReconcileError;
 use super::fetch::OwnedObjects;
 use super::{ResourceReconciler, ValidatedSpec};
 use crate::cluster::config_validation::ConfigValidationResult;
-use crate::cluster::ha::{parse_ordinal, read_ha_record};
+use crate::cluster::ordinal::parse_ordinal;
+use crate::cluster::record::read_ha_record;
 use crate::context::{SharedClusterState, object_reference};
 use crate::events::{ClusterEvent, EventReason};
 

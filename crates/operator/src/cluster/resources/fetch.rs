@@ -9,7 +9,7 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::ResourceExt;
 
 use super::ValidatedSpec;
-use crate::cluster::ha::parse_ordinal;
+use crate::cluster::ordinal::parse_ordinal;
 use crate::context::Caches;
 use crate::k8s::cache::ClusterKey;
 

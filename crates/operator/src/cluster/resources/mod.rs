@@ -42,7 +42,6 @@ use tracing::Instrument;
 use crate::cluster::terminating_namespace::{RejectionOccurrence, TerminatingNamespace};
 use crate::context::{Caches, Context, ResourceReport, SharedClusterState, object_reference};
 use crate::events::{ClusterEvent, EventReason};
-pub(crate) use crate::k8s::api_error::{api_error_message, is_namespace_terminating};
 use crate::k8s::cache::ClusterKey;
 use crate::k8s::conflict::ApplyConflict;
 use crate::metrics::ErrorStep;
@@ -196,14 +195,7 @@ impl ResourceReconciler {
             .reconcile_duration
             .observe(started_at.elapsed().as_secs_f64());
         if errors.iter().any(ReconcileError::is_namespace_terminating) {
-            let note = "namespace is terminating, backing off reconciliation";
-            if self
-                .terminating_namespace
-                .record_rejection(Instant::now(), note)
-                == RejectionOccurrence::First
-            {
-                tracing::info!("{note}");
-            }
+            self.back_off_terminating_namespace();
             return Some(RESYNC_INTERVAL);
         }
         for error in &errors {
@@ -237,6 +229,17 @@ impl ResourceReconciler {
             shared.set_resource_report(resource_report);
         }
         Some(self.requeue_delay(&errors))
+    }
+
+    fn back_off_terminating_namespace(&mut self) {
+        let note = "namespace is terminating, backing off reconciliation";
+        if self
+            .terminating_namespace
+            .record_rejection(Instant::now(), note)
+            == RejectionOccurrence::First
+        {
+            tracing::info!("{note}");
+        }
     }
 
     fn requeue_delay(&self, errors: &[ReconcileError]) -> Duration {

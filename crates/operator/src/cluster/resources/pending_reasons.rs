@@ -15,7 +15,7 @@ use kube::{Api, Client, ResourceExt};
 use tokio::time::Instant;
 
 use super::fetch::OwnedObjects;
-use crate::cluster::ha::mounts_pvc;
+use crate::cluster::pvc_usage::mounts_pvc;
 use equivalence::is_equivalent_message;
 
 /// Most objects are pending only briefly.

@@ -11,9 +11,10 @@ use super::error::ReconcileError;
 use super::fetch::OwnedObjects;
 use super::repair::RepairPatch;
 use super::{ResourceReconciler, ValidatedSpec};
-use crate::cluster::ha::{is_created_by, parse_ordinal};
 use crate::cluster::label_repair;
+use crate::cluster::ordinal::parse_ordinal;
 use crate::context::object_reference;
+use crate::k8s::ownership::is_created_by;
 
 impl ResourceReconciler {
     /// Restores the owner reference and identity labels of each Pod, and deletes Pods left by an

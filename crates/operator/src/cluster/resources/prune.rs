@@ -17,9 +17,9 @@ use super::apply::kind;
 use super::error::ReconcileError;
 use super::fetch::OwnedObjects;
 use super::{ResourceReconciler, ValidatedSpec, game_days};
-use crate::cluster::ha::is_owned_by;
 use crate::context::object_reference;
 use crate::events::{ClusterEvent, EventReason};
+use crate::k8s::ownership::is_owned_by;
 
 impl ResourceReconciler {
     /// Prunes each kind independently.

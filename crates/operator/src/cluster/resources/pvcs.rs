@@ -16,9 +16,10 @@ use super::apply::{ApplyOutcome, kind};
 use super::error::ReconcileError;
 use super::fetch::OwnedObjects;
 use super::{ResourceReconciler, ValidatedSpec};
-use crate::cluster::ha::{has_retention_annotation, is_cluster_pvc, is_owned_by, mounts_pvc};
+use crate::cluster::pvc_usage::{has_retention_annotation, is_cluster_pvc, mounts_pvc};
 use crate::cluster::role_labels;
 use crate::k8s::conflict::{ApplyConflict, ConflictingField};
+use crate::k8s::ownership::is_owned_by;
 
 type PvcsByName = BTreeMap<String, Arc<PersistentVolumeClaim>>;
 

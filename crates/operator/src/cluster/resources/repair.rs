@@ -21,12 +21,11 @@ use super::apply::{FieldDrift, kind};
 use super::error::ReconcileError;
 use super::fetch::OwnedObjects;
 use super::{ResourceReconciler, ValidatedSpec, report};
-use crate::cluster::ha::{
-    is_created_by, is_owned_by, orphan_cluster_uid, own_and_adopted_uids, terminating_pvc_of,
-};
+use crate::cluster::pvc_usage::{own_and_adopted_uids, terminating_pvc_of};
 use crate::context::object_reference;
 use crate::events::{ClusterEvent, EventReason};
 use crate::k8s::conflict::last_external_manager;
+use crate::k8s::ownership::{is_created_by, is_owned_by, orphan_cluster_uid};
 
 /// The keys and values of a Secret.
 pub(super) type SecretData = BTreeMap<String, ByteString>;

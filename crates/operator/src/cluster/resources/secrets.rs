@@ -23,10 +23,11 @@ use super::error::ReconcileError;
 use super::fetch::OwnedObjects;
 use super::repair::SecretData;
 use super::{ResourceReconciler, ValidatedSpec};
-use crate::cluster::ha::{orphan_cluster_uid, own_and_adopted_uids};
+use crate::cluster::pvc_usage::own_and_adopted_uids;
 use crate::context::{Caches, object_reference};
 use crate::events::{ClusterEvent, EventReason};
 use crate::k8s::cache::ClusterKey;
+use crate::k8s::ownership::orphan_cluster_uid;
 use crate::pki::{self, CertificateAndKey};
 
 /// Name of the application's account and of the database that it owns.

@@ -293,7 +293,7 @@ fn sync_ha_record(ground: &Mutex<SimulationState>, clock: Clock, change: &Change
     let cluster = serde_json::from_value(change.object.clone()).unwrap();
     let older = |record: &katazuke_core::Record| record.version < stage.recorded_version();
     // One that cannot be read was damaged by a test.
-    if let Ok(record) = operator::cluster::ha::read_ha_record(&cluster) {
+    if let Ok(record) = operator::cluster::record::read_ha_record(&cluster) {
         if ground.status_restored.contains(&change.key.name) && older(&record) {
             return;
         }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use api::{MySQLCluster, PrimaryChangeStatus};
 use katazuke_core::observed::RejectedCommand;
-use katazuke_core::plan::switchover_cause;
 use katazuke_core::record::{Ordinal, Record, TransitionPhase, TransitionType};
+use katazuke_core::replication::switchover::switchover_cause;
 use katazuke_core::{Action, AgentCommand, Observed, Plan, notation};
 use tokio::time::Instant;
 
@@ -61,38 +61,7 @@ impl HaReconciler {
         };
         for executed in actions {
             log_result(&observed.cluster, executed);
-            if let Some(event) = events::action_event(observed, executed) {
-                let message = &event.event.message;
-                let command_failed = matches!(
-                    executed.result,
-                    Ok(ActionOutcome::Refused { .. } | ActionOutcome::Failed(_))
-                );
-                if command_failed {
-                    self.command_backoff.record_failure(
-                        observed,
-                        executed.action,
-                        executed.finished_at,
-                        message,
-                    );
-                }
-                if command_failed || executed.result.is_err() {
-                    results
-                        .pending
-                        .failure_message
-                        .get_or_insert_with(|| message.clone());
-                }
-                let namespace_terminating = executed.result.as_ref().err();
-                let namespace_terminating =
-                    namespace_terminating.is_some_and(ActionError::is_namespace_terminating);
-                if !namespace_terminating
-                    || self
-                        .terminating_namespace
-                        .record_rejection(executed.finished_at, message)
-                        == RejectionOccurrence::First
-                {
-                    results.pending.events.push(event);
-                }
-            }
+            self.report_action(observed, executed, &mut results.pending);
             match (executed.action, &executed.result) {
                 (Action::WriteRecord(after), Ok(ActionOutcome::RecordWritten(cluster))) => {
                     results.record_written = true;
@@ -151,6 +120,47 @@ impl HaReconciler {
             }
         }
         results
+    }
+
+    /// Collects an action's event and, if it failed, updates the backoff and the failure message.
+    fn report_action(
+        &mut self,
+        observed: &Observed,
+        executed: &ExecutedAction<'_>,
+        pending: &mut PendingReport,
+    ) {
+        let Some(event) = events::action_event(observed, executed) else {
+            return;
+        };
+        let message = &event.event.message;
+        let command_failed = matches!(
+            executed.result,
+            Ok(ActionOutcome::Refused { .. } | ActionOutcome::Failed(_))
+        );
+        if command_failed {
+            self.command_backoff.record_failure(
+                observed,
+                executed.action,
+                executed.finished_at,
+                message,
+            );
+        }
+        if command_failed || executed.result.is_err() {
+            pending
+                .failure_message
+                .get_or_insert_with(|| message.clone());
+        }
+        let namespace_terminating = executed.result.as_ref().err();
+        let namespace_terminating =
+            namespace_terminating.is_some_and(ActionError::is_namespace_terminating);
+        if !namespace_terminating
+            || self
+                .terminating_namespace
+                .record_rejection(executed.finished_at, message)
+                == RejectionOccurrence::First
+        {
+            pending.events.push(event);
+        }
     }
 
     pub(crate) fn record_command_outcome(

@@ -13,7 +13,7 @@ use crate::events::EventReason;
 
 /// Returns the event for an action's result, if it warrants one.
 pub(crate) fn action_event(observed: &Observed, executed: &ExecutedAction<'_>) -> Option<HaEvent> {
-    let (target, reason) = match executed.action {
+    let (target, on_success) = match executed.action {
         Action::WriteRecord(_) => return record_write_failure_event(executed),
         Action::SendCommand { to, command, .. } => (*to, command_event(observed, *to, command)),
         Action::SetRoleLabel {
@@ -38,14 +38,12 @@ pub(crate) fn action_event(observed: &Observed, executed: &ExecutedAction<'_>) -
             )),
         ),
         Action::DeletePod {
-            ordinal,
-            reason: why,
-            ..
+            ordinal, reason, ..
         } => (
             *ordinal,
             Some((
                 EventReason::InstanceDeleted,
-                format!("The Pod was deleted: {why}"),
+                format!("The Pod was deleted: {reason}."),
             )),
         ),
         Action::RetainPvc { ordinal, .. } | Action::ReusePvc { ordinal, .. } => {
@@ -56,6 +54,16 @@ pub(crate) fn action_event(observed: &Observed, executed: &ExecutedAction<'_>) -
             pvc_action_event(observed, executed.action),
         ),
     };
+    result_event(observed, executed, target, on_success)
+}
+
+/// Returns the event for a failed action, or `on_success` if the action took effect.
+fn result_event(
+    observed: &Observed,
+    executed: &ExecutedAction<'_>,
+    target: Ordinal,
+    on_success: Option<(EventReason, String)>,
+) -> Option<HaEvent> {
     let name = observed.name(target);
     let operation = describe_action(executed.action, &name);
     match &executed.result {
@@ -74,7 +82,7 @@ pub(crate) fn action_event(observed: &Observed, executed: &ExecutedAction<'_>) -
             | ActionOutcome::Started
             | ActionOutcome::Applied
             | ActionOutcome::RoleLabelSet { .. },
-        ) => reason
+        ) => on_success
             .map(|(reason, details)| instance_event(target, reason, format!("{name}: {details}"))),
         Ok(ActionOutcome::RecordWritten(_) | ActionOutcome::Unchanged) => None,
         Ok(ActionOutcome::Refused {

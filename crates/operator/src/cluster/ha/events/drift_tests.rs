@@ -29,8 +29,8 @@ shop-1: running=b executed=a:1-10 reads from=a acks pos=2:500 role=replica drift
     let text = emitted.event.message;
     assert!(
         text.starts_with(
-            "shop-1: Reverted a manual change (sync_relay_log is 0, not 10000). Set \
-             spec.durability.acknowledge instead. Reverted a manual change (sync_binlog is 0, \
+            "shop-1: Reverted a manual change (sync_relay_log is 0, not 10000). To change it, set \
+             spec.durability.acknowledge. Reverted a manual change (sync_binlog is 0, \
              not 1)."
         ),
         "{text}"

@@ -8,7 +8,7 @@ use katazuke_core::conditions::InstanceReport;
 use katazuke_core::record::Ordinal;
 
 use super::{HaEvent, InstanceEventState, instance_event};
-use crate::cluster::ha::parse_ordinal;
+use crate::cluster::ordinal::parse_ordinal;
 use crate::events::EventReason;
 
 /// The situation of a manually fenced instance in `status.instances`.
@@ -52,17 +52,13 @@ pub(super) fn fence_change_event(
     current: &InstanceEventState,
     previous: &InstanceEventState,
 ) -> Option<HaEvent> {
-    let (reason, details) = match (previous.fenced, current.fenced) {
-        (false, true) => (EventReason::InstanceFenced, report.message.as_str()),
+    let (reason, message) = match (previous.fenced, current.fenced) {
+        (false, true) => (EventReason::InstanceFenced, report.message.clone()),
         (true, false) => (
             EventReason::InstanceUnfenced,
-            "The manual fence was removed. The instance will rejoin the cluster.",
+            format!("{name}: The manual fence was removed. The instance will rejoin the cluster."),
         ),
         (false, false) | (true, true) => return None,
     };
-    Some(instance_event(
-        report.ordinal,
-        reason,
-        format!("{name}: {details}"),
-    ))
+    Some(instance_event(report.ordinal, reason, message))
 }

@@ -33,9 +33,9 @@ pub(super) fn reclone_message(observed: &Observed, ordinal: Ordinal, epoch: u64)
         return format!("Unacknowledged transactions of epoch {epoch} {outcome}.");
     };
     match errant.is_empty() {
-        true => format!("Unacknowledged transactions of epoch {epoch} {outcome}: {reason}"),
+        true => format!("Unacknowledged transactions of epoch {epoch} {outcome}: {reason}."),
         false => {
-            format!("Unacknowledged transactions {errant} of epoch {epoch} {outcome}: {reason}")
+            format!("Unacknowledged transactions {errant} of epoch {epoch} {outcome}: {reason}.")
         }
     }
 }

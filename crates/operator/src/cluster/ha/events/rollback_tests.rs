@@ -49,7 +49,10 @@ fn truncation_reports_gtids_and_path_once() {
 fn reclone_reports_gtids_and_reason() {
     let (reason, note) = first_action_event("gated=a binlog=a:1-13 tail=a:8-13").unwrap();
     assert_eq!(reason, EventReason::TailArchived);
-    assert!(note.contains("recovery has committed it"), "{note}");
+    assert!(
+        note.contains("its transactions are already committed"),
+        "{note}"
+    );
     let a = "aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa";
     assert!(note.contains(&format!("{a}:12-13 of epoch 2")), "{note}");
 }

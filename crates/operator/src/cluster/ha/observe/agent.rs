@@ -11,8 +11,9 @@ use katazuke_core::storage::disk_space::DiskSpace;
 use katazuke_core::storage::fsync_latency::FsyncLatency;
 use wire::instance_of_peer;
 
-use super::{parse_ordinal, stored_topology};
+use super::stored_topology;
 use crate::agents::ReachableAgent;
+use crate::cluster::ordinal::parse_ordinal;
 
 /// Returns the GTIDs that the agent reports on its volume.
 pub(crate) fn received_gtids(cluster: &str, agent: &ReachableAgent) -> Option<GtidSet> {

@@ -6,7 +6,7 @@ use katazuke_core::autonomous::StoredTopology;
 use katazuke_core::observed::StoredRecord;
 use katazuke_core::record::Member;
 
-use super::parse_ordinal;
+use crate::cluster::ordinal::parse_ordinal;
 use crate::cluster::record::durability_from_wire;
 
 /// Converts the stored topology if it belongs to one of `uids`: this cluster or the adopted one.
