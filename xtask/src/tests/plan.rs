@@ -59,8 +59,10 @@ pub(super) fn plan(tiers: &[Tier], scope: Scope) -> Vec<(Tier, Step)> {
 }
 
 const BUILD_PROGRAMS: Step = step("build programs", 40, Cargo("build --workspace --bins"));
-/// `--all-targets` and `--tests` omit targets with `test = false`; `--test *` adds them.
-const CLIPPY: &str = "clippy --workspace --all-targets --test * -- -D warnings";
+const CLIPPY: &str = "clippy --workspace --all-targets -- -D warnings";
+/// `--all-targets` omits targets with `test = false` and overrides `--test`, so they need a
+/// separate run.
+const CLIPPY_INTEGRATION_TESTS: &str = "clippy --workspace --test * -- -D warnings";
 const BUILD_TESTS: &str = "test --workspace --no-run --lib --bins --test *";
 
 fn quick(tier: Tier) -> Vec<Step> {
@@ -69,6 +71,11 @@ fn quick(tier: Tier) -> Vec<Step> {
             step("rustfmt", 5, Cargo("fmt --all --check")),
             step("tidy", 5, Xtask("tidy")),
             step("clippy", 30, Cargo(CLIPPY)),
+            step(
+                "clippy integration tests",
+                30,
+                Cargo(CLIPPY_INTEGRATION_TESTS),
+            ),
             step("build tests", 40, Cargo(BUILD_TESTS)),
             step("cargo test", 30, Cargo("test --workspace --no-fail-fast")),
         ],

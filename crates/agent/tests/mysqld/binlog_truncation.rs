@@ -4,7 +4,7 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    process::{Command, Output},
+    process::{self, Output},
     time::{Instant, SystemTime, UNIX_EPOCH},
 };
 
@@ -41,7 +41,7 @@ fn rejection_message(outcome: &CommandOutcome) -> &str {
 /// Decodes an archive with mysqlbinlog.
 fn mysqlbinlog(file: &Path) -> String {
     let root = PathBuf::from(std::env::var("KATAZUKE_MYSQL_ROOT").unwrap());
-    let output = Command::new(root.join("lib64/ld-linux-x86-64.so.2"))
+    let output = process::Command::new(root.join("lib64/ld-linux-x86-64.so.2"))
         .arg("--library-path")
         .arg(format!(
             "{0}/usr/lib/x86_64-linux-gnu:{0}/usr/lib/mysql/private",
@@ -151,7 +151,7 @@ async fn killed_primary_rejoins_with_its_data_and_new_uuid() {
 
 /// The command that `kubectl exec` runs in the Pod.
 fn run_archive_command(cluster: &Cluster, asked: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_katazuke-agent"))
+    process::Command::new(env!("CARGO_BIN_EXE_katazuke-agent"))
         .arg("archive")
         .args(asked)
         .arg("--agent-dir")
@@ -330,7 +330,11 @@ struct VolumeBackup {
 
 impl VolumeBackup {
     fn copy(from: &Path, to: &Path) {
-        let copied = Command::new("cp").arg("-a").arg(from).arg(to).status();
+        let copied = process::Command::new("cp")
+            .arg("-a")
+            .arg(from)
+            .arg(to)
+            .status();
         assert!(copied.unwrap().success());
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::{Duration, Instant};
 
-use conformance::{RealServers, Server};
+use conformance::{RealServers, ServerId};
 use mysql_async::prelude::{FromRow, Queryable};
 use mysql_async::{Conn, OptsBuilder};
 use sim::scripted::{ProcessControl, Statement, Step, StepResult, Switch};
@@ -21,9 +21,9 @@ use verify::{
 
 const WAIT_TIMEOUT: Duration = Duration::from_mins(1);
 
-pub(crate) const A: Server = Server(0);
-pub(crate) const B: Server = Server(1);
-pub(crate) const C: Server = Server(2);
+pub(crate) const A: ServerId = ServerId(0);
+pub(crate) const B: ServerId = ServerId(1);
+pub(crate) const C: ServerId = ServerId(2);
 
 pub(crate) struct TestCluster {
     lab: RealServers,
@@ -62,13 +62,13 @@ impl TestCluster {
         }
     }
 
-    pub(crate) async fn execute(&mut self, server: Server, statements: &[Statement]) {
+    pub(crate) async fn execute(&mut self, server: ServerId, statements: &[Statement]) {
         for statement in statements {
             self.step(Step::Statement(server, *statement)).await;
         }
     }
 
-    pub(crate) async fn signal(&mut self, server: Server, signal: ProcessControl) {
+    pub(crate) async fn signal(&mut self, server: ServerId, signal: ProcessControl) {
         self.step(Step::Process(server, signal)).await;
     }
 
@@ -79,8 +79,8 @@ impl TestCluster {
     /// Starts replication, with or without semi-sync acknowledgements.
     pub(crate) async fn start_replication(
         &mut self,
-        replica: Server,
-        source: Server,
+        replica: ServerId,
+        source: ServerId,
         acks: Switch,
     ) {
         let receive = [
@@ -95,7 +95,7 @@ impl TestCluster {
     }
 
     /// Waits for the relay log to be applied, then makes the server the primary.
-    pub(crate) async fn promote(&mut self, server: Server, semi_sync: Option<u32>) {
+    pub(crate) async fn promote(&mut self, server: ServerId, semi_sync: Option<u32>) {
         let applied = self
             .query_scalar(
                 server,
@@ -119,7 +119,7 @@ impl TestCluster {
     /// Starts `verify`, as the command line would.
     pub(crate) fn verify(
         &mut self,
-        instances: &[Server],
+        instances: &[ServerId],
         configure: impl FnOnce(&mut VerifyOptions),
     ) -> VerifyTask {
         let mut options = VerifyOptions {
@@ -150,7 +150,7 @@ impl TestCluster {
         VerifyTask { stop, task }
     }
 
-    pub(crate) fn address(&mut self, server: Server) -> ServerAddress {
+    pub(crate) fn address(&mut self, server: ServerId) -> ServerAddress {
         ServerAddress {
             host: "127.0.0.1".to_owned(),
             port: self.lab.port(server).unwrap(),
@@ -158,7 +158,7 @@ impl TestCluster {
     }
 
     /// Returns a direct endpoint, with the account that `verify` uses.
-    pub(crate) fn endpoint(&mut self, server: Server) -> MysqlEndpoint {
+    pub(crate) fn endpoint(&mut self, server: ServerId) -> MysqlEndpoint {
         let account = MysqlCredentials {
             user: "app".to_owned(),
             password: String::new(),
@@ -166,12 +166,12 @@ impl TestCluster {
         MysqlEndpoint::new(self.address(server), &account, &TlsMode::Encrypted, None)
     }
 
-    pub(crate) async fn create_schema(&mut self, server: Server, schema: &str) {
+    pub(crate) async fn create_schema(&mut self, server: ServerId, schema: &str) {
         let statement = format!("CREATE DATABASE {schema}");
         let _nothing: Vec<u64> = self.query_rows(server, &statement).await;
     }
 
-    pub(crate) async fn table_count(&mut self, server: Server, schema: &str) -> u64 {
+    pub(crate) async fn table_count(&mut self, server: ServerId, schema: &str) -> u64 {
         let count = format!(
             "SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = '{schema}'"
         );
@@ -179,7 +179,7 @@ impl TestCluster {
     }
 
     /// Queries a server directly, bypassing the proxy.
-    async fn query_rows<T>(&mut self, server: Server, question: &str) -> Vec<T>
+    async fn query_rows<T>(&mut self, server: ServerId, question: &str) -> Vec<T>
     where
         T: FromRow + Send + 'static,
     {
@@ -193,25 +193,25 @@ impl TestCluster {
     }
 
     /// Returns the first value of a query.
-    pub(crate) async fn query_scalar(&mut self, server: Server, question: &str) -> u64 {
+    pub(crate) async fn query_scalar(&mut self, server: ServerId, question: &str) -> u64 {
         self.query_rows(server, question).await[0]
     }
 
     /// Returns the IDs of all writes on a server.
-    pub(crate) async fn write_ids(&mut self, server: Server) -> BTreeSet<u64> {
+    pub(crate) async fn write_ids(&mut self, server: ServerId) -> BTreeSet<u64> {
         let all = "SELECT id FROM katazuke_verify.katazuke_verify_set UNION ALL \
              SELECT id FROM katazuke_verify.katazuke_verify_entries";
         self.query_rows(server, all).await.into_iter().collect()
     }
 
     /// Counts the schemas named `katazuke_verify`.
-    pub(crate) async fn schema_count(&mut self, server: Server) -> u64 {
+    pub(crate) async fn schema_count(&mut self, server: ServerId) -> u64 {
         let query = "SELECT COUNT(*) FROM information_schema.schemata \
              WHERE schema_name = 'katazuke_verify'";
         self.query_scalar(server, query).await
     }
 
-    pub(crate) async fn append_count(&mut self, server: Server) -> u64 {
+    pub(crate) async fn append_count(&mut self, server: ServerId) -> u64 {
         let exists_query = "SELECT COUNT(*) FROM information_schema.tables \
              WHERE table_name = 'katazuke_verify_entries'";
         if self.query_scalar(server, exists_query).await == 0 {
@@ -222,7 +222,7 @@ impl TestCluster {
     }
 
     /// Waits until the server has `more` additional appends.
-    pub(crate) async fn wait_for_appends(&mut self, server: Server, more: u64) {
+    pub(crate) async fn wait_for_appends(&mut self, server: ServerId, more: u64) {
         let expected = self.append_count(server).await + more;
         let deadline = Instant::now() + WAIT_TIMEOUT;
         loop {

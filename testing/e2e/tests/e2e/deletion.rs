@@ -4,7 +4,7 @@
 use std::time::Instant;
 
 use api::MySQLCluster;
-use e2e::{ClusterFixture, situations, test_bed};
+use e2e::{ClusterFixture, create_unhealthy_clusters, test_bed};
 use kube::CustomResourceExt;
 use serde_json::{Value, json};
 use testbed::terminal::Terminal;

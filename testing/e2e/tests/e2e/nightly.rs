@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use e2e::{ClusterFixture, audit_log_position, situations, test_bed};
+use e2e::{ClusterFixture, audit_log_position, create_unhealthy_clusters, test_bed};
 use serde_json::{Value, json};
 
 /// How long an idle cluster must cause no API writes (W1).
@@ -110,8 +110,10 @@ fn w6_repeated_apply_preserves_field_ownership() {
         snapshot.condition("FieldConflict").is_some()
     });
     assert_eq!(conflict.condition("FieldConflict").unwrap().status, "False");
+    assert_conflict_causes_no_update_loop(&cluster);
+}
 
-    // Then it takes a field.
+fn assert_conflict_causes_no_update_loop(cluster: &ClusterFixture) {
     let taken = Instant::now();
     cluster.apply_as(
         "argocd",
@@ -130,7 +132,7 @@ fn w6_repeated_apply_preserves_field_ownership() {
         "{:?}",
         taken.elapsed()
     );
-    ClusterFixture::wait_until_idle(&[&cluster]);
+    ClusterFixture::wait_until_idle(&[cluster]);
     let before = audit_log_position();
     for _ in 0..6 {
         let next = Instant::now() + APPLY_INTERVAL;
