@@ -102,7 +102,7 @@
   breaks: [I1, I5]
   edits:
     - file: crates/core/src/replication/election.rs
-      find: .filter(|m| m.member.ordinal != ordinal && m.received == gtids)
+      find: .filter(|m| m.member.ordinal != ordinal && required_gtids(observed, &m.received) == *gtids)
       put: .filter(|m| m.member.ordinal != ordinal)
 
 - name: watermark-ignored
@@ -301,7 +301,7 @@
   breaks: [I1]
   edits:
     - file: crates/core/src/replication/election.rs
-      find: "if holder.executed.contains(&gtids) && holder.version.is_some() {"
+      find: "if holder.executed.contains(&holder.received) && holder.version.is_some() {"
       put: "if holder.version.is_some() {"
     - file: testing/sim/src/sql_commands.rs
       find: |
@@ -452,10 +452,10 @@
   edits:
     - file: crates/core/src/replication/replica_state.rs
       find: |
-        let errant = server.received().subtract(&source.written());
+        let errant = server.received().subtract(&allowed_gtids(observed, source));
         if errant.is_empty() {
       put: |
-        let errant = server.received().subtract(&source.written());
+        let errant = server.received().subtract(&allowed_gtids(observed, source));
         if !errant.is_empty() {
             return ReplicaState::NeedsAttach;
         }

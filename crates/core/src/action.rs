@@ -176,6 +176,11 @@ pub enum AgentCommand {
     },
     /// Create the application account.
     EnsureApp,
+    /// Commit an empty transaction on the primary for each GTID that it lacks.
+    CommitEmpty {
+        /// Errant transactions that are proven to change no data.
+        gtids: GtidSet,
+    },
     /// Apply only what every command carries: the durability level and the list of unlocked
     /// replication accounts.
     Enforce,
@@ -213,6 +218,7 @@ impl AgentCommand {
             AgentCommand::DiscardRelayLogs { .. } => "DiscardRelayLogs",
             AgentCommand::DropArchive { .. } => "DropArchive",
             AgentCommand::EnsureApp => "EnsureApp",
+            AgentCommand::CommitEmpty { .. } => "CommitEmpty",
             AgentCommand::Enforce => "Enforce",
             AgentCommand::PutBack { .. } => "PutBack",
         }

@@ -181,6 +181,8 @@ pub struct Agent {
     pub volume: Volume,
     /// The state of the mysqld process.
     pub mysqld: Mysqld,
+    /// Transactions that originated on this server and are proven to change no data.
+    pub no_op_gtids: GtidSet,
     /// The agent has received SIGTERM.
     pub terminating: bool,
     /// A description of the running background job, such as a clone.
@@ -316,6 +318,11 @@ impl Agent {
             Mysqld::Running(server) => Some(server),
             Mysqld::Stopped { .. } | Mysqld::Starting => None,
         }
+    }
+
+    /// The progress of a running `CatchUp` job.
+    pub(crate) fn apply_progress(&self) -> Option<&str> {
+        self.job.as_ref()?.strip_prefix("CatchUp: ")
     }
 
     /// The data directory, only while mysqld is stopped and cannot change it.

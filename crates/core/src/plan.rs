@@ -4,6 +4,7 @@
 mod adopt;
 mod bootstrap;
 mod durability;
+mod empty_transactions;
 mod failover;
 mod forced_promotion;
 mod join;

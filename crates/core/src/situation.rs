@@ -7,7 +7,7 @@ mod serving;
 mod stale_record;
 
 use crate::message::Render;
-use crate::observed::{Mysqld, Observed, OperatingMode, Seen};
+use crate::observed::{Agent, Mysqld, Observed, OperatingMode, Seen};
 use crate::reason::{
     ContactFailure, DataLossReason, FailedStarts, FailoverReason, InstanceReason, LifecycleReason,
     PrimaryReason, Reason, SwitchoverReason,
@@ -25,6 +25,7 @@ use crate::replication::replica_state::{ReplicaState, pod_problem};
 use crate::replication::semisync::{
     Fenced, FencingShortfall, attached_ackers, electable_non_members, replica_ordinals,
 };
+use crate::replication::slow_failover::{SLOW_APPLY_SECONDS, should_resume_instead};
 use crate::replication::switchover::freeze::switchover_wait_reason;
 use crate::replication::uuid_renewal::uuid_renewal_step;
 use crate::requests::adoption::is_adopting_volumes;
@@ -249,8 +250,13 @@ fn judge_fencing(observed: &Observed, transition: &Transition) -> Diagnosis {
             Situation::FailingOver,
             FailoverReason::Elected(candidate.member.member.ordinal),
         ),
+        Election::Applying(_) if should_resume_instead(observed) => {
+            resuming_instead(Situation::FailingOver)
+        }
         Election::Applying(ordinal) => {
+            let progress = observed.agent(ordinal).and_then(Agent::apply_progress);
             Diagnosis::new(Situation::FailingOver, FailoverReason::Applying(ordinal))
+                .with(progress.map(|stage| FailoverReason::ApplyProgress(stage.to_owned())))
         }
         Election::NeedsStart(ordinal) => Diagnosis::new(
             Situation::FailingOver,
@@ -271,6 +277,14 @@ fn judge_fencing(observed: &Observed, transition: &Transition) -> Diagnosis {
         ),
         Election::NoCandidate => judge_blocked(observed, [FailoverReason::OnlyFormerPrimaries]),
     }
+}
+
+fn resuming_instead(situation: Situation) -> Diagnosis {
+    let lag_seconds = SLOW_APPLY_SECONDS;
+    Diagnosis::new(
+        situation,
+        PrimaryReason::ResumingBeforeReplicas { lag_seconds },
+    )
 }
 
 fn judge_blocked(
@@ -381,9 +395,10 @@ fn judge_primary_failure(observed: &Observed) -> Option<Diagnosis> {
             Diagnosis::new(Situation::Resuming, PrimaryReason::ResumingAfterShutdown)
                 .with(failed_start_details(observed, primary))
         }
-        (false, Ok(()), _) => {
-            Diagnosis::new(Situation::FailingOver, lost).with([FailoverReason::Starting])
+        (false, Ok(()), Ok(())) if should_resume_instead(observed) => {
+            resuming_instead(Situation::Resuming)
         }
+        (false, Ok(()), _) => Diagnosis::new(Situation::FailingOver, lost),
         (false, Err(blocker), Ok(())) => {
             Diagnosis::new(Situation::Resuming, PrimaryReason::ResumingWithoutFailover)
                 .with([blocker])

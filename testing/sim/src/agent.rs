@@ -270,6 +270,7 @@ impl Simulation {
             | AgentCommand::CloseReads
             | AgentCommand::Freeze { .. }
             | AgentCommand::DiscardRelayLogs { .. }
+            | AgentCommand::CommitEmpty { .. }
             | AgentCommand::EnsureApp
             | AgentCommand::PutBack { .. }
             | AgentCommand::Enforce => {

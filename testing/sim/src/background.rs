@@ -172,6 +172,7 @@ impl Simulation {
             server.apply(data, count);
             self.release(id);
         }
+        self.update_lag(id);
     }
 
     /// Whether an instance's replication account is unlocked on a server.
@@ -216,7 +217,10 @@ impl Simulation {
         else {
             return;
         };
-        let Some((uuid, base)) = self.data_of(at).map(|data| (data.uuid, data.base.clone())) else {
+        let Some((uuid, base)) = self
+            .data_of(at)
+            .map(|data| (data.uuid, data.base.union(&data.purged)))
+        else {
             return;
         };
         let now = self.now;
@@ -424,8 +428,8 @@ impl Simulation {
                 CommitOrigin::Client | CommitOrigin::Account | CommitOrigin::Nudge => {
                     self.check_commit(id, uuid, waiting.tx, proved);
                 }
-                // Whoever wrote it was answered by its source.
-                CommitOrigin::Applier => {}
+                // No client waits for these on this server.
+                CommitOrigin::Applier | CommitOrigin::Empty => {}
             }
         }
     }

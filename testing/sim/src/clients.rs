@@ -86,7 +86,7 @@ impl Simulation {
         };
         // Whoever made it go on alone was told what may vanish.
         if !server.offline && !server.read_only && !server.by_hand {
-            let rows = server.executed(data);
+            let rows = server.executed(data).subtract(&self.no_ops);
             self.read = self.read.union(&rows);
         }
     }

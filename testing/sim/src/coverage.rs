@@ -5,12 +5,15 @@ use std::collections::BTreeMap;
 use katazuke_core::Situation;
 
 /// Events that must occur at least once in a default run.
-pub const REQUIRED_COUNTERS: [&str; 53] = [
+pub const REQUIRED_COUNTERS: [&str; 56] = [
     "acknowledged writes",
     "writes to unblock waiting commits",
     "writes blocked by waiting commits",
     "failovers",
     "failovers aborted",
+    "empty transactions committed",
+    "primaries changed with unreconciled no-op GTIDs",
+    "slow failovers aborted",
     "switchovers",
     "switchovers aborted",
     "resumed in place",

@@ -73,6 +73,8 @@ pub(crate) struct DataDir {
     pub(crate) uuid: Uuid,
     /// Came by clone: executed, and in no binlog here (gtid_purged).
     pub(crate) base: GtidSet,
+    /// Logged here, but no longer available to replicas.
+    pub(crate) purged: GtidSet,
     /// The binlog, fsynced with every transaction.
     pub(crate) log: Vec<TransactionId>,
     pub(crate) files: Vec<BinlogFile>,
@@ -112,6 +114,7 @@ impl DataDir {
             uuid,
             logged: base.clone(),
             base,
+            purged: GtidSet::new(),
             log: Vec::new(),
             files: vec![BinlogFile {
                 first: 0,
@@ -368,6 +371,7 @@ pub(crate) fn update_stop_flag(stopped: &mut bool, directive: &AgentCommand) {
         | AgentCommand::Trim { .. }
         | AgentCommand::DiscardRelayLogs { .. }
         | AgentCommand::DropArchive { .. }
+        | AgentCommand::CommitEmpty { .. }
         | AgentCommand::EnsureApp
         | AgentCommand::PutBack { .. }
         | AgentCommand::Enforce => {}

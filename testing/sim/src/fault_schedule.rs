@@ -33,6 +33,9 @@ impl Simulation {
         if case.story.is_none() && matches!(case.seed % 16, 7 | 8) {
             self.schedule_startup_failures(length, case.seed);
         }
+        if case.story.is_none() && matches!(case.seed % 16, 1 | 10) {
+            self.schedule_routine_use(length, case.seed);
+        }
         drawn
     }
 

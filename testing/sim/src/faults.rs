@@ -41,6 +41,10 @@ pub(crate) enum Fault {
     DamageRelayLogs(Ordinal),
     /// By hand: a write on a replica.
     ErrantWrite(Ordinal),
+    /// `FLUSH STATUS` on every replica that serves reads.
+    FlushReplicas,
+    /// Every server purges its older binlogs.
+    PurgeBinlogs,
     /// The user asks for the other level of acknowledgement.
     ChangeDurability,
     /// The user asks for another number of instances.
@@ -110,6 +114,8 @@ impl Simulation {
             Fault::StallApplier(victim, time) => self.stall_applier(victim, time),
             Fault::DamageRelayLogs(victim) => self.damage_relay_logs(victim),
             Fault::ErrantWrite(victim) => self.write_errant_transaction(victim),
+            Fault::FlushReplicas => self.flush_replicas(),
+            Fault::PurgeBinlogs => self.purge_binlogs(),
             Fault::FillDisk(victim, time) => {
                 let victim = self.resolve_target(victim);
                 self.fill_disk(victim, time);
@@ -213,6 +219,8 @@ impl Simulation {
             | Fault::FillDisk(..)
             | Fault::DamageRelayLogs(_)
             | Fault::ErrantWrite(_)
+            | Fault::FlushReplicas
+            | Fault::PurgeBinlogs
             | Fault::Sigterm(_) => {}
         }
     }

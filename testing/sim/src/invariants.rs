@@ -91,7 +91,7 @@ impl Simulation {
             )
         });
         self.opened.insert(uuid, version);
-        self.check_replicated_before_writes(&executed);
+        self.check_replicated_before_writes(&executed.subtract(&self.no_ops));
         if !lost.is_empty() {
             self.report_violation(
                 "I1 NoLostWrites",
@@ -253,6 +253,7 @@ impl Simulation {
             );
         }
         self.count_record_change(&now, next);
+        self.count_routine_use(&now, next);
         let words = katazuke_core::notation::format_plan(
             "shop",
             &katazuke_core::Plan::Do(vec![katazuke_core::Action::WriteRecord(Box::new(
@@ -351,7 +352,7 @@ impl Simulation {
         {
             // What it wrote as a primary is below the watermark of now.
             let more = next.watermark.subtract(&now.watermark);
-            if !more.only(to.uuid).is_empty() {
+            if !self.no_ops.contains(&more.only(to.uuid)) {
                 self.counters.increment(ERRANT_ELECTED);
             }
         }
@@ -457,7 +458,7 @@ impl Simulation {
     }
 }
 
-fn transactions(set: &GtidSet) -> impl Iterator<Item = TransactionId> {
+pub(crate) fn transactions(set: &GtidSet) -> impl Iterator<Item = TransactionId> {
     let all: Vec<TransactionId> = set
         .intervals()
         .flat_map(|(uuid, _, interval)| {

@@ -32,6 +32,7 @@ mod node;
 mod observe;
 mod operator;
 mod replica;
+mod routine_use;
 mod run;
 pub mod scripted;
 mod search;

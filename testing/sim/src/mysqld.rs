@@ -22,6 +22,8 @@ pub(crate) enum CommitOrigin {
     Applier,
     /// The agent, so that an acknowledgement comes that covers the others (nudge).
     Nudge,
+    /// The agent's CommitEmpty.
+    Empty,
 }
 
 /// A commit that waits for acknowledgements: in the binlog, not in the engine.
@@ -97,6 +99,9 @@ pub(crate) struct Server {
     pub(crate) frozen_until: u64,
     /// The applier holds until.
     pub(crate) stalled_until: u64,
+    /// When the relay log was last fully applied.
+    pub(crate) caught_up_at: u64,
+    pub(crate) lag_seconds: u64,
     /// Opened in this epoch.
     pub(crate) serving: Option<u64>,
     /// Semi-sync was disabled manually, which is not an invariant violation.
@@ -135,6 +140,8 @@ impl Server {
             heard: now,
             frozen_until: 0,
             stalled_until: 0,
+            caught_up_at: now,
+            lag_seconds: 0,
             serving: None,
             by_hand: false,
             freezing: None,
@@ -210,7 +217,12 @@ impl Server {
         tx
     }
 
-    fn append_and_wait(&mut self, data: &mut DataDir, tx: TransactionId, writer: CommitOrigin) {
+    pub(crate) fn append_and_wait(
+        &mut self,
+        data: &mut DataDir,
+        tx: TransactionId,
+        writer: CommitOrigin,
+    ) {
         data.append(tx);
         self.waiting.push(WaitingCommit {
             tx,
@@ -353,7 +365,8 @@ pub(crate) fn query_replica_status(told: &mut ObservedServer, server: &Server, d
         position: server.position,
         semi_sync_enabled: server.acks_on,
         semi_sync_active: server.acks_active,
-        lag_seconds: Some(0),
+        lag_seconds: Some(server.lag_seconds),
+        relay_log_full: false,
         applier_lock_wait: None,
         receiver_error: server.receiver_error.clone(),
         applier_error: None,

@@ -41,6 +41,7 @@ impl Simulation {
                 acknowledge: self.config.acknowledge,
                 when_short: self.config.when_short,
                 reads: self.config.reads,
+                max_replica_lag_seconds: 20,
                 silence_milliseconds: DETECTION_TIMEOUT_MS,
                 rebuild: RebuildPolicy::Auto,
                 on_scale_down: ScaleDownPolicy::Retain,

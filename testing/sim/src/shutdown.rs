@@ -80,7 +80,7 @@ impl Simulation {
                 CommitOrigin::Client | CommitOrigin::Account | CommitOrigin::Nudge => {
                     self.check_commit(id, uuid, waiting.tx, false);
                 }
-                CommitOrigin::Applier => {}
+                CommitOrigin::Applier | CommitOrigin::Empty => {}
             }
         }
         self.kill_mysqld(id);

@@ -49,6 +49,7 @@ impl Simulation {
                 server.offline = !serve;
                 Outcome::Done
             }
+            AgentCommand::CommitEmpty { gtids } => self.commit_empty(id, gtids),
             AgentCommand::EnsureApp => self.ensure_app_account(id),
             AgentCommand::Enforce | AgentCommand::PutBack { .. } => Outcome::Done,
             AgentCommand::Initialize

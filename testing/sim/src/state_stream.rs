@@ -36,6 +36,7 @@ impl Simulation {
                 | (Mysqld::Running(_), ObservedMysqld::Stopped { .. }) => ObservedMysqld::Starting,
                 (Mysqld::Gated | Mysqld::Running(_), said) => said.clone(),
             },
+            no_op_gtids: self.proven_no_op_gtids(id),
             terminating: process.terminating,
             // The real one has its turn and no job.
             job: (process.job.as_ref())

@@ -52,6 +52,10 @@ pub(crate) struct Simulation {
     pub(crate) operators: [Operator; 2],
     /// Every GTID that was ever given to a transaction.
     pub(crate) written: GtidSet,
+    /// Transactions on replicas that changed no data.
+    pub(crate) no_ops: GtidSet,
+    /// Whether replicas report their lag. Otherwise it is always zero.
+    pub(crate) reports_lag: bool,
     /// Acknowledged by k members.
     pub(crate) acknowledged: GtidSet,
     /// Answered OK without (facts 5 and 6).
@@ -98,6 +102,8 @@ impl Simulation {
             api: ApiServer::new(),
             operators: [Operator::new(), Operator::new()],
             written: GtidSet::new(),
+            no_ops: GtidSet::new(),
+            reports_lag: false,
             acknowledged: GtidSet::new(),
             unacknowledged_commits: GtidSet::new(),
             read: GtidSet::new(),

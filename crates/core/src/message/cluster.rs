@@ -92,6 +92,10 @@ impl Render for ServingReason {
                  connected).",
                 semi_sync_replicas(k)
             ),
+            Self::RelayLogsFull => format!(
+                "Commits on the primary {primary} are waiting for the replicas to apply their \
+                 relay logs."
+            ),
             Self::Partitioned(cut_off) => format!(
                 "Commits on the primary {primary} are blocked waiting for {}. {} received no \
                  heartbeat from it for {timeout} s. Check the network between the instances.",

@@ -2,7 +2,9 @@
 
 use std::fmt;
 
-use super::{NO_ERROR_LOGGED, Render, details, per_instance, primary_name, semi_sync_replicas};
+use super::{
+    NO_ERROR_LOGGED, Render, details, per_instance, primary_name, semi_sync_replicas, terminated,
+};
 use crate::observed::Observed;
 use crate::reason::{
     AckerEvidence, DataLossReason, DemotionCause, FailoverBlocker, FailoverReason, FencingGap,
@@ -176,7 +178,6 @@ impl Render for FailoverReason {
         let k = observed.record.k;
         let epoch = observed.record.epoch;
         match self {
-            Self::Starting => "Failover is starting.".to_owned(),
             Self::Fencing => format!(
                 "Failover is in progress: the operator is stopping replication from the old \
                  primary {primary}."
@@ -204,6 +205,7 @@ impl Render for FailoverReason {
                 "Failover is waiting for {} to apply its relay log.",
                 observed.name(*replica)
             ),
+            Self::ApplyProgress(stage) => format!("Progress: {}", terminated(stage)),
             Self::StartingCandidate(replica) => format!(
                 "Failover is waiting for mysqld on the candidate {} to start.",
                 observed.name(*replica)

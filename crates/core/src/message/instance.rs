@@ -6,8 +6,8 @@ use super::command::{discard_offer, rebuild_offer, switchover_command};
 use super::{NO_ERROR_LOGGED, Render, applier_lock, optional, primary_name, terminated};
 use crate::observed::{Observed, RebuildPolicy};
 use crate::reason::{
-    ContactFailure, FailedStarts, InstanceReason, PodFailure, RollbackBlocker, TransientState,
-    TruncationBlocker,
+    ContactFailure, FailedStarts, InstanceReason, LagEffect, PodFailure, RollbackBlocker,
+    TransientState, TruncationBlocker,
 };
 use crate::record::Ordinal;
 use crate::replication::replica_state::{ReplicaState, RollbackJustification, is_disk_full_error};
@@ -61,14 +61,18 @@ impl Render for InstanceReason {
                  acknowledging commits. Check the network between them.",
                 observed.name(*instance)
             ),
+            Self::RelayLogFull(instance) => format!(
+                "The relay log of {} has reached relay_log_space_limit. It acknowledges no \
+                 commits until its applier frees space. {LAG_ADVICE}",
+                observed.name(*instance)
+            ),
             Self::Lagging {
                 instance,
-                seconds,
+                effect,
                 lock,
             } => format!(
-                "Replication lag on {} exceeds {seconds} s, so it serves stale reads. It still \
-                 acknowledges commits, but must catch up before it can be promoted. {}",
-                observed.name(*instance),
+                "{} It still acknowledges commits, but must catch up before it can be promoted. {}",
+                lag_effect(&observed.name(*instance), *effect),
                 lock.as_deref().map_or(LAG_ADVICE.to_owned(), applier_lock)
             ),
         }
@@ -79,6 +83,23 @@ const LOGINS_BLOCKED: &str = "An account management statement is waiting for an 
     acknowledgement and blocks all logins, so the operator is restarting mysqld on the primary.";
 const LAG_ADVICE: &str =
     "Check it for a long transaction or a disk that is slower than the primary's.";
+
+fn lag_effect(name: &str, effect: LagEffect) -> String {
+    match effect {
+        LagEffect::StaleReads { seconds } => {
+            format!("Replication lag on {name} exceeds {seconds} s, so it serves stale reads.")
+        }
+        LagEffect::OutOfService { limit } => format!(
+            "{name} is out of the replica Service until its replication lag falls to {} s \
+             (spec.maxReplicaLagSeconds is {limit}).",
+            limit / 2
+        ),
+        LagEffect::NoFresherReplica { limit } => format!(
+            "Replication lag on {name} exceeds {limit} s, so it serves stale reads. It stays in \
+             the replica Service because no replica is within spec.maxReplicaLagSeconds."
+        ),
+    }
+}
 
 fn replica_state(observed: &Observed, instance: Ordinal, state: &ReplicaState) -> String {
     let name = observed.name(instance);

@@ -58,6 +58,10 @@ impl Render for PrimaryFailure {
                 "Commits on the primary {primary} are blocked, and its semi-sync replicas have \
                  had no heartbeat for {seconds} s."
             ),
+            Self::Isolated { seconds } => format!(
+                "The semi-sync replicas have been unable to connect to the primary {primary} for \
+                 {seconds} s."
+            ),
             Self::StaleVolume { replica, missing } => format!(
                 "The primary {primary} was started from an outdated copy of its volume. It is \
                  missing its own transactions {missing}, which {} has.",
@@ -106,6 +110,11 @@ impl Render for PrimaryReason {
             Self::ResumingWithoutFailover => format!(
                 "The primary {primary} is restarting in place because no replica can be promoted \
                  safely."
+            ),
+            Self::ResumingBeforeReplicas { lag_seconds } => format!(
+                "The primary {primary} is restarting in place because a failover would have to \
+                 wait for the replication applier. Every candidate is at least {lag_seconds} s \
+                 behind."
             ),
             Self::CannotResume(blocker) => format!(
                 "{primary} cannot be restarted as primary: {}.",

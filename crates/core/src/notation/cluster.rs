@@ -35,6 +35,7 @@ pub(super) fn parse_spec(tokens: &Tokens) -> Result<Spec> {
         } else {
             ReadPolicy::Available
         },
+        max_replica_lag_seconds: tokens.number("max-lag", 60)?,
         silence_milliseconds: tokens.milliseconds("silence")?.unwrap_or(5_000),
         rebuild: if tokens.has("manual-rebuild") {
             RebuildPolicy::Manual

@@ -429,6 +429,7 @@ fn parse_agent(tokens: &Tokens, record: &Record) -> Result<Agent> {
             .collect(),
         volume,
         mysqld,
+        no_op_gtids: tokens.gtids("no-op")?,
         terminating: tokens.has("terminating"),
         job: tokens.get("job").map(str::to_owned),
         job_failure: tokens.get("job-failure").map(str::to_owned),

@@ -104,6 +104,7 @@ fn format_command(command: &AgentCommand) -> String {
         AgentCommand::Trim { epoch, kept } | AgentCommand::Discard { epoch, kept } => {
             format!("{name} epoch={epoch} kept={}", format_gtids(kept))
         }
+        AgentCommand::CommitEmpty { gtids } => format!("{name} {}", format_gtids(gtids)),
         AgentCommand::PutBack { settings } => format!("{name} {}", settings.join(",")),
         AgentCommand::DiscardRelayLogs { kept } => format!("{name} kept={}", format_gtids(kept)),
         AgentCommand::DropArchive {

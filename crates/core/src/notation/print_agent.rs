@@ -84,6 +84,7 @@ fn write_replication(line: &mut LineBuilder, replication: &Replication) {
     line.flag_if(!replication.applier, "applier-off");
     line.value_if("pos", format_position(replication.position));
     line.value_if("lag", replication.lag_seconds);
+    line.flag_if(replication.relay_log_full, "relay-log-full");
     line.quoted("applier-waits", replication.applier_lock_wait.as_deref());
     line.quoted("receiver-error", replication.receiver_error.as_deref());
     line.quoted("applier-error", replication.applier_error.as_deref());

@@ -160,6 +160,7 @@ fn spec_line(spec: &Spec) -> LineBuilder {
         acknowledge,
         when_short,
         reads,
+        max_replica_lag_seconds,
         silence_milliseconds,
         rebuild,
         on_scale_down,
@@ -173,6 +174,7 @@ fn spec_line(spec: &Spec) -> LineBuilder {
     line.flag_if(*acknowledge == DurabilityLevel::Fsynced, "fsynced");
     line.flag_if(*when_short == ReplicaShortagePolicy::Continue, "continue");
     line.flag_if(*reads == ReadPolicy::Strict, "strict-reads");
+    line.value_unless_default("max-lag", *max_replica_lag_seconds, &60);
     line.milliseconds("silence", Some(*silence_milliseconds), Some(5_000));
     line.flag_if(*rebuild == RebuildPolicy::Manual, "manual-rebuild");
     line.flag_if(*on_scale_down == ScaleDownPolicy::Delete, "delete-volumes");
@@ -352,6 +354,7 @@ fn write_agent(line: &mut LineBuilder, observed: &Observed, ordinal: Ordinal, ag
     }
     line.value_unless_default("life", agent.incarnation.as_str(), &"1");
     line.value_unless_default("seen", agent.seen_version, &record.version);
+    line.gtids("no-op", &agent.no_op_gtids);
     line.value_if("self-fenced", agent.self_fenced);
     for epoch in &agent.not_strict {
         line.value("not-strict", epoch);

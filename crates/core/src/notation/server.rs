@@ -125,6 +125,7 @@ fn parse_replication(tokens: &Tokens, from: &str) -> Result<Replication> {
             .map(str::parse)
             .transpose()
             .map_err(|_| "invalid number in lag=")?,
+        relay_log_full: tokens.has("relay-log-full"),
         applier_lock_wait: tokens.get("applier-waits").map(str::to_owned),
         receiver_error: tokens.get("receiver-error").map(str::to_owned),
         applier_error: tokens.get("applier-error").map(str::to_owned),

@@ -40,6 +40,8 @@ pub struct Spec {
     pub when_short: ReplicaShortagePolicy,
     /// Whether the primary serves reads before k replicas hold all its data.
     pub reads: ReadPolicy,
+    /// The lag beyond which a replica leaves the replica Service; 0 means no limit.
+    pub max_replica_lag_seconds: u64,
     /// The failure detection timeout.
     pub silence_milliseconds: u64,
     /// Whether re-cloning needs approval.

@@ -94,6 +94,7 @@ pub enum ReceiverState {
 
 /// The replica status of a server.
 #[derive(Debug, Clone, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct Replication {
     /// The source's server UUID.
     pub source: Option<Uuid>,
@@ -111,6 +112,8 @@ pub struct Replication {
     pub semi_sync_active: bool,
     /// The replication lag.
     pub lag_seconds: Option<u64>,
+    /// The receiver waits for relay log space, so it neither acknowledges nor reads heartbeats.
+    pub relay_log_full: bool,
     /// The thread state of a lagging applier that is waiting for a lock.
     pub applier_lock_wait: Option<String>,
     /// The receiver's last error.

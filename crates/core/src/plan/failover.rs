@@ -16,6 +16,7 @@ use crate::replication::replica_state::RESTART_AFTER_MILLISECONDS;
 use crate::replication::semisync::{
     Fenced, electable_non_members, fenced_member, intact_member_agent,
 };
+use crate::replication::slow_failover::{is_failover_slow, should_resume_instead};
 use crate::requests::approval::approved_promotion;
 use crate::situation::Situation;
 
@@ -25,7 +26,7 @@ pub(super) fn plan(observed: &Observed) -> PlanBuilder {
         Some(transition) if transition.step == TransitionPhase::Fencing => {
             match Fenced::proven_by(observed, transition.since) {
                 Ok(fenced) if all_reachable_fenced(observed, transition) => {
-                    run_election(observed, &fenced, &mut steps);
+                    run_election(observed, transition, &fenced, &mut steps);
                 }
                 Ok(_) | Err(_) => fence_candidates(observed, transition, &mut steps),
             }
@@ -115,10 +116,22 @@ pub(super) fn fence_all(
     }
 }
 
-fn run_election(observed: &Observed, fenced: &Fenced, steps: &mut PlanBuilder) {
+fn run_election(
+    observed: &Observed,
+    transition: &Transition,
+    fenced: &Fenced,
+    steps: &mut PlanBuilder,
+) {
     match elect(observed, fenced) {
         Election::Elected(candidate) => steps.set_record(record_new_primary(observed, &candidate)),
+        Election::Applying(_) if should_resume_instead(observed) => {
+            steps.set_record(Some(abort(observed)));
+        }
         Election::Applying(ordinal) => {
+            if is_failover_slow(observed) {
+                // A primary that returns with mysqld running is stopped, so that it can be checked.
+                fence_candidates(observed, transition, steps);
+            }
             if observed
                 .agent(ordinal)
                 .is_some_and(|agent| agent.job.is_none())
@@ -188,6 +201,19 @@ fn may_abort(observed: &Observed, primary: &Member) -> bool {
     alive || (resumes && check_restart_in_place(observed, primary).is_ok())
 }
 
+/// Ends the failover and keeps the primary.
+fn abort(observed: &Observed) -> Record {
+    let next = observed.record.next();
+    // Keep an epoch with unreplicated commits until k members hold them. A new epoch would hide its
+    // `notStrict` mark.
+    let epoch = next.epoch + u64::from(unreplicated_commits_reason(observed).is_none());
+    Record {
+        transition: None,
+        epoch,
+        ..next
+    }
+}
+
 /// Retries failed starts, since the cause (memory, volume or settings) may have been fixed.
 fn retry_failed_starts(observed: &Observed, steps: &mut PlanBuilder) {
     for member in electable_members(observed) {
@@ -223,15 +249,7 @@ pub(super) fn plan_blocked(observed: &Observed, situation: Situation) -> PlanBui
         return steps;
     };
     if may_abort(observed, primary) {
-        let next = observed.record.next();
-        // Keep an epoch with unreplicated commits until k members hold them. A new epoch would hide
-        // its `notStrict` mark.
-        let epoch = next.epoch + u64::from(unreplicated_commits_reason(observed).is_none());
-        steps.set_record(Some(Record {
-            transition: None,
-            epoch,
-            ..next
-        }));
+        steps.set_record(Some(abort(observed)));
     } else if let Some(approval) = approval {
         super::forced_promotion::plan(observed, transition, &approval, &mut steps);
     } else {

@@ -10,6 +10,7 @@ use crate::reason::PodDeletionCause;
 use crate::record::{Member, Ordinal, Record, TransitionPhase};
 use crate::replication::classified::Classified;
 use crate::replication::membership::is_acker_or_rejoining;
+use crate::replication::no_op_gtids::allowed_gtids;
 use crate::replication::replica_state::{ReplicaState, RollbackJustification};
 use crate::replication::semisync::attached_ackers;
 use crate::requests::approval;
@@ -150,7 +151,7 @@ fn plan_replica(
             let follow = AgentCommand::Follow {
                 source: primary.ordinal,
                 source_uuid: primary.uuid,
-                within: server.written(),
+                within: allowed_gtids(observed, server),
             };
             steps.send(observed, ordinal, follow);
         }
@@ -162,7 +163,7 @@ fn plan_replica(
             if observed.record.acker(ordinal).is_some() => {}
         // Relay log damage is local, because receivers verify event checksums.
         ReplicaState::RelayLogsDamaged(_) | ReplicaState::ErrantInRelayLogs(_) => {
-            let kept = server.written();
+            let kept = allowed_gtids(observed, server);
             steps.send(observed, ordinal, AgentCommand::DiscardRelayLogs { kept });
         }
         ReplicaState::BeyondBinlogs(_) | ReplicaState::LacksRows(_) => {

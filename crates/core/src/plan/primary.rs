@@ -14,6 +14,7 @@ use crate::replication::semisync::{
 };
 use crate::replication::unlogged_gtids::missing_unlogged_gtids;
 use crate::replication::uuid_renewal::{UuidRenewalStep, uuid_renewal_step};
+use crate::situation::degraded_reasons::is_acker_lagging;
 use crate::waits::{may_serve_reads_early, should_fall_back_to_async};
 
 /// Restarts the recorded primary in place (re-1).
@@ -230,6 +231,8 @@ pub(super) fn maintain_primary(observed: &Observed) -> PlanBuilder {
         }
     } else if !server.app_ready && attached_ackers(observed).len() >= record.k as usize {
         steps.send(observed, primary.ordinal, AgentCommand::EnsureApp);
+    } else {
+        super::empty_transactions::plan(observed, primary.ordinal, server, &mut steps);
     }
     steps
 }
@@ -382,6 +385,8 @@ pub(super) fn select_donor(observed: &Classified<'_>) -> Option<crate::record::O
         .map(|member| member.ordinal)
         // The clone would also lack the unlogged GTIDs and could not replicate.
         .filter(|ordinal| missing_unlogged_gtids(observed, *ordinal).is_none())
+        // The primary may have purged the binlogs that a lagging donor has yet to apply.
+        .filter(|ordinal| !is_acker_lagging(observed, *ordinal))
         .find(|ordinal| {
             matches!(
                 observed.replica_state(*ordinal),

@@ -7,6 +7,7 @@ use crate::observed::{ClientAccess, Observed, Server};
 use crate::reason::DemotionCause;
 use crate::record::{FormerPrimary, Record, Transition, TransitionPhase, TransitionType};
 use crate::replication::classified::Classified;
+use crate::replication::no_op_gtids::{required_gtids, shared_gtids};
 use crate::replication::primary_health::{
     PrimaryState, check_failover_possible, classify_primary, unreplicated_commits_reason,
 };
@@ -170,8 +171,9 @@ fn catch_up_and_fence(
     steps: &mut PlanBuilder,
 ) {
     let Some(to) = transition.to else { return };
-    let complete = fenced_target_and_ackers(observed, transition)
-        .filter(|(chosen, _)| chosen.received == server.executed);
+    let complete = fenced_target_and_ackers(observed, transition).filter(|(chosen, _)| {
+        required_gtids(observed, &chosen.received) == required_gtids(observed, &server.executed)
+    });
     if let (Some((chosen, ackers)), Ok(())) = (complete, check_failover_possible(observed)) {
         steps.set_record(record_new_primary(
             observed, transition, &chosen, &ackers, true,
@@ -231,17 +233,18 @@ fn fenced_target_and_ackers(
     {
         return None;
     }
+    let required = |member: &FencedMember| required_gtids(observed, &member.received);
     if fenced
         .members()
         .iter()
-        .any(|m| !chosen.received.contains(&m.received))
+        .any(|m| !chosen.received.contains(&required(m)))
     {
         return None;
     }
     let ackers = fenced
         .members()
         .iter()
-        .filter(|m| m.member.ordinal != chosen.member.ordinal && m.received == chosen.received)
+        .filter(|m| m.member.ordinal != chosen.member.ordinal && required(m) == required(&chosen))
         .cloned()
         .collect();
     Some((chosen, ackers))
@@ -258,10 +261,11 @@ fn record_new_primary(
 ) -> Option<Record> {
     let old = observed.record.primary.as_ref()?;
     let next = observed.record.next();
+    let watermark = shared_gtids(chosen, ackers);
     let former = FormerPrimary {
         uuid: old.uuid,
         epoch: next.epoch,
-        kept: chosen.received.clone(),
+        kept: watermark.clone(),
         strict: strict && next.k >= 1,
         unasked: false,
         why: DemotionCause::Switchover {
@@ -273,7 +277,7 @@ fn record_new_primary(
         epoch: next.epoch + 1,
         primary: Some(chosen.member.clone()),
         ackers: ackers.iter().map(|fenced| fenced.member.clone()).collect(),
-        watermark: chosen.received.clone(),
+        watermark,
         transition: Some(Transition {
             step: TransitionPhase::Promoting,
             since: next.version,

@@ -32,6 +32,7 @@ pub enum OpeningReason {
 pub enum ServingReason {
     Healthy { connected: usize },
     SlowVolume,
+    RelayLogsFull,
     TooFewReplicas { connected: usize },
     Partitioned(Vec<Ordinal>),
     Stalled(Vec<Ordinal>),

@@ -80,7 +80,6 @@ pub enum DataLossReason {
 /// The progress of a failover or promotion.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FailoverReason {
-    Starting,
     Fencing,
     Blocked,
     FencingIncomplete {
@@ -90,6 +89,7 @@ pub enum FailoverReason {
     },
     Elected(Ordinal),
     Applying(Ordinal),
+    ApplyProgress(String),
     StartingCandidate(Ordinal),
     ApplierBroken(Vec<(Ordinal, PromotionBlocker)>),
     OnlyFormerPrimaries,

@@ -31,11 +31,20 @@ pub enum InstanceReason {
     State(Ordinal, ReplicaState),
     JobFailed(Ordinal, String),
     NoHeartbeat(Ordinal),
+    RelayLogFull(Ordinal),
     Lagging {
         instance: Ordinal,
-        seconds: u64,
+        effect: LagEffect,
         lock: Option<String>,
     },
+}
+
+/// What a replica's lag means for readers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LagEffect {
+    StaleReads { seconds: u64 },
+    OutOfService { limit: u64 },
+    NoFresherReplica { limit: u64 },
 }
 
 /// Consecutive starts in which mysqld exited before accepting connections.

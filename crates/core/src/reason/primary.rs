@@ -33,6 +33,9 @@ pub enum PrimaryFailure {
     Partitioned {
         seconds: u64,
     },
+    Isolated {
+        seconds: u64,
+    },
     StaleVolume {
         replica: Ordinal,
         missing: GtidSet,
@@ -57,5 +60,6 @@ pub enum PrimaryReason {
     Starting,
     ResumingAfterShutdown,
     ResumingWithoutFailover,
+    ResumingBeforeReplicas { lag_seconds: u64 },
     CannotResume(ResumeBlocker),
 }

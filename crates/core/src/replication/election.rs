@@ -6,6 +6,7 @@ use gtid::GtidSet;
 use crate::observed::Observed;
 use crate::reason::PromotionBlocker;
 use crate::record::Ordinal;
+use crate::replication::no_op_gtids::{required_gtids, shared_gtids};
 use crate::replication::semisync::{Fenced, FencedMember};
 
 /// A backlog that is applied in about a second, which costs less downtime than a second change of
@@ -49,7 +50,7 @@ pub fn elect(observed: &Observed, fenced: &Fenced) -> Election {
         .iter()
         .filter(|m| observed.record.former_primary(m.member.uuid).is_none())
         .collect();
-    let Some(gtids) = largest_received_set(&eligible) else {
+    let Some(gtids) = largest_received_set(observed, &eligible) else {
         return match eligible.is_empty() {
             true => Election::NoCandidate,
             false => Election::Diverged(received_sets(&eligible)),
@@ -61,7 +62,7 @@ pub fn elect(observed: &Observed, fenced: &Fenced) -> Election {
     }
     let mut holders: Vec<&FencedMember> = eligible
         .into_iter()
-        .filter(|m| m.received == gtids)
+        .filter(|m| required_gtids(observed, &m.received) == gtids)
         .collect();
     holders.sort_by_key(|holder| {
         let backlog = gtids.subtract(&holder.executed).count();
@@ -79,44 +80,47 @@ pub fn elect(observed: &Observed, fenced: &Fenced) -> Election {
             ordinal,
         )
     });
-    choose_candidate(observed, fenced, &holders, gtids)
+    choose_candidate(observed, fenced, &holders, &gtids)
 }
 
 /// The largest received set; `None` if there are no members or their sets have diverged.
-fn largest_received_set(members: &[&FencedMember]) -> Option<GtidSet> {
-    let mut maximum: Option<&GtidSet> = None;
+fn largest_received_set(observed: &Observed, members: &[&FencedMember]) -> Option<GtidSet> {
+    let mut maximum: Option<GtidSet> = None;
     for member in members {
+        let received = required_gtids(observed, &member.received);
         maximum = match maximum {
-            None => Some(&member.received),
-            Some(so_far) if member.received.contains(so_far) => Some(&member.received),
-            Some(so_far) if so_far.contains(&member.received) => Some(so_far),
+            None => Some(received),
+            Some(so_far) if received.contains(&so_far) => Some(received),
+            Some(so_far) if so_far.contains(&received) => Some(so_far),
             Some(_) => return None,
         };
     }
-    maximum.cloned()
+    maximum
 }
 
 fn choose_candidate(
     observed: &Observed,
     fenced: &Fenced,
     holders: &[&FencedMember],
-    gtids: GtidSet,
+    gtids: &GtidSet,
 ) -> Election {
     let mut broken = Vec::new();
     for holder in holders {
         let ordinal = holder.member.ordinal;
-        if holder.executed.contains(&gtids) && holder.version.is_some() {
+        if holder.executed.contains(&holder.received) && holder.version.is_some() {
             // Verified non-members join K only through admission.
-            let ackers = fenced
+            let ackers: Vec<FencedMember> = fenced
                 .members()
                 .iter()
-                .filter(|m| m.member.ordinal != ordinal && m.received == gtids)
+                .filter(|m| {
+                    m.member.ordinal != ordinal && required_gtids(observed, &m.received) == *gtids
+                })
                 .filter(|m| observed.record.ackers.contains(&m.member))
                 .cloned()
                 .collect();
             return Election::Elected(Candidate {
                 member: (*holder).clone(),
-                gtids,
+                gtids: shared_gtids(holder, &ackers),
                 ackers,
             });
         }

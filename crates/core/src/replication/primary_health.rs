@@ -7,11 +7,13 @@ use crate::observed::{
 };
 use crate::reason::{ContactFailure, FailoverBlocker, PrimaryFailure, ResumeBlocker};
 use crate::record::{Member, Ordinal};
+use crate::replication::no_op_gtids::required_gtids;
 use crate::replication::replica_state::is_handshake_timeout;
 use crate::replication::semisync::{
     attached_ackers, epoch_has_no_acked_commits, fencing_quorum, intact_member_agent,
     replica_ordinals, verify_replica,
 };
+use crate::replication::slow_failover::isolated_primary_failure;
 use crate::replication::stale_volume::stale_volume_reason;
 use crate::storage::disk_space::DiskSpace;
 use crate::waits::DISK_FULL_FAILOVER_MILLISECONDS;
@@ -129,7 +131,9 @@ pub fn detect_failure(observed: &Observed, primary: &Member) -> FailureVerdict {
         return FailureVerdict::Confirmed(reason);
     }
     match classify_primary(observed, primary) {
-        PrimaryState::Responding => match stale_volume_reason(observed, primary) {
+        PrimaryState::Responding => match stale_volume_reason(observed, primary)
+            .or_else(|| isolated_primary_failure(observed))
+        {
             Some(reason) => FailureVerdict::Confirmed(reason),
             None => detect_replica_partition(observed),
         },
@@ -418,7 +422,7 @@ pub fn check_restart_in_place(observed: &Observed, primary: &Member) -> Result<(
         // A member's whole received set counts. A non-member may have errant transactions, so only
         // those with the primary's UUID count.
         let relevant = match observed.record.acker(*ordinal) {
-            Some(_) => received,
+            Some(_) => required_gtids(observed, &received),
             None => received.only(primary.uuid),
         };
         if !data.binlog.contains(&relevant) {

@@ -19,6 +19,7 @@ use crate::reason::{
 };
 use crate::record::{FormerPrimary, Member, Ordinal};
 use crate::replication::binlog_truncation::check_truncatable;
+use crate::replication::no_op_gtids::allowed_gtids;
 use crate::replication::primary_health::has_login_deadlock;
 use crate::replication::semisync::{has_seen_record, meets_durability_level};
 use crate::requests::approval::approved_discard;
@@ -167,7 +168,8 @@ fn classify_without_agent(instance: &Instance, cause: ContactFailure) -> Replica
 }
 
 fn classify_with_agent(observed: &Observed, ordinal: Ordinal, agent: &Agent) -> ReplicaState {
-    if let Some(job) = &agent.job {
+    // After an aborted failover, a member must reattach while it is still applying.
+    if let (Some(job), None) = (&agent.job, agent.apply_progress()) {
         return ReplicaState::Busy(TransientState::Job(job.clone()));
     }
     match (&agent.mysqld, &agent.volume) {
@@ -265,7 +267,7 @@ fn classify_stopped(
     let former = data
         .uuid
         .and_then(|uuid| observed.record.former_primary(uuid));
-    let known = expected_gtids(primary, former);
+    let known = expected_gtids(observed, primary, former);
     let errant = data.binlog.union(&data.relay).subtract(&known);
     if errant.is_empty() {
         return ReplicaState::NeedsStart;
@@ -304,11 +306,15 @@ fn classify_stopped(
 
 /// The GTIDs that are not errant. A primary that is not yet writable may still have to apply
 /// `kept`. A writable one has it, unless its loss was approved.
-fn expected_gtids(primary: &Server, former: Option<&FormerPrimary>) -> GtidSet {
-    let written = primary.written();
+fn expected_gtids(
+    observed: &Observed,
+    primary: &Server,
+    former: Option<&FormerPrimary>,
+) -> GtidSet {
+    let allowed = allowed_gtids(observed, primary);
     match former.filter(|_| primary.access != ClientAccess::Writes) {
-        Some(former) => written.union(&former.kept),
-        None => written,
+        Some(former) => allowed.union(&former.kept),
+        None => allowed,
     }
 }
 
@@ -347,7 +353,7 @@ fn classify_detached(
     server: &Server,
     source: &Server,
 ) -> ReplicaState {
-    let errant = server.received().subtract(&source.written());
+    let errant = server.received().subtract(&allowed_gtids(observed, source));
     if errant.is_empty() {
         if let Some(faulty) = classify_missing_data(server) {
             return faulty;
@@ -394,7 +400,7 @@ fn local_errant_gtids(
     source: &Server,
     replication: &Replication,
 ) -> GtidSet {
-    let foreign = server.executed.subtract(&source.written());
+    let foreign = server.executed.subtract(&allowed_gtids(observed, source));
     let errant = foreign.subtract(&foreign.only(source.uuid));
     match is_primary_report_stale(observed)
         || agent.unchanged_milliseconds < COMPARISON_DELAY_MILLISECONDS
@@ -477,7 +483,7 @@ fn classify_replicating(
             false => ReplicaState::NeedsReadsEnabled,
         },
         Some(_) => ReplicaState::Acker,
-        None if (source.written().contains(&server.received())
+        None if (allowed_gtids(observed, source).contains(&server.received())
             || replication.position >= source.binlog_end)
             && meets_durability_level(&observed.record, server) =>
         {

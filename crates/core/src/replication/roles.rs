@@ -11,6 +11,7 @@
 use crate::action::Action;
 use crate::observed::{ClientAccess, Instance, Observed, Role, Seen, Server};
 use crate::record::{Ordinal, Transition, TransitionPhase};
+use crate::replication::read_lag::is_excluded_for_lag;
 use crate::requests::manual_fence;
 use crate::waits::may_serve_reads_early;
 
@@ -72,7 +73,9 @@ fn desired_role(
             Some(Role::Replica) => is_being_promoted(observed, ordinal).then_some(Role::Replica),
             None => None,
         };
-        return kept.or_else(|| verified_role(observed, ordinal));
+        let is_fresh =
+            |role: &Role| *role != Role::Replica || !is_excluded_for_lag(observed, ordinal);
+        return kept.or_else(|| verified_role(observed, ordinal).filter(is_fresh));
     };
     let is_primary = observed.record.primary_ordinal() == Some(ordinal);
     match current {

@@ -10,6 +10,7 @@ use crate::observed::{
 };
 use crate::reason::{FencingGap, PromotionBlocker, RemovalWait, VerificationGap};
 use crate::record::{DurabilityLevel, Member, Ordinal, Record};
+use crate::replication::no_op_gtids::required_gtids;
 use crate::requests::manual_fence;
 
 pub use reachability::responsive_ackers;
@@ -108,7 +109,7 @@ pub(crate) fn verify_replica(
     if !missing.is_empty() {
         return Err(VerificationGap::MissingAcknowledged(missing));
     }
-    let extra = received.subtract(&record.watermark);
+    let extra = required_gtids(observed, &received).subtract(&record.watermark);
     let primary_uuid = record.primary.as_ref().map(|primary| primary.uuid);
     let foreign = primary_uuid.map_or(extra.clone(), |primary_uuid| {
         extra.subtract(&extra.only(primary_uuid))

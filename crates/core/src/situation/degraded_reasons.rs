@@ -2,7 +2,7 @@
 
 use crate::observed::{Observed, Pod};
 use crate::reason::{
-    ExternalChange, InstanceReason, PendingChange, Reason, RemovalReason, RemovalWait,
+    ExternalChange, InstanceReason, LagEffect, PendingChange, Reason, RemovalReason, RemovalWait,
     ServingReason,
 };
 use crate::record::Ordinal;
@@ -12,6 +12,7 @@ use crate::replication::membership::{
     LAG_SECONDS_MAX, REMOVAL_TIMEOUT_MILLISECONDS, exceeds_lag_threshold, is_unusable_for_failover,
     removal_blocker, removal_wait_reason,
 };
+use crate::replication::read_lag::{exceeds_read_lag_limit, is_excluded_for_lag};
 use crate::replication::replica_state::ReplicaState;
 use crate::replication::roles::first_mislabeled;
 use crate::replication::semisync::{
@@ -214,7 +215,7 @@ pub(crate) fn job_failure(observed: &Observed, ordinal: Ordinal) -> Option<Insta
 fn missed_heartbeats_reason(observed: &Observed) -> Option<InstanceReason> {
     let mut ackers = active_ackers(observed).into_iter();
     let ordinal = ackers.find(|ordinal| misses_heartbeats(observed, *ordinal))?;
-    Some(InstanceReason::NoHeartbeat(ordinal))
+    full_relay_log_reason(observed, ordinal).or(Some(InstanceReason::NoHeartbeat(ordinal)))
 }
 
 fn first_lag_reason(observed: &Classified<'_>) -> Option<InstanceReason> {
@@ -226,19 +227,40 @@ fn first_lag_reason(observed: &Classified<'_>) -> Option<InstanceReason> {
 pub(crate) fn is_acker_lagging(observed: &Classified<'_>, ordinal: Ordinal) -> bool {
     let server = observed.server(ordinal);
     let replication = server.and_then(|server| server.replication.as_ref());
-    replication.is_some_and(exceeds_lag_threshold)
+    (replication.is_some_and(exceeds_lag_threshold) || exceeds_read_lag_limit(observed, ordinal))
         && *observed.replica_state(ordinal) == ReplicaState::Acker
 }
 
-/// Reports persistent lag. Omits the value, which would change the status on every pass.
+/// Reports lag that persists or has removed a replica from its Service. Omits the value, which would
+/// change the status on every pass.
 pub(crate) fn lag_reason(observed: &Classified<'_>, ordinal: Ordinal) -> Option<InstanceReason> {
-    if !(is_acker_lagging(observed, ordinal) && is_persistently_lagging(observed, ordinal)) {
-        return None;
-    }
     let replication = observed.server(ordinal)?.replication.as_ref()?;
+    let limit = observed.spec.max_replica_lag_seconds;
+    let effect = if is_excluded_for_lag(observed, ordinal) {
+        LagEffect::OutOfService { limit }
+    } else if !(is_acker_lagging(observed, ordinal) && is_persistently_lagging(observed, ordinal)) {
+        return None;
+    } else if exceeds_read_lag_limit(observed, ordinal) {
+        LagEffect::NoFresherReplica { limit }
+    } else {
+        LagEffect::StaleReads {
+            seconds: LAG_SECONDS_MAX,
+        }
+    };
     Some(InstanceReason::Lagging {
         instance: ordinal,
-        seconds: LAG_SECONDS_MAX,
+        effect,
         lock: replication.applier_lock_wait.clone(),
     })
+}
+
+/// Reports a member whose receiver waits for the applier to free relay log space.
+pub(crate) fn full_relay_log_reason(
+    observed: &Observed,
+    ordinal: Ordinal,
+) -> Option<InstanceReason> {
+    let replication = observed.server(ordinal)?.replication.as_ref()?;
+    replication
+        .relay_log_full
+        .then_some(InstanceReason::RelayLogFull(ordinal))
 }

@@ -188,14 +188,8 @@ pub(super) fn judge_running_primary(observed: &Classified<'_>) -> Diagnosis {
         };
         return with_causes(Situation::WritesWaiting, summary);
     }
-    if !may_have_enough_ackers(observed, responsive_ackers(observed).len()) {
-        return Diagnosis::new(Situation::WritesWaiting, partition_reason(observed));
-    }
-    if server.stalled {
-        return Diagnosis::new(
-            Situation::WritesWaiting,
-            ServingReason::Stalled(responsive_ackers(observed)),
-        );
+    if let Some(diagnosis) = judge_missing_acks(observed, server) {
+        return diagnosis;
     }
     match degraded_reasons::first_degraded_reason(observed) {
         Some(reasons) => {
@@ -212,4 +206,25 @@ pub(super) fn judge_running_primary(observed: &Classified<'_>) -> Diagnosis {
             },
         ),
     }
+}
+
+/// Explains why commits wait although enough members are attached.
+fn judge_missing_acks(observed: &Observed, server: &Server) -> Option<Diagnosis> {
+    let responsive = responsive_ackers(observed);
+    let symptom = match may_have_enough_ackers(observed, responsive.len()) {
+        false => partition_reason(observed),
+        true if server.stalled => ServingReason::Stalled(responsive),
+        true => return None,
+    };
+    let ackers = active_ackers(observed);
+    let full: Vec<_> = ackers
+        .iter()
+        .filter_map(|acker| degraded_reasons::full_relay_log_reason(observed, *acker))
+        .collect();
+    let is_throttled = !full.is_empty() && ackers.len() - full.len() < observed.record.k as usize;
+    let summary = match is_throttled {
+        true => ServingReason::RelayLogsFull,
+        false => symptom,
+    };
+    Some(Diagnosis::new(Situation::WritesWaiting, summary).with(full))
 }

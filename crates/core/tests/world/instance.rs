@@ -171,6 +171,7 @@ pub(super) fn run_agent_command(
         | AgentCommand::CloseReads
         | AgentCommand::Freeze { .. }
         | AgentCommand::DiscardRelayLogs { .. }
+        | AgentCommand::CommitEmpty { .. }
         | AgentCommand::EnsureApp
         | AgentCommand::PutBack { .. }
         | AgentCommand::DropArchive { .. }
@@ -204,6 +205,7 @@ fn run_server_command(server: &mut Server, command: AgentCommand) {
                 semi_sync_enabled: false,
                 semi_sync_active: false,
                 lag_seconds: Some(0),
+                relay_log_full: false,
                 applier_lock_wait: None,
                 receiver_error: None,
                 applier_error: None,
@@ -238,6 +240,7 @@ fn run_server_command(server: &mut Server, command: AgentCommand) {
             server.binlog_end.offset += 100;
             server.app_ready = true;
         }
+        AgentCommand::CommitEmpty { gtids } => server.executed = server.executed.union(&gtids),
         AgentCommand::DiscardRelayLogs { .. } => server.replication = None,
         AgentCommand::Initialize
         | AgentCommand::Clone { .. }

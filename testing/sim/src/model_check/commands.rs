@@ -71,6 +71,7 @@ impl ModelState {
             | AgentCommand::Clone { .. }
             | AgentCommand::RenewUuid
             | AgentCommand::DropArchive { .. }
+            | AgentCommand::CommitEmpty { .. }
             | AgentCommand::Trim { .. } => Ok(false),
             AgentCommand::Follow { .. }
             | AgentCommand::Admit { .. }
@@ -136,6 +137,7 @@ impl ModelState {
             // Reads before the opening are strict here.
             AgentCommand::OpenReads
             | AgentCommand::RenewUuid
+            | AgentCommand::CommitEmpty { .. }
             | AgentCommand::Initialize
             | AgentCommand::Clone { .. }
             | AgentCommand::DropArchive { .. }

@@ -29,6 +29,7 @@ impl ModelState {
             spec: Spec {
                 replicas: 3,
                 acknowledge: DurabilityLevel::Received,
+                max_replica_lag_seconds: 20,
                 silence_milliseconds: DETECTION_TIMEOUT_MS,
                 rebuild: RebuildPolicy::Auto,
                 on_scale_down: ScaleDownPolicy::Retain,
@@ -114,6 +115,7 @@ impl ModelState {
             disk_space: DiskSpace::Sufficient,
             fsync_latency: None,
             archives: Vec::new(),
+            no_op_gtids: gtid::GtidSet::new(),
             resumed_autonomously: None,
             stored_record: StoredRecord::NotReported,
             job: None,
@@ -169,6 +171,7 @@ impl ModelState {
                 semi_sync_enabled: body.acks_on,
                 semi_sync_active: body.active,
                 lag_seconds: Some(0),
+                relay_log_full: false,
                 applier_lock_wait: None,
                 receiver_error: None,
                 applier_error: None,

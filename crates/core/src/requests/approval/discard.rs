@@ -7,6 +7,7 @@ use super::{Approval, ApprovedAction, mark_handled, pending_approvals};
 use crate::observed::{Agent, Mysqld, Observed, Volume};
 use crate::reason::TargetBlocker;
 use crate::record::{Ordinal, Record};
+use crate::replication::no_op_gtids::allowed_gtids;
 use crate::replication::semisync::attached_ackers;
 use crate::requests::manual_fence;
 use crate::storage::terminating_pvc;
@@ -167,7 +168,9 @@ fn unapproved_gtids_reason(
         return None;
     }
     let primary = observed.primary_server()?;
-    let extra = agent.received()?.subtract(&primary.written());
+    let extra = agent
+        .received()?
+        .subtract(&allowed_gtids(observed, primary));
     // The primary's own transactions may be newer than its last report.
     let errant = extra.subtract(&extra.only(primary.uuid));
     let unapproved = errant.subtract(gtids);

@@ -1,0 +1,50 @@
+//! Keeps lagging replicas out of the replica Service (section 9). The role labels hold the state of
+//! the hysteresis, so it survives a change of leader.
+
+use crate::observed::{Observed, Role};
+use crate::record::Ordinal;
+use crate::replication::roles::verified_role;
+use crate::replication::semisync::replica_ordinals;
+
+/// Whether lag keeps a replica out of the Service. It leaves above `spec.maxReplicaLagSeconds` and
+/// returns at half of that. Lag never empties the Service: stale reads are better than none.
+pub(crate) fn is_excluded_for_lag(observed: &Observed, ordinal: Ordinal) -> bool {
+    let limit = observed.spec.max_replica_lag_seconds;
+    let lag = lag_seconds(observed, ordinal);
+    if limit == 0 || lag <= limit / 2 {
+        return false;
+    }
+    let best_other = replica_ordinals(observed)
+        .filter(|other| *other != ordinal && is_in_service(observed, *other))
+        .map(|other| lag_seconds(observed, other))
+        .min();
+    best_other.is_some_and(|other| match is_in_service(observed, ordinal) {
+        true => lag > limit && other <= limit,
+        false => lag > limit || other <= limit,
+    })
+}
+
+/// Whether the replica's lag is above `spec.maxReplicaLagSeconds`.
+pub(crate) fn exceeds_read_lag_limit(observed: &Observed, ordinal: Ordinal) -> bool {
+    let limit = observed.spec.max_replica_lag_seconds;
+    limit > 0 && lag_seconds(observed, ordinal) > limit
+}
+
+/// MySQL reports no lag if the applier is stopped, or if it is idle and the receiver is stopped.
+/// Only the first can hide a backlog.
+fn lag_seconds(observed: &Observed, ordinal: Ordinal) -> u64 {
+    let server = observed.server(ordinal);
+    let lag = server.and_then(|server| {
+        let replication = server.replication.as_ref()?;
+        let is_stuck = !replication.applier && !server.executed.contains(&replication.retrieved);
+        replication.lag_seconds.or(is_stuck.then_some(u64::MAX))
+    });
+    lag.unwrap_or(0)
+}
+
+fn is_in_service(observed: &Observed, ordinal: Ordinal) -> bool {
+    let instance = observed.instances.get(&ordinal);
+    let pod = instance.and_then(|instance| instance.pod.present());
+    pod.is_some_and(|pod| pod.role == Some(Role::Replica) && !pod.deleting)
+        && verified_role(observed, ordinal) == Some(Role::Replica)
+}
