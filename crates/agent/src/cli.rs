@@ -1,4 +1,5 @@
 //! Subcommands that users run inside the Pod with `kubectl exec`.
 
 pub(crate) mod archives;
+pub(crate) mod check_image;
 pub(crate) mod mysql_client;

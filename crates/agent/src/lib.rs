@@ -10,6 +10,8 @@ mod baseline;
 mod cli;
 mod commands;
 mod faults;
+mod maintenance;
+mod memory_tables;
 mod metrics;
 mod mysqld;
 mod options;
@@ -26,6 +28,7 @@ use std::{
 };
 
 pub use cli::archives::{ArchiveCommand, run_archive_command};
+pub use cli::check_image::{CheckImageOptions, check_image};
 pub use cli::mysql_client::{MysqlClientCommand, run_mysql_client};
 pub use mysqld::settings::forced_arguments;
 pub use options::Options;

@@ -68,6 +68,12 @@ pub struct Options {
     /// The mysqld executable.
     #[arg(long, default_value = "mysqld")]
     pub mysqld: PathBuf,
+    /// The container's memory limit, or else its request. Sizes mysqld's buffers.
+    #[arg(long)]
+    pub memory_bytes: Option<u64>,
+    /// Mount point of the cgroup file system.
+    #[arg(long, default_value = "/sys/fs/cgroup")]
+    pub cgroup_dir: PathBuf,
     /// Logging options.
     #[command(flatten)]
     pub log: logs::LogOptions,
@@ -91,6 +97,16 @@ impl Options {
 
     pub(crate) fn socket(&self) -> PathBuf {
         self.run_dir.join(SOCKET_FILE)
+    }
+
+    /// The option file of the main server.
+    pub(crate) fn server_cnf_path(&self) -> PathBuf {
+        self.run_dir.join("my.cnf")
+    }
+
+    /// The option file for initialization and for the clone recipient.
+    pub(crate) fn temporary_cnf_path(&self) -> PathBuf {
+        self.run_dir.join("temporary.cnf")
     }
 
     /// Socket for changing the log level.

@@ -8,6 +8,8 @@ use clap::Parser;
 enum Command {
     /// Supervise mysqld.
     Run(Box<agent::Options>),
+    /// Report the MySQL version and validate my.cnf.
+    CheckImage(Box<agent::CheckImageOptions>),
     /// Manage saved rolled-back transactions.
     Archive(agent::ArchiveCommand),
     /// Run the mysql client with the application account.
@@ -17,6 +19,7 @@ enum Command {
 fn main() -> ExitCode {
     match Command::parse() {
         Command::Run(options) => agent::main(*options),
+        Command::CheckImage(options) => agent::check_image(&options),
         Command::Archive(command) => agent::run_archive_command(&command),
         Command::Mysql(command) => agent::run_mysql_client(&command),
     }

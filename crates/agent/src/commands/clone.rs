@@ -15,9 +15,13 @@ use super::initialize::{ensure_preinitialized_dir, install_datadir, require_empt
 use super::{CommandError, is_job_running, renew_incarnation, require_stopped};
 use crate::{
     agent::Agent,
-    mysqld::{child::ChildProcess, init_file, settings},
+    mysqld::{
+        child::ChildProcess, init_file, my_cnf, option_file::OptionFile, server_config::set_global,
+        settings,
+    },
     sql::{
         accounts::{AGENT_USER, generate_password},
+        quote,
         session::{Login, Session, SqlError, column_text},
     },
     volume::{durable, live_binlog::LiveBinlog},
@@ -32,6 +36,9 @@ const DONOR_RETRY_INTERVAL: Duration = Duration::from_millis(250);
 const DONOR_QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 /// A clone that makes no progress for this long fails and is retried.
 const STALL_TIMEOUT: Duration = Duration::from_mins(10);
+/// The LIMIT overrides `sql_select_limit`.
+const DONOR_QUERY: &str = "SELECT @@global.server_uuid, @@global.collation_server, \
+     @@global.character_set_filesystem LIMIT 1";
 const PROGRESS_QUERY: &str = "SELECT stage AS stage, state AS state, CAST(IF(estimate>0, 100*data/estimate, 0) \
      AS UNSIGNED) AS percent, data AS data FROM performance_schema.clone_progress \
      WHERE state='In Progress'";
@@ -66,13 +73,14 @@ async fn run_clone_job(agent: &Agent, donor: &MysqlEndpoint) -> Result<(), Comma
     let mut preinitialized = agent.preinitialized.lock().await;
     *preinitialized = false;
     agent.set_job_stage("verifying the donor's server UUID", None);
-    verify_donor_uuid(agent, donor).await?;
+    let character_sets = verify_donor(agent, donor).await?;
     let io = |operation| move |source| CommandError::Io { operation, source };
     let incoming = agent.options.clone_staging_dir();
     durable::remove_directory(&incoming).map_err(io("remove an incomplete clone"))?;
     agent.set_job_stage("starting the clone recipient", None);
     let (child, login) = start_recipient(agent)?;
-    let received = clone_into_directory(agent, &child, &login, donor, &incoming).await;
+    let received =
+        clone_into_directory(agent, &child, &login, donor, &character_sets, &incoming).await;
     // SIGKILL is safe: the recipient's own data directory is disposable.
     child.kill().await;
     received?;
@@ -88,8 +96,14 @@ async fn run_clone_job(agent: &Agent, donor: &MysqlEndpoint) -> Result<(), Comma
         .map_err(io("remove the clone recipient's data directory"))
 }
 
+/// The donor's values of variables that `CLONE` requires to be equal on the recipient.
+struct CharacterSets {
+    collation_server: String,
+    filesystem: String,
+}
+
 /// Checks that the donor has the server UUID given in the command.
-async fn verify_donor_uuid(agent: &Agent, donor: &MysqlEndpoint) -> Result<(), CommandError> {
+async fn verify_donor(agent: &Agent, donor: &MysqlEndpoint) -> Result<CharacterSets, CommandError> {
     let options = OptsBuilder::default()
         .ip_or_hostname(donor.host.clone())
         .tcp_port(donor.port)
@@ -99,13 +113,13 @@ async fn verify_donor_uuid(agent: &Agent, donor: &MysqlEndpoint) -> Result<(), C
         .ssl_opts(Some(agent.options.client_tls()));
     let query = async {
         let mut conn = Conn::new(options).await?;
-        let uuid: Option<String> = conn.query_first("SELECT @@global.server_uuid").await?;
+        let row: Option<(String, String, String)> = conn.query_first(DONOR_QUERY).await?;
         conn.disconnect().await?;
-        Ok::<_, mysql_async::Error>(uuid)
+        Ok::<_, mysql_async::Error>(row)
     };
     let donor_name = format!("donor {}:{}", donor.host, donor.port);
-    let uuid = match timeout(DONOR_QUERY_TIMEOUT, query).await {
-        Ok(Ok(uuid)) => uuid.unwrap_or_default(),
+    let (uuid, collation_server, filesystem) = match timeout(DONOR_QUERY_TIMEOUT, query).await {
+        Ok(Ok(row)) => row.unwrap_or_default(),
         Ok(Err(error)) => {
             return Err(CommandError::Failed(format!(
                 "failed to query {donor_name}: {error}"
@@ -118,7 +132,10 @@ async fn verify_donor_uuid(agent: &Agent, donor: &MysqlEndpoint) -> Result<(), C
         }
     };
     if uuid == donor.uuid.to_string() {
-        return Ok(());
+        return Ok(CharacterSets {
+            collation_server,
+            filesystem,
+        });
     }
     Err(CommandError::Failed(format!(
         "{donor_name} has server UUID {uuid}, expected {}",
@@ -149,6 +166,7 @@ async fn clone_into_directory(
     child: &ChildProcess,
     login: &Login,
     donor: &MysqlEndpoint,
+    character_sets: &CharacterSets,
     incoming: &std::path::Path,
 ) -> Result<(), CommandError> {
     let mut session = connect_to_recipient(child, login).await?;
@@ -159,17 +177,20 @@ async fn clone_into_directory(
             source,
         }
     })?;
-    let donors = format!(
-        "SET GLOBAL clone_valid_donor_list='{}:{}'",
-        donor.host, donor.port
-    );
-    session.execute(&donors).await?;
+    let address = format!("{}:{}", donor.host, donor.port);
+    for (name, value) in [
+        ("clone_valid_donor_list", &address),
+        ("collation_server", &character_sets.collation_server),
+        ("character_set_filesystem", &character_sets.filesystem),
+    ] {
+        set_global(&mut session, name, Some(value)).await?;
+    }
+    apply_clone_settings(agent, &mut session).await;
     let statement = format!(
-        "CLONE INSTANCE FROM '{}'@'{}':{} IDENTIFIED BY '' DATA DIRECTORY='{}' REQUIRE SSL",
-        agent.options.replication_user(),
-        donor.host,
+        "CLONE INSTANCE FROM {}:{} IDENTIFIED BY '' DATA DIRECTORY={} REQUIRE SSL",
+        quote::account(&agent.options.replication_user(), &donor.host),
         donor.port,
-        incoming.display()
+        quote::literal(&incoming.to_string_lossy())
     );
     tokio::select! {
         done = clone_with_retry(agent, &mut session, &statement) => done,
@@ -178,6 +199,20 @@ async fn clone_into_directory(
             "the clone recipient exited ({exit_status}): {}",
             child.log.last_error().unwrap_or_default()
         ))),
+    }
+}
+
+/// Applies the user's `clone_*` variables, such as bandwidth limits. None is required.
+async fn apply_clone_settings(agent: &Agent, session: &mut Session) {
+    let Ok(Some(text)) = my_cnf::read_mounted(&agent.options) else {
+        return;
+    };
+    for (name, value) in OptionFile::parse(&text).dynamic_values() {
+        if name.starts_with("clone_")
+            && let Err(error) = set_global(session, &name, Some(&value)).await
+        {
+            tracing::warn!(%error, "the clone recipient rejected a setting");
+        }
     }
 }
 

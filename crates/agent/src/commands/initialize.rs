@@ -8,7 +8,7 @@ use wire::{CommandOutcome, JobKind, VolumeState};
 use super::{CommandError, is_job_running, require_stopped};
 use crate::{
     agent::Agent,
-    mysqld::settings,
+    mysqld::{my_cnf, settings},
     volume::{durable, live_binlog::LiveBinlog, on_disk::write_new_server_uuid},
 };
 
@@ -69,10 +69,14 @@ pub(crate) fn install_datadir(agent: &Agent, from: &std::path::Path) -> Result<(
 /// one. It holds no user data, so it can be created without waiting for a command.
 pub(crate) async fn ensure_preinitialized_dir(agent: &Agent) -> Result<(), CommandError> {
     let mut preinitialized = agent.preinitialized.lock().await;
-    if *preinitialized {
+    let io = |operation| move |source| CommandError::Io { operation, source };
+    let path = agent.options.temporary_cnf_path();
+    let text = my_cnf::render_for_temporary_server(&agent.options).map_err(io("read my.cnf"))?;
+    if *preinitialized && fs::read_to_string(&path).is_ok_and(|used| used == text) {
         return Ok(());
     }
-    let io = |operation| move |source| CommandError::Io { operation, source };
+    *preinitialized = false;
+    fs::write(path, text).map_err(io("write the option file for initialization"))?;
     let directory = agent.options.preinitialized_dir();
     durable::remove_directory(&directory).map_err(io("remove an incomplete data directory"))?;
     fs::create_dir_all(&agent.options.agent_dir).map_err(io("create the agent directory"))?;

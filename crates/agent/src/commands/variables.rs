@@ -133,7 +133,10 @@ async fn set_with_applier_stopped(
         .execute(&format!("SET GLOBAL {name}={value}"))
         .await;
     if was_running {
-        context.session.execute("START REPLICA SQL_THREAD").await?;
+        context
+            .session
+            .execute("START REPLICA SQL_THREAD FOR CHANNEL ''")
+            .await?;
     }
     Ok(set?)
 }

@@ -93,9 +93,18 @@ impl ProcessManager {
 
     /// Spawns a process and forwards its standard error as a MySQL error log.
     pub(crate) fn spawn(&self, command: &mut Command) -> io::Result<ChildProcess> {
+        self.spawn_with_stdout(command, Stdio::null())
+    }
+
+    /// Like `spawn`, with a destination for standard output.
+    pub(crate) fn spawn_with_stdout(
+        &self,
+        command: &mut Command,
+        stdout: Stdio,
+    ) -> io::Result<ChildProcess> {
         command
             .stdin(Stdio::null())
-            .stdout(Stdio::null())
+            .stdout(stdout)
             .stderr(Stdio::piped());
         let (sender, exit_status) = watch::channel(None);
         // Hold the lock until the PID is registered, so that the reaper cannot miss it.

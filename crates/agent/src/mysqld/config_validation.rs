@@ -1,17 +1,23 @@
 //! Validates a my.cnf before a rolling restart, using `mysqld --validate-config` (Reference Manual
 //! 7.1.3; about 0.1 s). The running server is only queried, not changed.
 
-use std::{collections::BTreeSet, fmt::Write, fs, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, fs, sync::Arc, time::Duration};
 
-use tokio::time::timeout;
-use wire::ConfigValidationResponse;
+use tokio::{sync::Mutex, time::timeout};
+use wire::{ConfigValidationResponse, variables::parse_size};
 
-use super::settings;
+use super::system_tables::{missing_libraries, query_names};
+use super::{child::ProcessManager, option_file::OptionFile, settings};
 use crate::agent::Agent;
-use crate::commands::{CommandError, CommandSession, require_running};
+use crate::commands::{CommandError, require_running};
+use crate::options::Options;
+use crate::sql::quote;
 use crate::sql::session::{Session, SqlError, column_text};
 
 const VALIDATION_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Validations share one file, and each mysqld counts against the memory limit.
+static VALIDATION_LOCK: Mutex<()> = Mutex::const_new(());
 
 /// Dynamically loaded plugins.
 const PLUGINS_QUERY: &str =
@@ -28,29 +34,36 @@ pub(crate) async fn validate_config(
     agent: &Arc<Agent>,
     my_cnf: &str,
 ) -> Result<ConfigValidationResponse, CommandError> {
-    let plugins = {
-        let running = require_running(agent)?;
-        let mut context = CommandSession::acquire(agent, &running).await?;
-        if let Some(refused) = check_against_server(&mut context.session, my_cnf).await? {
-            return Ok(ConfigValidationResponse {
-                error: Some(refused),
-            });
-        }
-        let rows = context.session.query(PLUGINS_QUERY).await?;
-        rows.iter()
-            .filter_map(|row| column_text(row, "name"))
-            .collect()
-    };
+    let file = OptionFile::parse(my_cnf);
+    let mut session = Session::lazy(require_running(agent)?.login.clone());
+    let mut error = check_against_server(&mut session, &file).await?;
+    if error.is_none() {
+        let plugins = query_names(&mut session, PLUGINS_QUERY).await?;
+        drop(session);
+        error = run_validation(&agent.options, &agent.children, &file, &plugins).await?;
+    }
+    Ok(ConfigValidationResponse { error })
+}
+
+/// Returns mysqld's objection to `file`, if any. mysqld loads no plugins for this, so the options
+/// of `plugins` and of those that `file` loads are not checked.
+pub(crate) async fn run_validation(
+    options: &Options,
+    children: &ProcessManager,
+    file: &OptionFile,
+    plugins: &[String],
+) -> Result<Option<String>, CommandError> {
+    let _guard = VALIDATION_LOCK.lock().await;
+    let plugins = plugins
+        .iter()
+        .map(String::as_str)
+        .chain(file.plugin_libraries());
+    let plugins: Vec<String> = plugins.map(str::to_ascii_lowercase).collect();
     let io = |operation| move |source| CommandError::Io { operation, source };
-    let file = agent.options.run_dir.join("trial.cnf");
-    fs::write(&file, add_loose_prefixes(my_cnf, &plugins))
-        .map_err(io("write the configuration to validate"))?;
-    let child = agent
-        .children
-        .spawn(&mut settings::validate_config_command(
-            &agent.options,
-            &file,
-        ))
+    let path = options.run_dir.join("trial.cnf");
+    fs::write(&path, file.render(&plugins)).map_err(io("write the configuration to validate"))?;
+    let child = children
+        .spawn(&mut settings::validate_config_command(options, &path))
         .map_err(io("start mysqld --validate-config"))?;
     let Ok(exit_status) = timeout(VALIDATION_TIMEOUT, child.wait()).await else {
         child.kill().await;
@@ -62,25 +75,29 @@ pub(crate) async fn validate_config(
     // An invalid value for a `loose_` plugin option logs an error, but mysqld exits with 0.
     let failed = (exit_status.code != Some(0))
         .then(|| format!("mysqld --validate-config failed ({exit_status})"));
-    Ok(ConfigValidationResponse {
-        error: child.log.last_error().or(failed),
-    })
+    Ok(child.log.last_error().or(failed))
 }
 
 /// Checks settings that `--validate-config` cannot, because it loads no data or engines.
 async fn check_against_server(
     session: &mut Session,
-    my_cnf: &str,
+    file: &OptionFile,
 ) -> Result<Option<String>, SqlError> {
-    for (name, value) in parse_settings(my_cnf) {
-        let refused = match name.as_str() {
+    if let Some(name) = missing_libraries(session, file).await?.first() {
+        return Ok(Some(format!(
+            "the image has no plugin or component library {name}.so"
+        )));
+    }
+    for setting in &file.settings {
+        let (name, value) = (setting.name.as_str(), setting.value());
+        let refused = match name {
             // These are fixed when the data directory is initialized.
             "lower_case_table_names" | "innodb_page_size" | "innodb_data_file_path" => {
-                check_immutable_setting(session, &name, value).await?
+                check_immutable_setting(session, name, value).await?
             }
             "default_time_zone" if !is_known_time_zone(session, value).await? => Some(format!(
-                "default_time_zone = {value} is not known to this server; use an offset such as \
-                 +09:00"
+                "default_time_zone = {value} is not in the time zone tables; use a name such as \
+                 Asia/Tokyo or an offset such as +09:00"
             )),
             "default_storage_engine" | "default_tmp_storage_engine" => {
                 first_unknown_name(session, ENGINES_QUERY, &[value])
@@ -90,7 +107,11 @@ async fn check_against_server(
                     })
             }
             "authentication_policy" => {
-                let factors: Vec<&str> = unquoted(value).split(',').map(auth_plugin_name).collect();
+                let mut factors: Vec<&str> = value.split(',').map(auth_plugin_name).collect();
+                // The same change may load or enable the plugin.
+                factors.retain(|it| {
+                    !file.plugin_libraries().contains(it) && file.get(it) != Some("ON")
+                });
                 first_unknown_name(session, AUTH_PLUGINS_QUERY, &factors)
                     .await?
                     .map(|plugin| {
@@ -115,7 +136,7 @@ async fn check_immutable_setting(
 ) -> Result<Option<String>, SqlError> {
     let initial = session.query(&format!("SELECT @@{name} AS value")).await?;
     let initial = initial.first().and_then(|row| column_text(row, "value"));
-    let mismatch = initial.filter(|it| it.to_ascii_lowercase() != normalize_size(unquoted(value)));
+    let mismatch = initial.filter(|it| it.to_ascii_lowercase() != normalize_size(value));
     Ok(mismatch.map(|initial| {
         format!(
             "the data directory was initialized with {name} = {initial}, which cannot be \
@@ -144,7 +165,7 @@ async fn first_unknown_name(
         .iter()
         .filter_map(|row| Some(column_text(row, "name")?.to_ascii_lowercase()))
         .collect();
-    let names = names.iter().map(|name| unquoted(name));
+    let names = names.iter().copied();
     let mut unknown =
         names.filter(|it| !it.is_empty() && !known.contains(&it.to_ascii_lowercase()));
     Ok(unknown.next().map(str::to_owned))
@@ -152,77 +173,15 @@ async fn first_unknown_name(
 
 /// Named time zones work only if the time zone tables have been loaded.
 async fn is_known_time_zone(session: &mut Session, zone: &str) -> Result<bool, SqlError> {
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "/_+-:".contains(letter);
-    let zone = unquoted(zone);
-    if !zone.chars().all(is_plain) {
-        return Ok(false);
-    }
-    let converted = format!("SELECT CONVERT_TZ('2026-01-01', '+00:00', '{zone}') AS value");
+    let zone = quote::literal(zone);
+    let converted = format!("SELECT CONVERT_TZ('2026-01-01', '+00:00', {zone}) AS value");
     let rows = session.query(&converted).await?;
     Ok(rows
         .first()
         .is_some_and(|row| column_text(row, "value").is_some()))
 }
 
-/// Returns each setting with its canonical variable name.
-fn parse_settings(my_cnf: &str) -> impl Iterator<Item = (String, &str)> {
-    let pairs = my_cnf.lines().filter_map(|line| line.split_once('='));
-    pairs.map(|(name, value)| (canonical_name(name), value.trim()))
-}
-
-fn unquoted(value: &str) -> &str {
-    value.trim_matches(['\'', '"'])
-}
-
-fn canonical_name(name: &str) -> String {
-    name.trim().to_ascii_lowercase().replace('-', "_")
-}
-
 /// Expands a size such as `16k` to bytes, as the server reports it.
 fn normalize_size(value: &str) -> String {
-    let value = value.to_ascii_lowercase();
-    let thousands = value
-        .strip_suffix('k')
-        .and_then(|number| number.parse::<u64>().ok());
-    thousands.map_or(value, |number| (number * 1024).to_string())
-}
-
-/// Adds `loose_` to plugin and component options, which validation would reject as unknown.
-fn add_loose_prefixes(my_cnf: &str, plugins: &BTreeSet<String>) -> String {
-    let mut output = String::new();
-    for line in my_cnf.lines() {
-        let name = canonical_name(line.split('=').next().unwrap_or_default());
-        let is_setting = name.starts_with(|first: char| first.is_ascii_alphabetic());
-        let belongs_to = |plugin: &String| name.starts_with(&plugin.to_ascii_lowercase());
-        let is_plugin_option = is_setting && (name.contains('.') || plugins.iter().any(belongs_to));
-        // Writing to a String does not fail.
-        let _ = writeln!(
-            output,
-            "{}{line}",
-            if is_plugin_option { "loose_" } else { "" }
-        );
-    }
-    output
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_plugin_and_component_options_become_loose() {
-        let plugins = ["CLONE", "rpl_semi_sync_source"].map(str::to_owned).into();
-        let my_cnf = "[mysqld]\n# From spec.config.\nmax_connections = 50\nclone-buffer-size = 4M\nvalidate_password.policy = LOW\n";
-        assert_eq!(
-            add_loose_prefixes(my_cnf, &plugins),
-            "[mysqld]\n# From spec.config.\nmax_connections = 50\nloose_clone-buffer-size = 4M\nloose_validate_password.policy = LOW\n"
-        );
-    }
-
-    #[test]
-    fn normalizes_size_suffix() {
-        assert_eq!(normalize_size("16K"), "16384");
-        assert_eq!(normalize_size("16384"), "16384");
-        assert_eq!(normalize_size("1"), "1");
-    }
+    parse_size(value).map_or_else(|| value.to_ascii_lowercase(), |bytes| bytes.to_string())
 }

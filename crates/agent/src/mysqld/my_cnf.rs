@@ -1,58 +1,125 @@
-//! Selects the my.cnf that mysqld reads.
+//! Selects the my.cnf that mysqld starts with.
 //!
 //! The mounted file changes with the spec, before the rolling restart reaches this Pod. A crashed
 //! server would then restart with untested settings. Each Pod therefore keeps the first file with
-//! which mysqld started successfully. A failing file is not kept, so fixes take effect.
+//! which mysqld started. The volume keeps a copy too, for a later Pod whose own file fails.
 
-use std::{fs, io, path::PathBuf};
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+};
 
+use serde::{Deserialize, Serialize};
 use wire::layout;
 
+use super::option_file::OptionFile;
 use crate::{options::Options, volume::durable};
 
-fn mounted_path(options: &Options) -> PathBuf {
-    options.config_dir.join(layout::MY_CNF_FILE)
-}
+/// The only user settings that temporary servers read: those that define the format of the data
+/// directory, or that the host may require.
+const TEMPORARY_SERVER_SETTINGS: [&str; 5] = [
+    "lower_case_table_names",
+    "innodb_page_size",
+    "innodb_data_file_path",
+    "innodb_use_native_aio",
+    "skip_innodb_use_native_aio",
+];
 
-/// The known-good copy. It survives a node reboot but not Pod deletion.
-fn known_good_path(options: &Options) -> PathBuf {
+/// The Pod's copy. It survives a node reboot but not Pod deletion.
+fn pod_copy_path(options: &Options) -> PathBuf {
     options.tmp_dir.join("katazuke-my.cnf")
 }
 
-/// The copy used for the current start attempt.
-fn candidate_path(options: &Options) -> PathBuf {
-    options.run_dir.join("my.cnf")
+fn last_working_path(options: &Options) -> PathBuf {
+    options.agent_dir.join("last-working.cnf")
 }
 
-fn existing_file(path: PathBuf) -> Option<PathBuf> {
-    path.is_file().then_some(path)
+fn failure_path(options: &Options) -> PathBuf {
+    options.run_dir.join("failed-config.json")
 }
 
-/// The file for initialization and for the clone recipient.
-pub(crate) fn path_for_temporary_server(options: &Options) -> Option<PathBuf> {
-    existing_file(known_good_path(options)).or_else(|| existing_file(mounted_path(options)))
-}
-
-/// The file for the main server.
-pub(crate) fn prepare_for_server(options: &Options) -> io::Result<Option<PathBuf>> {
-    if let Some(known_good) = existing_file(known_good_path(options)) {
-        return Ok(Some(known_good));
+fn read_optional(path: &Path) -> io::Result<Option<String>> {
+    match fs::read_to_string(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        other => other.map(Some),
     }
-    let Some(mounted) = existing_file(mounted_path(options)) else {
-        return Ok(None);
-    };
-    let candidate = candidate_path(options);
-    durable::write(&candidate, &fs::read(mounted)?)?;
-    Ok(Some(candidate))
 }
 
-/// Keeps the current file after a successful start.
-pub(crate) fn save_known_good(options: &Options) -> io::Result<()> {
-    let known_good = known_good_path(options);
-    match existing_file(candidate_path(options)) {
-        Some(candidate) if !known_good.is_file() => {
-            durable::write(&known_good, &fs::read(candidate)?)
+/// Reads the file that the ConfigMap provides now.
+pub(crate) fn read_mounted(options: &Options) -> io::Result<Option<String>> {
+    read_optional(&options.config_dir.join(layout::MY_CNF_FILE))
+}
+
+/// Renders the file for initialization and for the clone recipient.
+pub(crate) fn render_for_temporary_server(options: &Options) -> io::Result<String> {
+    let mut file = OptionFile::parse(&SelectedConfig::select(options)?.text);
+    file.settings
+        .retain(|it| TEMPORARY_SERVER_SETTINGS.contains(&it.name.as_str()));
+    Ok(file.render(&[]))
+}
+
+/// A file with which mysqld did not start.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct FailedConfig {
+    text: String,
+    pub(crate) error: String,
+}
+
+/// The file for one start of mysqld.
+#[derive(Debug)]
+pub(crate) struct SelectedConfig {
+    pub(crate) text: String,
+    /// The file of the last successful start on this volume.
+    pub(crate) last_working: Option<String>,
+    /// Set if `text` replaces a file that failed.
+    pub(crate) replaces: Option<FailedConfig>,
+}
+
+impl SelectedConfig {
+    pub(crate) fn select(options: &Options) -> io::Result<Self> {
+        let preferred = match read_optional(&pod_copy_path(options))? {
+            Some(text) => text,
+            None => read_mounted(options)?.unwrap_or_default(),
+        };
+        // An unreadable fallback must not prevent a normal start.
+        let last_working = fs::read_to_string(last_working_path(options)).ok();
+        let failed = read_optional(&failure_path(options))?
+            .and_then(|json| serde_json::from_str::<FailedConfig>(&json).ok())
+            .filter(|failed| failed.text == preferred);
+        let (text, replaces) = match (&last_working, failed) {
+            (Some(working), Some(failed)) if *working != preferred => {
+                (working.clone(), Some(failed))
+            }
+            _ => (preferred, None),
+        };
+        Ok(Self {
+            text,
+            last_working,
+            replaces,
+        })
+    }
+
+    /// Keeps the file after a successful start. The Pod does not keep a fallback, so that its next
+    /// start uses a corrected file.
+    pub(crate) fn record_success(&self, options: &Options) -> io::Result<()> {
+        if self.replaces.is_none() && !pod_copy_path(options).is_file() {
+            durable::write(&pod_copy_path(options), self.text.as_bytes())?;
         }
-        Some(_) | None => Ok(()),
+        if self.last_working.as_ref() != Some(&self.text) {
+            durable::write(&last_working_path(options), self.text.as_bytes())?;
+        }
+        Ok(())
+    }
+
+    /// Makes the next start use the other file. If both fail, the cause is probably elsewhere.
+    pub(crate) fn record_failure(&self, options: &Options, error: String) -> io::Result<()> {
+        if self.replaces.is_some() {
+            return durable::remove_file(&failure_path(options));
+        }
+        let failed = FailedConfig {
+            text: self.text.clone(),
+            error,
+        };
+        durable::write(&failure_path(options), &serde_json::to_vec(&failed)?)
     }
 }

@@ -5,11 +5,11 @@ use std::{path::Path, process::Command};
 
 use wire::{DurabilityLevel, layout};
 
-use crate::{mysqld::my_cnf, options::Options};
+use crate::options::Options;
 
 /// Forced values that are read back at run time: variable, value on the
 /// command line, value as `SELECT @@` shows it.
-const FORCED_VARIABLES: [(&str, &str, &str); 25] = [
+const FORCED_VARIABLES: [(&str, &str, &str); 24] = [
     ("gtid_mode", "ON", "ON"),
     ("enforce_gtid_consistency", "ON", "ON"),
     ("log_replica_updates", "ON", "1"),
@@ -29,7 +29,6 @@ const FORCED_VARIABLES: [(&str, &str, &str); 25] = [
     ("replica_exec_mode", "STRICT", "STRICT"),
     ("init_replica", "", ""),
     ("replication_sender_observe_commit_only", "OFF", "0"),
-    ("binlog_transaction_compression", "ON", "1"),
     // The agent must be able to parse the binlogs.
     ("binlog_encryption", "OFF", "0"),
     (
@@ -102,14 +101,11 @@ pub(crate) fn is_dynamic(name: &str) -> bool {
 
 /// The error log must stay on standard error. `--log-error` cannot force that (it would create
 /// `stderr.err`), so my.cnf must not set it.
-fn base_command(options: &Options, my_cnf: Option<&Path>) -> Command {
+fn base_command(options: &Options, my_cnf: &Path) -> Command {
     let mut command = Command::new(&options.mysqld);
     // This variable would make mysqld expect its parent to restart it.
     command.env_remove("MYSQLD_PARENT_PID");
-    match my_cnf {
-        Some(file) => command.arg(format!("--defaults-file={}", file.display())),
-        None => command.arg("--no-defaults"),
-    };
+    command.arg(format!("--defaults-file={}", my_cnf.display()));
     if nix::unistd::geteuid().is_root() {
         command.arg("--user=root");
     }
@@ -120,6 +116,16 @@ fn base_command(options: &Options, my_cnf: Option<&Path>) -> Command {
     if !slow_log.is_file() {
         command.arg("--slow-query-log=OFF");
     }
+    command
+}
+
+/// A temporary server holds no user data, and must fit in any Pod and volume.
+fn temporary_server_command(options: &Options) -> Command {
+    let mut command = base_command(options, &options.temporary_cnf_path());
+    command.args([
+        "--innodb-buffer-pool-size=64M",
+        "--innodb-redo-log-capacity=32M",
+    ]);
     command
 }
 
@@ -152,11 +158,10 @@ pub fn forced_arguments(level: DurabilityLevel) -> Vec<String> {
 /// Builds the command for the main server.
 pub(crate) fn server_command(
     options: &Options,
-    my_cnf: Option<&Path>,
     level: DurabilityLevel,
     init_file: &Path,
 ) -> Command {
-    let mut command = base_command(options, my_cnf);
+    let mut command = base_command(options, &options.server_cnf_path());
     command
         .args(forced_arguments(level))
         .arg(format!("--log-bin={}", layout::BINLOG_BASENAME))
@@ -180,10 +185,7 @@ pub(crate) fn server_command(
 /// Builds the command that initializes a data directory. Fsync is disabled because the agent syncs
 /// the whole directory afterwards.
 pub(crate) fn initialize_command(options: &Options, datadir: &Path) -> Command {
-    let mut command = base_command(
-        options,
-        my_cnf::path_for_temporary_server(options).as_deref(),
-    );
+    let mut command = temporary_server_command(options);
     command
         .args(PLUGINS.map(|plugin| format!("--plugin-load-add={plugin}")))
         .arg("--initialize-insecure")
@@ -203,7 +205,7 @@ pub(crate) fn initialize_command(options: &Options, datadir: &Path) -> Command {
 
 /// Builds the command that validates `my_cnf`.
 pub(crate) fn validate_config_command(options: &Options, my_cnf: &Path) -> Command {
-    let mut command = base_command(options, Some(my_cnf));
+    let mut command = base_command(options, my_cnf);
     command
         .arg("--validate-config")
         .arg("--secure-file-priv=NULL")
@@ -217,10 +219,7 @@ pub(crate) fn clone_recipient_command(
     socket: &Path,
     init_file: &Path,
 ) -> Command {
-    let mut command = base_command(
-        options,
-        my_cnf::path_for_temporary_server(options).as_deref(),
-    );
+    let mut command = temporary_server_command(options);
     command
         .args(PLUGINS.map(|plugin| format!("--plugin-load-add={plugin}")))
         .args([
@@ -228,6 +227,8 @@ pub(crate) fn clone_recipient_command(
             "--skip-log-bin",
             "--skip-replica-start",
             "--mysqlx=OFF",
+            // A built-in plugin that is active on the donor must be active on the recipient.
+            "--loose-mysql-native-password=ON",
         ])
         .arg("--secure-file-priv=NULL")
         .arg("--persisted-globals-load=OFF")

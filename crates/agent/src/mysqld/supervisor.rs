@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use nix::sys::signal::Signal;
 use tokio::time::{sleep, timeout};
 use wire::{MysqldExit, MysqldState};
 
@@ -13,8 +14,11 @@ use crate::agent::{Agent, RunningMysqld};
 use crate::commands::variables::desired_variables;
 use crate::commands::{CommandError, truncate_binlog};
 use crate::lock;
+use crate::maintenance;
 use crate::mysqld::child::ChildExitStatus;
-use crate::mysqld::{init_file, my_cnf, settings};
+use crate::mysqld::out_of_memory::{self, OomKillCount};
+use crate::mysqld::server_config::ServerConfig;
+use crate::mysqld::{init_file, settings};
 use crate::options::ADMIN_PASSWORD_FILE;
 use crate::semisync::stall::CommitStallDetector;
 use crate::semisync::unblock::{
@@ -22,8 +26,10 @@ use crate::semisync::unblock::{
 };
 use crate::semisync::{external_replicas, loss_detection};
 use crate::sql::accounts::{self, AGENT_USER, generate_password};
+use crate::sql::connection_reserve;
 use crate::sql::observe::{self, QueryTimeout, observe};
 use crate::sql::session::{Login, Session, SqlError, column_text};
+use crate::volume::live_binlog::LiveBinlog;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(150);
 const CONNECT_RETRY_INTERVAL: Duration = Duration::from_millis(20);
@@ -57,20 +63,16 @@ pub(crate) fn start_mysqld(agent: &Arc<Agent>, version: u64) -> Result<(), Comma
         operation: "write the init file",
         source,
     })?;
-    let my_cnf = my_cnf::prepare_for_server(&agent.options).map_err(|source| CommandError::Io {
-        operation: "read my.cnf",
+    let oom_kills = OomKillCount::read(&agent.options);
+    let config = ServerConfig::prepare(&agent.options).map_err(|source| CommandError::Io {
+        operation: "prepare my.cnf",
         source,
     })?;
     let child = agent
         .children
         .spawn_server(
             &login.socket,
-            &mut settings::server_command(
-                &agent.options,
-                my_cnf.as_deref(),
-                record.acknowledge,
-                &file,
-            ),
+            &mut settings::server_command(&agent.options, record.acknowledge, &file),
         )
         .map_err(|source| CommandError::Io {
             operation: "start mysqld",
@@ -78,19 +80,29 @@ pub(crate) fn start_mysqld(agent: &Arc<Agent>, version: u64) -> Result<(), Comma
         })?;
     tracing::info!(pid = child.pid(), version, "mysqld started");
     let running = Arc::new(RunningMysqld::new(child, login, record.peers));
+    *lock(&running.binlog) = LiveBinlog::from_volume(&agent.state().volume);
     agent.set_running(Some(Arc::clone(&running)));
     agent.publish(|state| state.mysqld = MysqldState::Starting);
-    tokio::spawn(supervise(Arc::clone(agent), running));
+    tokio::spawn(supervise(Arc::clone(agent), running, config, oom_kills));
     Ok(())
 }
 
-async fn supervise(agent: Arc<Agent>, running: Arc<RunningMysqld>) {
+async fn supervise(
+    agent: Arc<Agent>,
+    running: Arc<RunningMysqld>,
+    config: ServerConfig,
+    oom_kills: OomKillCount,
+) {
     let exit_status = tokio::select! {
         exit_status = running.child.wait() => exit_status,
-        () = poll_with_reconnect(&agent, &running) => running.child.wait().await,
+        () = poll_with_reconnect(&agent, &running, &config) => running.child.wait().await,
+        () = config.follow_mounted_file(&agent, &running) => running.child.wait().await,
+        () = out_of_memory::expire_warning(&agent) => running.child.wait().await,
+        () = maintenance::run(&agent, &running) => running.child.wait().await,
         () = watch_for_shutdown(&agent, &running) => running.child.wait().await,
     };
-    handle_exit(&agent, &running, exit_status).await;
+    let oom_kill = oom_kills.report_kill(&agent, exit_status);
+    handle_exit(&agent, &running, &config, exit_status, oom_kill).await;
 }
 
 /// Marks the epoch as not strict as soon as a shutdown begins. An interrupted shutdown leaves no
@@ -103,7 +115,13 @@ async fn watch_for_shutdown(agent: &Agent, running: &RunningMysqld) {
 }
 
 /// Rescans the volume and publishes the exit.
-async fn handle_exit(agent: &Arc<Agent>, running: &RunningMysqld, exit_status: ChildExitStatus) {
+async fn handle_exit(
+    agent: &Arc<Agent>,
+    running: &RunningMysqld,
+    config: &ServerConfig,
+    exit_status: ChildExitStatus,
+    oom_kill: Option<String>,
+) {
     let ChildExitStatus { code, signal } = exit_status;
     let (startup_complete, serving) = {
         let runtime = lock(&running.state);
@@ -120,10 +138,22 @@ async fn handle_exit(agent: &Arc<Agent>, running: &RunningMysqld, exit_status: C
     if let Some(serving) = serving.filter(|_| shut_down) {
         agent.record_ack_violation(serving);
     }
+    // A shutdown or a fence during startup says nothing about the configuration.
+    let was_signaled = [Signal::SIGKILL, Signal::SIGTERM]
+        .iter()
+        .any(|it| signal == Some(*it as i32));
+    let was_stopped = running.child.is_shutdown_requested() || (was_signaled && oom_kill.is_none());
+    let message = oom_kill.or_else(|| running.child.log.last_error());
+    if !startup_complete && !was_stopped {
+        let cause = message.clone().unwrap_or_else(|| exit_status.to_string());
+        if let Err(error) = config.selected.record_failure(&agent.options, cause) {
+            tracing::warn!(%error, "failed to record that mysqld did not start with this my.cnf");
+        }
+    }
     let exit = MysqldExit {
         code,
         signal,
-        message: running.child.log.last_error(),
+        message,
         failed_starts,
     };
     tracing::info!(
@@ -147,10 +177,14 @@ async fn handle_exit(agent: &Arc<Agent>, running: &RunningMysqld, exit_status: C
 }
 
 /// Polls mysqld indefinitely, reconnecting as needed.
-async fn poll_with_reconnect(agent: &Arc<Agent>, running: &Arc<RunningMysqld>) {
+async fn poll_with_reconnect(
+    agent: &Arc<Agent>,
+    running: &Arc<RunningMysqld>,
+    config: &ServerConfig,
+) {
     loop {
         let mut session = connect_with_retry(running).await;
-        if let Err(error) = complete_startup(agent, running).await {
+        if let Err(error) = complete_startup(agent, running, config).await {
             tracing::warn!(%error, "mysqld startup checks failed; retrying");
             sleep(CONNECT_RETRY_INTERVAL).await;
             continue;
@@ -187,14 +221,18 @@ fn max_user_connections(connections: u64, limit: u64) -> u64 {
     }
 }
 
-async fn reserve_connections(session: &mut Session) -> Result<(), SqlError> {
+/// Caps the configured `max_user_connections`, or the current one if that is invalid.
+pub(super) async fn reserve_connections(
+    session: &mut Session,
+    configured: Option<u64>,
+) -> Result<(), SqlError> {
     let statement = "SELECT @@GLOBAL.max_connections AS most, @@GLOBAL.max_user_connections AS one";
     let rows = session.query(statement).await?;
     let number = |name| {
         rows.first()
             .and_then(|row| column_text(row, name)?.parse().ok())
     };
-    let (Some(max), Some(limit)) = (number("most"), number("one")) else {
+    let (Some(max), Some(limit)) = (number("most"), configured.or(number("one"))) else {
         return Err(SqlError::UnexpectedResult {
             statement: statement.to_owned(),
             detail: "the connection limits are not numeric".to_owned(),
@@ -207,7 +245,11 @@ async fn reserve_connections(session: &mut Session) -> Result<(), SqlError> {
 }
 
 /// Runs once per start, before the server state is published.
-async fn complete_startup(agent: &Arc<Agent>, running: &RunningMysqld) -> Result<(), SqlError> {
+async fn complete_startup(
+    agent: &Arc<Agent>,
+    running: &RunningMysqld,
+    config: &ServerConfig,
+) -> Result<(), SqlError> {
     if lock(&running.state).startup_complete {
         return Ok(());
     }
@@ -230,7 +272,10 @@ async fn complete_startup(agent: &Arc<Agent>, running: &RunningMysqld) -> Result
     persist_purged_gtids(agent, &mut session).await?;
     lock(&running.state).locked_external_accounts =
         external_replicas::locked_accounts(&mut session).await?;
-    reserve_connections(&mut session).await?;
+    config
+        .complete_startup(agent, running, &mut session)
+        .await?;
+    maintenance::accounts::record_baseline(running, &mut session).await?;
     // Verify the accounts, because mysqld starts even if an init file statement fails.
     let accounts = agent.replication_accounts(&running.initial_peers);
     if accounts::unlocked_accounts_match(&mut session, &accounts).await? {
@@ -243,8 +288,8 @@ async fn complete_startup(agent: &Arc<Agent>, running: &RunningMysqld) -> Result
     if let Err(error) = std::fs::remove_file(&file) {
         tracing::debug!(%error, "failed to remove the init file");
     }
-    if let Err(error) = my_cnf::save_known_good(&agent.options) {
-        tracing::warn!(%error, "failed to save the working my.cnf; the next start will use the mounted file");
+    if let Err(error) = config.selected.record_success(&agent.options) {
+        tracing::warn!(%error, "failed to save the working my.cnf");
     }
     lock(&running.state).startup_complete = true;
     agent.reset_failed_starts();
@@ -324,6 +369,7 @@ async fn poll_until_error(
             external_replicas::disconnect_semi_sync_replicas(agent, running, session, serving)
                 .await?;
         }
+        connection_reserve::maintain(agent, running, session).await?;
         if check_now || round % POLLS_PER_DRIFT_CHECK == 0 {
             check_drift(agent, running).await;
         }

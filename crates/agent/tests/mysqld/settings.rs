@@ -5,7 +5,7 @@ use mysql_async::prelude::Queryable;
 use wire::{Command, CommandOutcome, DurabilityLevel, RejectionReason, RelayLogDurability};
 
 /// Every dynamic managed variable, with a different value.
-const DYNAMIC_VARIABLES: [(&str, &str); 19] = [
+const DYNAMIC_VARIABLES: [(&str, &str); 18] = [
     ("gtid_mode", "ON_PERMISSIVE"),
     ("enforce_gtid_consistency", "ON"),
     ("binlog_format", "MIXED"),
@@ -19,7 +19,6 @@ const DYNAMIC_VARIABLES: [(&str, &str); 19] = [
     ("replica_exec_mode", "IDEMPOTENT"),
     ("init_replica", "'DO 1'"),
     ("replication_sender_observe_commit_only", "ON"),
-    ("binlog_transaction_compression", "OFF"),
     ("sync_relay_log", "7"),
     ("rpl_semi_sync_source_wait_point", "AFTER_COMMIT"),
     ("rpl_semi_sync_source_timeout", "1000"),
@@ -204,6 +203,10 @@ async fn validates_config_without_restart() {
     for good in [
         "max_connections = 50",
         "innodb_buffer_pool_size = 64M",
+        "default-time-zone = Asia/Tokyo",
+        "skip-external-locking = ",
+        "plugin_load_add = rewriter.so\nrewriter_enabled = ON",
+        "loose_katazuke_components = component_validate_password\nvalidate_password.length = 9",
         "innodb-page-size = 16k",
         "default-time-zone = '+09:00'",
         "default_storage_engine = innodb",
@@ -216,6 +219,7 @@ async fn validates_config_without_restart() {
     }
     for (bad, why) in [
         ("max_conections = 50", "unknown variable"),
+        ("plugin_load_add = nope.so", "library nope.so"),
         ("sql_mode = NOPE", "NOPE"),
         ("innodb_buffer_pool_size = 12Q", "12Q"),
         ("innodb_flush_method = NOPE", "innodb-flush-method"),
@@ -227,7 +231,7 @@ async fn validates_config_without_restart() {
             "server_uuid = 6ea42a78-0000-0000-0000-000000000000",
             "unknown variable",
         ),
-        ("default_time_zone = Asia/Tokyo", "such as +09:00"),
+        ("default_time_zone = Asia/Nowhere", "such as +09:00"),
         (
             "default_storage_engine = ROCKSDB",
             "no storage engine ROCKSDB",
@@ -244,6 +248,14 @@ async fn validates_config_without_restart() {
         let refused = validate_config(&cluster, bad).await.expect(bad);
         assert!(refused.contains(why), "{refused}");
     }
+    let concurrent = ["nope = 1", "back_log = 9"].repeat(3);
+    let results = concurrent
+        .iter()
+        .map(async |it| validate_config(&cluster, it).await.is_some());
+    assert_eq!(
+        futures::future::join_all(results).await,
+        [true, false].repeat(3)
+    );
     let mut client = cluster.instances[0].client().await.unwrap();
     client.query_drop("CREATE TABLE w (id INT)").await.unwrap();
 }

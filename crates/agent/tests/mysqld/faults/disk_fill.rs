@@ -3,7 +3,7 @@
 use std::{fs, sync::Arc, time::Instant};
 
 use rustls::ClientConfig;
-use wire::{AgentFault, CommandOutcome, FaultReply, FaultRequest};
+use wire::{AgentFault, CommandOutcome, FaultRequest};
 
 use super::{
     game_day_certificate_path, game_day_cluster, injection_request, send_to_primary,
@@ -42,6 +42,14 @@ async fn assert_fill_rejected(
     message
 }
 
+async fn assert_fills(cluster: &Cluster, client: &Arc<ClientConfig>, request: &FaultRequest) {
+    let reply = send_to_primary(cluster, client, request).await.unwrap();
+    assert_eq!(reply.outcome, CommandOutcome::Done);
+    assert_eq!(reply.faults.active.len(), 1);
+    let ballast = cluster.instances[0].path("volume/katazuke/ballast");
+    assert!(ballast.exists());
+}
+
 /// The ballast file is removed on request, on timeout, when game days are disabled, and when the
 /// agent exits or starts. Another file system stands in for the node's, and the file is small.
 #[tokio::test(flavor = "multi_thread")]
@@ -72,29 +80,15 @@ async fn ballast_file_is_removed_on_every_exit_path() {
         volume_bytes,
     };
     let fill = |id: &str, seconds| injection_request(id, &server, fault(seconds));
-    let full = |reply: FaultReply| {
-        assert_eq!(reply.outcome, CommandOutcome::Done);
-        assert_eq!(reply.faults.active.len(), 1);
-        assert!(ballast.exists());
-    };
-    full(
-        send_to_primary(&cluster, &client, &fill("by-hand", 1800))
-            .await
-            .unwrap(),
-    );
+    assert_fills(&cluster, &client, &fill("by-hand", 1800)).await;
     let undone = send_to_primary(&cluster, &client, &FaultRequest::Undo)
         .await
         .unwrap();
     assert!(undone.faults.active.is_empty() && !ballast.exists());
-    full(
-        send_to_primary(&cluster, &client, &fill("by-timer", 1))
-            .await
-            .unwrap(),
-    );
+    assert_fills(&cluster, &client, &fill("by-timer", 1)).await;
     wait_for_faults(&cluster, &client, |faults| faults.active.is_empty()).await;
     assert!(!ballast.exists());
-    let long = send_to_primary(&cluster, &client, &fill("by-consent", 1800)).await;
-    full(long.unwrap());
+    assert_fills(&cluster, &client, &fill("by-consent", 1800)).await;
     let consent = game_day_certificate_path(&cluster, 0);
     let certificate = fs::read(&consent).unwrap();
     fs::remove_file(&consent).unwrap();
@@ -105,11 +99,7 @@ async fn ballast_file_is_removed_on_every_exit_path() {
     }
     fs::write(&consent, certificate).unwrap();
     wait_for_faults(&cluster, &client, |faults| faults.active.is_empty()).await;
-    full(
-        send_to_primary(&cluster, &client, &fill("by-start", 1800))
-            .await
-            .unwrap(),
-    );
+    assert_fills(&cluster, &client, &fill("by-start", 1800)).await;
     cluster.instances[0].kill_agent();
     cluster.instances[0].signal_mysqld(nix::sys::signal::Signal::SIGKILL);
     cluster.instances[0].start();
@@ -122,8 +112,7 @@ async fn ballast_file_is_removed_on_every_exit_path() {
         .unwrap();
     let server = faults.faults.server.unwrap();
     let last = injection_request("by-end", &server, fault(1800));
-    let last = send_to_primary(&cluster, &client, &last).await;
-    full(last.unwrap());
+    assert_fills(&cluster, &client, &last).await;
     let instance = &mut cluster.instances[0];
     instance.signal_agent(nix::sys::signal::Signal::SIGTERM);
     instance.wait_for_agent_exit().await;

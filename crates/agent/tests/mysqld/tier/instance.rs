@@ -3,7 +3,7 @@
 use std::{
     fs,
     net::TcpListener,
-    os::unix::{fs::PermissionsExt, process::CommandExt},
+    os::unix::process::CommandExt,
     path::{Path, PathBuf},
     process::{Child, Command, ExitStatus, Stdio},
     sync::{
@@ -29,6 +29,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use wire::{AgentState, CommandRequest, CommandResponse, WatchFrame, layout};
 
+use super::wrappers::{User, write_mysqld_wrapper};
 use super::{CLUSTER_UID, WAIT_TIMEOUT, pki::TestCa};
 
 pub struct Instance {
@@ -44,6 +45,10 @@ pub struct Instance {
     pub generation: u32,
     /// A user id without an entry in passwd, for the agent and mysqld.
     pub uid: Option<u32>,
+    /// Additional arguments for the agent.
+    pub arguments: Vec<String>,
+    /// The size of a tmpfs volume that only the agent and mysqld see, until they exit.
+    pub volume_bytes: Option<u64>,
     pub process: Option<Child>,
     groups: Vec<Pid>,
     pub operator: Arc<ClientConfig>,
@@ -67,69 +72,6 @@ fn free_port() -> u16 {
 
 const FIRST_PORT: u16 = 20_000;
 const PORT_COUNT: u16 = 12_000;
-
-/// The OS user that runs mysqld.
-#[derive(Clone, Copy)]
-enum User {
-    Root,
-    Other,
-}
-
-/// Returns a world-readable path to the MySQL root file system, hard-linking or copying it if it is
-/// in a private directory.
-fn world_readable_root(root: &Path, beside: &Path) -> PathBuf {
-    let is_open = |path: &Path| {
-        let mode = fs::metadata(path).unwrap().permissions().mode();
-        mode & 0o001 != 0
-    };
-    if root.ancestors().all(is_open) {
-        return root.to_owned();
-    }
-    let linked = beside.join("mysql");
-    if linked.exists() {
-        return linked;
-    }
-    for how in ["-al", "-a"] {
-        // Links need the same file system; a copy does not.
-        let copied = Command::new("cp").arg(how).arg(root).arg(&linked).output();
-        if copied.unwrap().status.success() {
-            return linked;
-        }
-        fs::remove_dir_all(&linked).unwrap();
-    }
-    panic!("{} was not copied to {}", root.display(), linked.display());
-}
-
-/// Writes a script that runs mysqld from its root file system and creates the test accounts.
-fn write_mysqld_wrapper(directory: &Path, user: User) -> PathBuf {
-    let root = std::env::var("KATAZUKE_MYSQL_ROOT").expect(
-        "KATAZUKE_MYSQL_ROOT must name a root file system with mysqld in it; `cargo xtask test --tier mysqld` sets it",
-    );
-    let root = Path::new(&root);
-    assert!(
-        root.join("usr/sbin/mysqld").exists(),
-        "no usr/sbin/mysqld in {}",
-        root.display()
-    );
-    let root = match user {
-        User::Root => root.to_owned(),
-        User::Other => world_readable_root(root, directory.parent().unwrap()),
-    };
-    let program = directory.join("mysqld");
-    let root = root.display();
-    // A test account with privileges that Katazuke's accounts lack.
-    let auditor = "CREATE USER IF NOT EXISTS auditor@localhost IDENTIFIED BY 'auditor'; GRANT SELECT ON *.* TO auditor@localhost; CREATE USER IF NOT EXISTS hand@localhost IDENTIFIED BY 'hand'; GRANT ALL ON *.* TO hand@localhost WITH GRANT OPTION;";
-    let script = format!(
-        "#!/bin/sh\nfor word in \"$@\"; do case $word in \
-         --init-file=*) echo \"{auditor}\" >>\"${{word#--init-file=}}\";; esac; done\nexec {root}/lib64/ld-linux-x86-64.so.2 --library-path \
-         {root}/usr/lib/x86_64-linux-gnu:{root}/usr/lib/mysql/private {root}/usr/sbin/mysqld \"$@\" \
-         --lc-messages-dir={root}/usr/share/mysql --character-sets-dir={root}/usr/share/mysql/charsets \
-         --plugin-dir={root}/usr/lib/mysql/plugin\n"
-    );
-    fs::write(&program, script).unwrap();
-    fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
-    program
-}
 
 fn chown_recursive(path: &Path, uid: u32) {
     std::os::unix::fs::chown(path, Some(uid), Some(uid)).unwrap();
@@ -169,6 +111,8 @@ impl Instance {
             acknowledge: wire::DurabilityLevel::Received,
             generation: 0,
             uid: None,
+            arguments: Vec::new(),
+            volume_bytes: None,
             process: None,
             groups: Vec::new(),
             operator: authority.client(layout::OPERATOR_COMMON_NAME),
@@ -196,7 +140,7 @@ impl Instance {
         let user = self.uid.map_or(User::Root, |_| User::Other);
         let mysqld = write_mysqld_wrapper(&self.directory, user);
         let mut command = match self.uid {
-            None => Command::new(program),
+            None => self.command_with_volume(program),
             Some(uid) => {
                 chown_recursive(&self.directory, uid);
                 let mut command = Command::new("setpriv");
@@ -246,6 +190,7 @@ impl Instance {
             .args(["--probe-port", &self.probe_port.to_string()])
             .arg("--mysqld")
             .arg(mysqld)
+            .args(&self.arguments)
             .stdin(Stdio::null())
             .stderr(log.try_clone().unwrap())
             .stdout(log)
@@ -254,6 +199,17 @@ impl Instance {
         self.groups
             .push(Pid::from_raw(process.id().try_into().unwrap()));
         self.process = Some(process);
+    }
+
+    fn command_with_volume(&self, program: &str) -> Command {
+        let Some(bytes) = self.volume_bytes else {
+            return Command::new(program);
+        };
+        let script = format!(r#"mount -t tmpfs -o size={bytes} volume "$0" && exec "$@""#);
+        let mut command = Command::new("unshare");
+        command.args(["--mount", "--propagation=private", "sh", "-c", &script]);
+        command.arg(self.path("volume")).arg(program);
+        command
     }
 
     /// Kills only the agent, leaving mysqld orphaned.

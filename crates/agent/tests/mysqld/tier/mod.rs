@@ -14,6 +14,7 @@ mod commands;
 pub mod failed_primary;
 pub mod instance;
 pub mod pki;
+mod wrappers;
 pub mod writers;
 
 use std::{

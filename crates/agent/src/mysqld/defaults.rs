@@ -1,0 +1,128 @@
+//! Defaults that the agent derives from the container's memory and the volume at each start of
+//! mysqld. my.cnf overrides them.
+
+use std::fs;
+
+use super::option_file::{OptionFile, Setting};
+use crate::{options::Options, volume::disk_space::read_disk_space};
+
+const MIB: u64 = 1 << 20;
+const GIB: u64 = 1 << 30;
+/// Memory for the agent and for an idle mysqld without its buffer pool.
+const BASE_MEMORY_BYTES: u64 = 512 * MIB;
+/// MySQL's default for both the buffer pool and its chunks.
+const CHUNK_BYTES: u64 = 128 * MIB;
+
+/// Returns the defaults for a server that starts with `file`.
+pub(crate) fn derive(options: &Options, file: &OptionFile) -> Vec<Setting> {
+    let disk = read_disk_space(&options.agent_dir);
+    let is_volume_known = disk.total_bytes > 0;
+    // A larger redo log must not fill a volume that is already nearly full.
+    let redo_max = (disk.total_bytes / 20).min(redo_log_bytes(options) + disk.free_bytes / 4);
+    let mut sizes = sizes(
+        options.memory_bytes,
+        is_volume_known.then_some(redo_max),
+        file,
+    );
+    if is_volume_known {
+        // Logs are purged in whole files. Relay logs rotate at the same size.
+        sizes.push((
+            "max_binlog_size",
+            (disk.total_bytes / 32 / MIB * MIB).clamp(4 * MIB, GIB),
+        ));
+        sizes.push(("relay_log_space_limit", disk.total_bytes / 4));
+    }
+    // Otherwise only SUPER may create triggers and functions. The check protects statement-based
+    // replication, and `binlog_format` is ROW.
+    let mut defaults = vec![Setting::new("log_bin_trust_function_creators", "ON")];
+    defaults.extend(
+        sizes
+            .iter()
+            .map(|(name, size)| Setting::new(name, &size.to_string())),
+    );
+    defaults
+}
+
+fn redo_log_bytes(options: &Options) -> u64 {
+    let files = fs::read_dir(options.datadir.join("#innodb_redo"))
+        .into_iter()
+        .flatten();
+    files
+        .filter_map(|file| Some(file.ok()?.metadata().ok()?.len()))
+        .sum()
+}
+
+fn sizes(
+    memory: Option<u64>,
+    redo_max: Option<u64>,
+    file: &OptionFile,
+) -> Vec<(&'static str, u64)> {
+    let sets_any = |names: &[&str]| names.iter().any(|name| file.get(name).is_some());
+    let mut sizes = Vec::new();
+    sizes.extend(memory.map(|it| ("temptable_max_ram", (it / 16).clamp(16 * MIB, 4 * GIB))));
+    if file
+        .get("innodb_dedicated_server")
+        .is_some_and(|it| it != "0")
+    {
+        return sizes;
+    }
+    let budget = memory.unwrap_or(0).saturating_sub(BASE_MEMORY_BYTES) / 3 * 2;
+    if memory.is_some() && !sets_any(&["innodb_buffer_pool_size"]) {
+        // InnoDB would round the pool up to a whole number of chunks per instance.
+        let configured = |name| file.get(name).and_then(wire::variables::parse_size);
+        let instances = configured("innodb_buffer_pool_instances")
+            .unwrap_or((budget / GIB).min(8))
+            .max(1);
+        let chunk = configured("innodb_buffer_pool_chunk_size").unwrap_or(CHUNK_BYTES);
+        let unit = chunk.saturating_mul(instances).clamp(1, budget.max(1));
+        sizes.push((
+            "innodb_buffer_pool_size",
+            (budget / unit * unit).max(CHUNK_BYTES),
+        ));
+        sizes.push(("innodb_buffer_pool_instances", instances));
+    }
+    // MySQL 8.4 ignores the older redo log options if the capacity is set.
+    if let Some(redo_max) = redo_max
+        && !sets_any(&["innodb_log_file_size", "innodb_log_files_in_group"])
+    {
+        let redo = (budget / 2)
+            .clamp(100 * MIB, 4 * GIB)
+            .min(redo_max)
+            .max(32 * MIB);
+        sizes.push(("innodb_redo_log_capacity", redo / MIB * MIB));
+    }
+    sizes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn values(memory: Option<u64>, redo_max: u64, my_cnf: &str) -> Vec<u64> {
+        let sizes = sizes(memory, Some(redo_max), &OptionFile::parse(my_cnf));
+        sizes.into_iter().map(|(_, size)| size).collect()
+    }
+
+    #[test]
+    fn sizes_follow_memory_and_volume() {
+        assert_eq!(
+            values(Some(4 * GIB), GIB, ""),
+            [256 * MIB, 2304 * MIB, 2, GIB]
+        );
+        assert_eq!(
+            values(Some(400 * MIB), MIB, ""),
+            [25 * MIB, 128 * MIB, 1, 32 * MIB]
+        );
+        assert_eq!(values(None, GIB, ""), [100 * MIB]);
+    }
+
+    #[test]
+    fn related_user_settings_disable_defaults() {
+        for my_cnf in [
+            "innodb_dedicated_server=",
+            "innodb_buffer_pool_size=1G\ninnodb_log_file_size=1G",
+        ] {
+            assert_eq!(values(Some(4 * GIB), GIB, my_cnf), [256 * MIB]);
+        }
+    }
+}

@@ -1,0 +1,204 @@
+//! Parses the operator's my.cnf and renders the option files that mysqld reads.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use wire::variables::{canonical_name, is_dynamic, is_flag, parse_size};
+
+/// Set after startup, because mysqld exits if the zone is not in its tables yet.
+pub(crate) const TIME_ZONE: &str = "default_time_zone";
+/// Lists `spec.components`. It is not a mysqld option.
+const COMPONENTS: &str = "katazuke_components";
+/// A clone donor fails with a smaller `max_allowed_packet`.
+const PACKET_BYTES_MIN: u64 = 2 << 20;
+
+/// One option.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Setting {
+    /// The name as written.
+    key: String,
+    /// The canonical name.
+    pub(crate) name: String,
+    /// `None` for a bare flag.
+    value: Option<String>,
+}
+
+impl Setting {
+    /// mysqld would read both `flag =` and `flag = yes` as OFF.
+    pub(crate) fn new(key: &str, value: &str) -> Self {
+        let name = canonical_name(key);
+        let value = match (is_flag(key), value.to_ascii_lowercase().as_str()) {
+            // Some flags take no argument, and only this one requires one.
+            (true, "" | "on" | "yes" | "true") => {
+                (name == "innodb_log_writer_threads").then_some("ON")
+            }
+            // This option reads 0 as ON, whereas only 0 negates the prefix `skip` of others.
+            (true, "0" | "off" | "no" | "false") if name == "skip_name_resolve" => Some("OFF"),
+            (true, "off" | "no" | "false") => Some("0"),
+            _ => Some(value),
+        };
+        Self {
+            key: key.to_owned(),
+            name,
+            value: value.map(str::to_owned),
+        }
+    }
+
+    pub(crate) fn value(&self) -> &str {
+        self.value.as_deref().unwrap_or("ON")
+    }
+}
+
+/// The options of the `[mysqld]` section. A later one overrides an earlier one.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct OptionFile {
+    pub(crate) settings: Vec<Setting>,
+}
+
+impl OptionFile {
+    /// Parses a generated file, which has one section and no trailing comments.
+    pub(crate) fn parse(text: &str) -> Self {
+        let lines = text.lines().map(str::trim);
+        let settings = lines
+            .filter(|line| !line.is_empty() && !line.starts_with(['#', ';', '[', '!']))
+            .map(|line| line.split_once('=').unwrap_or((line, "")))
+            .map(|(key, value)| Setting::new(key.trim(), &unquote(value.trim())));
+        Self {
+            settings: settings.collect(),
+        }
+    }
+
+    fn values(&self, name: &str) -> impl Iterator<Item = &str> {
+        let matching = self.settings.iter().filter(move |it| it.name == name);
+        matching.map(Setting::value)
+    }
+
+    pub(crate) fn get(&self, name: &str) -> Option<&str> {
+        self.values(name).last()
+    }
+
+    pub(crate) fn is_packet_limit_too_low(&self) -> bool {
+        let limit = self.get("max_allowed_packet").and_then(parse_size);
+        limit.is_some_and(|limit| limit < PACKET_BYTES_MIN)
+    }
+
+    /// Adds overridable defaults, and the minimum that cloning requires.
+    pub(crate) fn effective(&self, defaults: &[Setting]) -> Self {
+        let mut settings = [defaults, &self.settings].concat();
+        if self.is_packet_limit_too_low() {
+            settings.push(Setting::new(
+                "max_allowed_packet",
+                &PACKET_BYTES_MIN.to_string(),
+            ));
+        }
+        Self { settings }
+    }
+
+    /// The variables that can be applied online.
+    pub(crate) fn dynamic_values(&self) -> BTreeMap<String, String> {
+        let dynamic = self.settings.iter().filter(|it| is_dynamic(&it.name));
+        dynamic
+            .map(|it| (it.name.clone(), it.value().to_owned()))
+            .collect()
+    }
+
+    /// The options that differ from `other` and require a restart.
+    pub(crate) fn static_changes<'a>(&'a self, other: &'a Self) -> Vec<&'a str> {
+        let settings = self.settings.iter().chain(&other.settings);
+        let names: BTreeSet<&str> = settings.map(|it| it.name.as_str()).collect();
+        names
+            .into_iter()
+            .filter(|name| !is_dynamic(name) && self.values(name).ne(other.values(name)))
+            .map(|name| {
+                if name == COMPONENTS {
+                    "spec.components"
+                } else {
+                    name
+                }
+            })
+            .collect()
+    }
+
+    pub(crate) fn components(&self) -> Vec<&str> {
+        let names = self.values(COMPONENTS).flat_map(|list| list.split(','));
+        names.filter(|name| !name.is_empty()).collect()
+    }
+
+    /// The libraries in `plugin_load_add`, without `.so`.
+    pub(crate) fn plugin_libraries(&self) -> Vec<&str> {
+        self.values("plugin_load_add")
+            .flat_map(|list| list.split(';'))
+            .filter_map(|plugin| plugin.rsplit('=').next())
+            .map(|library| library.trim().trim_end_matches(".so"))
+            .filter(|library| !library.is_empty())
+            .collect()
+    }
+
+    /// Renders the file for mysqld. Component variables and the options of `unloaded_plugins` get
+    /// the prefix `loose_`, because mysqld may not know them when it reads the file.
+    pub(crate) fn render(&self, unloaded_plugins: &[String]) -> String {
+        let mut text = "[mysqld]\n".to_owned();
+        for Setting { key, name, value } in &self.settings {
+            if name == TIME_ZONE || name == COMPONENTS {
+                continue;
+            }
+            if name.contains('.') || unloaded_plugins.iter().any(|it| name.starts_with(it)) {
+                text.extend(["loose_", name]);
+            } else {
+                text.push_str(key);
+            }
+            if let Some(value) = value {
+                text.extend([
+                    " = \"",
+                    &value.replace('\\', "\\\\").replace('"', "\\\""),
+                    "\"",
+                ]);
+            }
+            text.push('\n');
+        }
+        text
+    }
+}
+
+fn unquote(value: &str) -> String {
+    let between = |quote| value.strip_prefix(quote)?.strip_suffix(quote);
+    let mut characters = between('"')
+        .or_else(|| between('\''))
+        .unwrap_or(value)
+        .chars();
+    let mut plain = String::new();
+    while let Some(character) = characters.next() {
+        plain.extend(match character {
+            '\\' => characters.next(),
+            other => Some(other),
+        });
+    }
+    plain
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn renders_flags_strings_and_plugin_options() {
+        let file = OptionFile::parse(
+            "[mysqld]\n# a = b\nlocal-infile = \nsql_mode = \nslow_query_log = no\n\
+             default-time-zone = UTC\nclone-buffer-size = 4M\nvalidate_password.policy = LOW\n",
+        );
+        assert_eq!(
+            file.render(&["clone".to_owned()]),
+            "[mysqld]\nlocal-infile\nsql_mode = \"\"\nslow_query_log = \"0\"\n\
+             loose_clone_buffer_size = \"4M\"\nloose_validate_password.policy = \"LOW\"\n"
+        );
+    }
+
+    #[test]
+    fn static_changes_include_removals_but_not_spellings() {
+        let before = OptionFile::parse("back-log=5\nft_min_word_len=2\nmax_connections=9");
+        let after = OptionFile::parse("loose_back_log = 5\nthread_stack=2M");
+        assert_eq!(
+            before.static_changes(&after),
+            ["ft_min_word_len", "thread_stack"]
+        );
+    }
+}

@@ -1,0 +1,323 @@
+//! User settings: defaults, online changes, cloning, extensions and the last working my.cnf.
+
+use std::fs;
+
+use mysql_async::prelude::Queryable;
+use wire::{AgentState, Command, MysqldState};
+
+use crate::tier::{Cluster, instance::Instance};
+
+/// Returns the values of comma-separated expressions, joined by `|`.
+async fn select(instance: &Instance, expressions: &str) -> String {
+    let mut admin = instance.admin_client().await.unwrap();
+    let query = format!("SELECT CONCAT_WS('|', {expressions})");
+    admin.query_first(query).await.unwrap().unwrap()
+}
+
+/// Replaces my.cnf atomically, as the kubelet does.
+fn mount(instance: &Instance, settings: &str) {
+    let staged = instance.path("config/staged");
+    fs::write(
+        &staged,
+        format!("[mysqld]\nbind-address=127.0.0.1\n{settings}\n"),
+    )
+    .unwrap();
+    fs::rename(staged, instance.path("config/my.cnf")).unwrap();
+}
+
+async fn start_with(settings: &str) -> Cluster {
+    let cluster = Cluster::start_empty(1).await;
+    mount(&cluster.instances[0], settings);
+    cluster.bootstrap().await;
+    cluster
+}
+
+/// Stops mysqld and removes the Pod's copy of my.cnf.
+async fn replace_pod(cluster: &Cluster, settings: &str) {
+    cluster.kill_mysqld(0).await;
+    fs::remove_file(cluster.instances[0].path("tmp/katazuke-my.cnf")).unwrap();
+    mount(&cluster.instances[0], settings);
+}
+
+fn reasons(state: &AgentState) -> Vec<&str> {
+    state.warnings.iter().map(|it| it.reason.as_str()).collect()
+}
+
+async fn wait_for_warnings(instance: &Instance, expected: &[&str]) -> String {
+    let state = instance
+        .wait_for_state("expected warnings", |state| reasons(state) == expected)
+        .await;
+    state.warnings.into_iter().map(|it| it.message).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn user_settings_survive_initialization_and_clone() {
+    let cluster = Cluster::start_writable_with(
+        2,
+        &[
+            "require_secure_transport = ",
+            "innodb_log_writer_threads = ",
+            "local_infile = yes",
+            "sql_mode = ",
+            "default-time-zone = Asia/Tokyo",
+            "clone_max_data_bandwidth = 500",
+            "max_allowed_packet = 1M",
+            "character_set_server = latin1",
+            "collation_server = latin1_bin",
+            "lower_case_table_names = 1",
+            "innodb_page_size = 8k",
+            "loose_mysql_native_password = ON",
+            "plugin_load_add = connection_control.so",
+            "connection_control_failed_connections_threshold = 9",
+        ],
+    )
+    .await;
+    for instance in &cluster.instances {
+        let values = "@@require_secure_transport, @@local_infile, @@sql_mode, FROM_UNIXTIME(0), \
+             @@max_allowed_packet, @@connection_control_failed_connections_threshold";
+        assert_eq!(
+            select(instance, values).await,
+            "1|1||1970-01-01 09:00:00|2097152|9"
+        );
+        wait_for_warnings(instance, &["SettingsAdjusted"]).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn triggers_and_functions_replicate_with_mixed_compression() {
+    let cluster = Cluster::start_writable(2).await;
+    let (primary, replica) = (&cluster.instances[0], &cluster.instances[1]);
+    let mut app = primary.client().await.unwrap();
+    for statement in [
+        "CREATE TABLE w (id INT PRIMARY KEY)",
+        "CREATE FUNCTION twice(n INT) RETURNS INT RETURN n * 2",
+        "CREATE TRIGGER t BEFORE INSERT ON w FOR EACH ROW SET NEW.id = twice(NEW.id)",
+    ] {
+        app.query_drop(statement).await.unwrap();
+    }
+    for (id, compressing, plain) in [(1, primary, replica), (2, replica, primary)] {
+        mount(
+            compressing,
+            "binlog_transaction_compression=ON\nwait_timeout=x",
+        );
+        mount(plain, "");
+        wait_for_warnings(compressing, &["SettingsPendingRestart", "SettingsRejected"]).await;
+        wait_for_warnings(plain, &["SettingsPendingRestart"]).await;
+        assert_eq!(
+            select(compressing, "@@binlog_transaction_compression").await,
+            "1"
+        );
+        assert_eq!(select(plain, "@@binlog_transaction_compression").await, "0");
+        let mut app = primary.client().await.unwrap();
+        app.query_drop(format!("INSERT INTO w VALUES ({id})"))
+            .await
+            .unwrap();
+        let executed = cluster.query_server(0).await.executed;
+        cluster
+            .wait_for_server(1, "the row", |server| server.executed == executed)
+            .await;
+    }
+    assert_eq!(select(replica, "(SELECT SUM(id) FROM shop.w)").await, "6");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn dynamic_variables_apply_online_and_survive_a_restart() {
+    let cluster = start_with(
+        "wait_timeout=77\nlock_wait_timeout=88\nlog_bin_trust_function_creators=OFF\n\
+         optimizer_switch=mrr=off",
+    )
+    .await;
+    let instance = &cluster.instances[0];
+    mount(
+        instance,
+        r##"max-connections = 300
+        long_query_time = 0.5
+        tmp_table_size = 32M
+        local_infile =
+        init_connect = "DO '\\\\', \"#\""
+        log_error_suppression_list = 13360
+        optimizer_switch = skip_scan=off
+        default_time_zone = Europe/Lisbon
+        lock_wait_timeout = 1; SHUTDOWN
+        back_log = 99"##,
+    );
+    let values = "@@max_connections, @@GLOBAL.max_user_connections, @@long_query_time, \
+         @@tmp_table_size, @@local_infile, @@init_connect, @@log_error_suppression_list, \
+         @@optimizer_switch LIKE '%mrr=on%skip_scan=off%', @@time_zone, @@lock_wait_timeout, \
+         @@GLOBAL.wait_timeout, @@log_bin_trust_function_creators";
+    let expected = r##"300|284|0.500000|33554432|1|DO '\\', "#"|13360|1|Europe/Lisbon|88|28800|1"##;
+    let messages =
+        wait_for_warnings(instance, &["SettingsPendingRestart", "SettingsRejected"]).await;
+    assert!(
+        messages.contains(": back_log.") && messages.contains(": lock_wait_timeout ("),
+        "{messages}"
+    );
+    assert_eq!(select(instance, values).await, expected);
+    cluster.kill_mysqld(0).await;
+    cluster.boot(0).await;
+    assert_eq!(select(instance, values).await, expected);
+    mount(instance, "");
+    wait_for_warnings(instance, &[]).await;
+    let values =
+        "@@max_connections, @@GLOBAL.max_user_connections, @@time_zone, @@lock_wait_timeout";
+    assert_eq!(select(instance, values).await, "151|135|SYSTEM|31536000");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_listed_variable_works_online_and_in_my_cnf() {
+    let cluster = start_with("").await;
+    let instance = &cluster.instances[0];
+    let read = async || {
+        let mut admin = instance.admin_client().await.unwrap();
+        let mut all: Vec<(String, String)> = admin.query("SHOW GLOBAL VARIABLES").await.unwrap();
+        all.retain(|(name, _)| wire::variables::is_dynamic(name));
+        all
+    };
+    let initial = read().await;
+    // default_time_zone is an option whose variable has another name.
+    assert_eq!(
+        initial.len() + 1,
+        wire::variables::dynamic_variables().count()
+    );
+    let lines: Vec<_> = initial
+        .iter()
+        .map(|(name, value)| format!("{name} = {value:?}"))
+        .collect();
+    let settings = lines.join("\n");
+    mount(instance, &format!("{settings}\nback_log=99"));
+    wait_for_warnings(instance, &["SettingsPendingRestart"]).await;
+    assert_eq!(read().await, initial);
+    replace_pod(&cluster, &settings).await;
+    cluster.boot(0).await;
+    assert_eq!(read().await, initial);
+    mount(instance, "back_log=99");
+    wait_for_warnings(instance, &["SettingsPendingRestart"]).await;
+    assert_eq!(read().await, initial);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn existing_volume_gets_time_zones_and_components_without_gtids() {
+    let cluster = Cluster::start_empty(1).await;
+    let instance = &cluster.instances[0];
+    let (converter, hidden) = (
+        instance.path("mysql_tzinfo_to_sql"),
+        instance.path("hidden"),
+    );
+    fs::rename(&converter, &hidden).unwrap();
+    cluster.initialize().await;
+    assert_eq!(reasons(&cluster.boot(0).await), ["TimeZonesNotLoaded"]);
+    fs::rename(&hidden, &converter).unwrap();
+    replace_pod(
+        &cluster,
+        "default-time-zone = Asia/Tokyo\nvalidate_password.length = 11\n\
+         loose_katazuke_components = component_validate_password",
+    )
+    .await;
+    assert_eq!(cluster.boot(0).await.warnings, []);
+    let values = "FROM_UNIXTIME(0), @@validate_password.length, @@GLOBAL.gtid_executed, \
+         @@super_read_only, @@event_scheduler";
+    assert_eq!(
+        select(instance, values).await,
+        "1970-01-01 09:00:00|11||1|ON"
+    );
+    replace_pod(&cluster, "loose_katazuke_components = component_nope").await;
+    assert_eq!(reasons(&cluster.boot(0).await), ["ExtensionsNotLoaded"]);
+    let values = "(SELECT COUNT(*) FROM mysql.component WHERE component_urn LIKE '%password'), \
+         @@GLOBAL.gtid_executed";
+    assert_eq!(select(instance, values).await, "0|");
+    assert_eq!(
+        instance
+            .log()
+            .matches("loaded the time zone tables")
+            .count(),
+        1
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn new_pod_returns_to_last_working_config() {
+    let cluster = start_with("back_log=77").await;
+    let instance = &cluster.instances[0];
+    replace_pod(&cluster, "back_log=88\nno_such_variable=1").await;
+    cluster.execute(0, Command::Boot).await;
+    instance.wait_for_state("failed start", |state| {
+        matches!(&state.mysqld, MysqldState::Gated { last_exit: Some(exit) } if exit.failed_starts == 1)
+    }).await;
+    cluster.boot(0).await;
+    let message = wait_for_warnings(instance, &["ConfigRolledBack"]).await;
+    assert!(
+        message.contains("unknown variable 'no_such_variable"),
+        "{message}"
+    );
+    assert_eq!(select(instance, "@@back_log").await, "77");
+    mount(instance, "back_log=88");
+    cluster.kill_mysqld(0).await;
+    assert_eq!(cluster.boot(0).await.warnings, []);
+    assert_eq!(select(instance, "@@back_log").await, "88");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sizes_follow_memory_and_oom_kill_is_named() {
+    let mut cluster = Cluster::start_empty(1).await;
+    cluster.initialize().await;
+    let instance = &mut cluster.instances[0];
+    let events = instance.path("memory.events");
+    fs::write(&events, "oom 5\noom_kill 2\n").unwrap();
+    mount(instance, "innodb_redo_log_capacity=40M");
+    instance.kill_agent();
+    instance.arguments = vec![
+        "--memory-bytes=4294967296".to_owned(),
+        format!("--cgroup-dir={}", instance.directory.display()),
+    ];
+    instance.start();
+    instance
+        .wait_for_state("data", |state| {
+            matches!(state.volume, wire::VolumeState::Data { .. })
+        })
+        .await;
+    cluster.boot(0).await;
+    let values = "@@innodb_buffer_pool_size >> 20, @@temptable_max_ram >> 20, \
+         @@innodb_redo_log_capacity >> 20";
+    assert_eq!(select(&cluster.instances[0], values).await, "2304|256|40");
+    assert_eq!(cluster.kill_mysqld(0).await.warnings, []);
+    cluster.boot(0).await;
+    fs::write(&events, "oom 6\noom_kill 3\n").unwrap();
+    cluster.kill_mysqld(0).await;
+    assert_eq!(reasons(&cluster.boot(0).await), ["MysqldOutOfMemory"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn image_check_reports_version_and_invalid_settings() {
+    let cluster = start_with("").await;
+    let instance = &cluster.instances[0];
+    let check = |mysqld, settings| {
+        mount(instance, settings);
+        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_katazuke-agent"));
+        command.args(
+            "check-image --instance=a --cluster-uid=a --server-id=1 --advertise=127.0.0.1"
+                .split(' '),
+        );
+        for (flag, path) in [
+            ("--mysqld", mysqld),
+            ("--config-dir", "config"),
+            ("--run-dir", "run"),
+            ("--tmp-dir", "tmp"),
+            ("--output", "result"),
+        ] {
+            command.arg(flag).arg(instance.path(path));
+        }
+        assert!(command.output().unwrap().status.success());
+        serde_json::from_slice::<wire::ImageCheckResult>(
+            &fs::read(instance.path("result")).unwrap(),
+        )
+        .unwrap()
+    };
+    let version = Some(select(instance, "SUBSTRING_INDEX(@@version, '-', 1)").await);
+    let valid = check(
+        "mysqld",
+        "clone_buffer_size=4M\ndefault_time_zone=Asia/Tokyo",
+    );
+    assert_eq!((valid.version, valid.error), (version, None));
+    assert!(check("mysqld", "nope=1").error.unwrap().contains("nope"));
+    assert_eq!(check("absent", "").version, None);
+}

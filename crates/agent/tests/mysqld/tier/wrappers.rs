@@ -1,0 +1,80 @@
+//! Scripts that run the programs of a MySQL root file system on the host.
+
+use std::{
+    fs,
+    os::unix::fs::PermissionsExt,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+/// The OS user that runs mysqld.
+#[derive(Clone, Copy)]
+pub enum User {
+    Root,
+    Other,
+}
+
+/// Returns a world-readable path to the MySQL root file system, hard-linking or copying it if it is
+/// in a private directory.
+fn world_readable_root(root: &Path, beside: &Path) -> PathBuf {
+    let is_open = |path: &Path| {
+        let mode = fs::metadata(path).unwrap().permissions().mode();
+        mode & 0o001 != 0
+    };
+    if root.ancestors().all(is_open) {
+        return root.to_owned();
+    }
+    let linked = beside.join("mysql");
+    if linked.exists() {
+        return linked;
+    }
+    for how in ["-al", "-a"] {
+        // Links need the same file system; a copy does not.
+        let copied = Command::new("cp").arg(how).arg(root).arg(&linked).output();
+        if copied.unwrap().status.success() {
+            return linked;
+        }
+        fs::remove_dir_all(&linked).unwrap();
+    }
+    panic!("{} was not copied to {}", root.display(), linked.display());
+}
+
+/// Writes a script that runs mysqld from its root file system and creates the test accounts.
+pub fn write_mysqld_wrapper(directory: &Path, user: User) -> PathBuf {
+    let root = std::env::var("KATAZUKE_MYSQL_ROOT").expect(
+        "KATAZUKE_MYSQL_ROOT must name a root file system with mysqld in it; `cargo xtask test --tier mysqld` sets it",
+    );
+    let root = Path::new(&root);
+    assert!(
+        root.join("usr/sbin/mysqld").exists(),
+        "no usr/sbin/mysqld in {}",
+        root.display()
+    );
+    let root = match user {
+        User::Root => root.to_owned(),
+        User::Other => world_readable_root(root, directory.parent().unwrap()),
+    };
+    let program = directory.join("mysqld");
+    let root = root.display();
+    // A test account with privileges that Katazuke's accounts lack.
+    let auditor = "CREATE USER IF NOT EXISTS auditor@localhost IDENTIFIED BY 'auditor'; GRANT SELECT ON *.* TO auditor@localhost; CREATE USER IF NOT EXISTS hand@localhost IDENTIFIED BY 'hand'; GRANT ALL ON *.* TO hand@localhost WITH GRANT OPTION;";
+    let script = format!(
+        "#!/bin/sh\nfor word in \"$@\"; do case $word in \
+         --init-file=*) echo \"{auditor}\" >>\"${{word#--init-file=}}\";; esac; done\nexec {root}/lib64/ld-linux-x86-64.so.2 --library-path \
+         {root}/usr/lib/x86_64-linux-gnu:{root}/usr/lib/mysql/private {root}/usr/sbin/mysqld \"$@\" \
+         --lc-messages-dir={root}/usr/share/mysql --character-sets-dir={root}/usr/share/mysql/charsets \
+         --plugin-dir={root}/usr/lib/mysql/plugin\n"
+    );
+    let converter = format!(
+        "#!/bin/sh\nexec {root}/lib64/ld-linux-x86-64.so.2 --library-path \
+         {root}/usr/lib/x86_64-linux-gnu {root}/usr/bin/mysql_tzinfo_to_sql \"{root}$1\"\n"
+    );
+    for (path, text) in [
+        (&program, script),
+        (&directory.join("mysql_tzinfo_to_sql"), converter),
+    ] {
+        fs::write(path, text).unwrap();
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+    }
+    program
+}
