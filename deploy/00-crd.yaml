@@ -64,202 +64,41 @@ spec:
                 required:
                 - clusterUid
                 type: object
+              components:
+                description: MySQL components to install, such as validate_password. Changes trigger a rolling restart. For plugins, set plugin_load_add in config.
+                items:
+                  maxLength: 64
+                  type: string
+                maxItems: 16
+                type: array
+                x-kubernetes-validations:
+                - message: must be component names without file://, such as validate_password
+                  rule: self.all(name, name.matches(r'^[a-z0-9_]+$'))
               config:
                 additionalProperties:
                   maxLength: 1024
-                  type: string
-                description: 'Options for the [mysqld] section of my.cnf, such as max_connections: "500". Options managed by Katazuke are rejected. Changes take effect through a rolling restart, with the primary last, after a switchover.'
+                  x-kubernetes-preserve-unknown-fields: true
+                description: 'Options for the [mysqld] section of my.cnf, as strings, numbers or booleans, such as max_connections: 500. "" is a bare flag; null removes the option. Options managed by Katazuke cannot be changed. Most dynamic variables are applied online, others through a rolling restart.'
                 maxProperties: 64
                 type: object
-                x-kubernetes-validations:
-                - message: keys must be mysqld option names (letters, digits, '_', '-', '.'), such as max_connections
-                  rule: self.all(key, key.matches(r'^[A-Za-z][A-Za-z0-9_.-]{0,127}$'))
-                - message: values must be a single line without control characters
-                  rule: self.all(key, !self[key].matches(r'[\x00-\x08\x0a-\x1f\x7f]'))
-                - message: 'remove plugin_load: managed by Katazuke to load the replication plugins'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*load$'))
-                - message: 'remove plugin_load_add: managed by Katazuke to load the replication plugins'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*load_add$'))
-                - message: 'remove early_plugin_load: managed by Katazuke to load the replication plugins'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*early_plugin_load$'))
-                - message: 'remove plugin_dir: managed by Katazuke to load the replication plugins'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*dir$'))
-                - message: 'remove rpl_semi_sync_*: managed by Katazuke for lossless failover'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*rpl_semi_sync_.*$'))
-                - message: 'remove clone: managed by Katazuke to load the replication plugins'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*clone$'))
-                - message: 'remove clone_valid_donor_list: managed by Katazuke to select the donor for each clone'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*clone_valid_donor_list$'))
-                - message: 'remove group_replication*: managed by Katazuke because it uses semi-sync replication'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*group_replication.*$'))
-                - message: 'remove sync_binlog: managed by Katazuke for crash safety'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*sync_binlog$'))
-                - message: 'remove innodb_flush_log_at_trx_commit: managed by Katazuke for crash safety'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*innodb_flush_log_at_trx_commit$'))
-                - message: 'remove innodb_doublewrite: managed by Katazuke for crash safety'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*innodb_doublewrite$'))
-                - message: 'remove innodb_flush_method: managed by Katazuke for crash safety'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*innodb_flush_method$'))
-                - message: 'remove binlog_error_action: managed by Katazuke for crash safety'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*binlog_error_action$'))
-                - message: 'remove binlog_order_commits: managed by Katazuke for crash safety'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*binlog_order_commits$'))
-                - message: 'remove sync_relay_log: managed by Katazuke through spec.durability.acknowledge'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*sync_relay_log$'))
-                - message: 'remove relay_log_recovery: managed by Katazuke because relay logs may hold the only replica copy of a commit'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*relay_log_recovery$'))
-                - message: 'remove relay_log_purge: managed by Katazuke to purge relay logs once applied'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*relay_log_purge$'))
-                - message: 'remove disabled_storage_engines: managed by Katazuke because only InnoDB is crash-safe'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*disabled_storage_engines$'))
-                - message: 'remove performance_schema: managed by Katazuke to verify that fenced replicas have disconnected'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*performance_schema$'))
-                - message: 'remove performance_schema_max_thread_*: managed by Katazuke to verify that fenced replicas have disconnected'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*performance_schema_max_thread_.*$'))
-                - message: 'remove gtid_mode: managed by Katazuke so replicas can be promoted'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*gtid_mode$'))
-                - message: 'remove enforce_gtid_consistency: managed by Katazuke so replicas can be promoted'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*enforce_gtid_consistency$'))
-                - message: 'remove log_bin: managed by Katazuke so replicas can be promoted'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*log_bin$'))
-                - message: 'remove log_bin_index: managed by Katazuke because the agent accesses mysqld''s files'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*log_bin_index$'))
-                - message: 'remove log_replica_updates: managed by Katazuke so replicas can be promoted'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*log_replica_updates$'))
-                - message: 'remove log_slave_updates: managed by Katazuke so replicas can be promoted'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*log_slave_updates$'))
-                - message: 'remove binlog_format: managed by Katazuke so replicas can be promoted'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*binlog_format$'))
-                - message: 'remove binlog_transaction_compression: managed by Katazuke to limit fsyncs on replicas'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*binlog_transaction_compression$'))
-                - message: 'remove binlog_encryption: managed by Katazuke because the agent reads binary and relay logs'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*binlog_encryption$'))
-                - message: 'remove relay_log: managed by Katazuke because the agent accesses mysqld''s files'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*relay_log$'))
-                - message: 'remove relay_log_index: managed by Katazuke because the agent accesses mysqld''s files'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*relay_log_index$'))
-                - message: 'remove replica_preserve_commit_order: managed by Katazuke to keep replicas consistent'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*replica_preserve_commit_order$'))
-                - message: 'remove slave_preserve_commit_order: managed by Katazuke to keep replicas consistent'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*slave_preserve_commit_order$'))
-                - message: 'remove replication_sender_observe_commit_only: managed by Katazuke because replication could stall'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*replication_sender_observe_commit_only$'))
-                - message: 'remove replica_allow_higher_version_source: managed by Katazuke for failover during upgrades'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*replica_allow_higher_version_source$'))
-                - message: 'remove replicate_*: managed by Katazuke to keep replicas consistent'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*replicate_.*$'))
-                - message: 'remove binlog_do_db: managed by Katazuke to keep replicas consistent'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*binlog_do_db$'))
-                - message: 'remove binlog_ignore_db: managed by Katazuke to keep replicas consistent'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*binlog_ignore_db$'))
-                - message: 'remove replica_skip_errors: managed by Katazuke to keep replicas consistent'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*replica_skip_errors$'))
-                - message: 'remove slave_skip_errors: managed by Katazuke to keep replicas consistent'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*slave_skip_errors$'))
-                - message: 'remove replica_exec_mode: managed by Katazuke to keep replicas consistent'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*replica_exec_mode$'))
-                - message: 'remove slave_exec_mode: managed by Katazuke to keep replicas consistent'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*slave_exec_mode$'))
-                - message: 'remove init_replica: managed by Katazuke to keep replicas consistent'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*init_replica$'))
-                - message: 'remove init_slave: managed by Katazuke to keep replicas consistent'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*init_slave$'))
-                - message: 'remove skip_replica_start: managed by Katazuke for safe startup'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*replica_start$'))
-                - message: 'remove skip_slave_start: managed by Katazuke for safe startup'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*slave_start$'))
-                - message: 'remove super_read_only: managed by Katazuke for safe startup'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*super_read_only$'))
-                - message: 'remove transaction_read_only: managed by Katazuke for safe startup'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*transaction_read_only$'))
-                - message: 'remove innodb_read_only: managed by Katazuke for safe startup'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*innodb_read_only$'))
-                - message: 'remove innodb_force_recovery: managed by Katazuke because corrupt instances are re-cloned'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*innodb_force_recovery$'))
-                - message: 'remove help: managed by Katazuke because mysqld would exit'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*help$'))
-                - message: 'remove validate_config: managed by Katazuke because mysqld would exit'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*validate_config$'))
-                - message: 'remove tc_heuristic_recover: managed by Katazuke because mysqld would exit'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*tc_heuristic_recover$'))
-                - message: 'remove read_only: managed by Katazuke for safe startup'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*read_only$'))
-                - message: 'remove offline_mode: managed by Katazuke for safe startup'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*offline_mode$'))
-                - message: 'remove init_file: managed by Katazuke for safe startup'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*init_file$'))
-                - message: 'remove skip_grant_tables: managed by Katazuke for safe startup'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*grant_tables$'))
-                - message: 'remove upgrade: managed by Katazuke for safe startup'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*upgrade$'))
-                - message: 'remove initialize: managed by Katazuke for safe startup'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*initialize$'))
-                - message: 'remove initialize_insecure: managed by Katazuke for safe startup'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*initialize_insecure$'))
-                - message: 'remove daemonize: managed by Katazuke because the agent supervises mysqld'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*daemonize$'))
-                - message: 'remove server_id: managed by Katazuke to count acknowledgements correctly'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*server_id$'))
-                - message: 'remove server_id_bits: managed by Katazuke to count acknowledgements correctly'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*server_id_bits$'))
-                - message: 'remove datadir: managed by Katazuke because the agent accesses mysqld''s files'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*datadir$'))
-                - message: 'remove basedir: managed by Katazuke because the agent accesses mysqld''s files'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*basedir$'))
-                - message: 'remove tmpdir: managed by Katazuke because the agent accesses mysqld''s files'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*tmpdir$'))
-                - message: 'remove chroot: managed by Katazuke because the agent accesses mysqld''s files'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*chroot$'))
-                - message: 'remove user: managed by Katazuke because the agent accesses mysqld''s files'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*user$'))
-                - message: 'remove pid_file: managed by Katazuke because the agent accesses mysqld''s files'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*pid_file$'))
-                - message: 'remove secure_file_priv: managed by Katazuke to block file access from SQL'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*secure_file_priv$'))
-                - message: 'remove report_*: managed by Katazuke to keep instances reachable'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*report_.*$'))
-                - message: 'remove log_error: managed by Katazuke for Pod logging'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*log_error$'))
-                - message: 'remove slow_query_log_file: managed by Katazuke for Pod logging'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*slow_query_log_file$'))
-                - message: 'remove innodb_data_home_dir: managed by Katazuke because the agent accesses mysqld''s files'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*innodb_data_home_dir$'))
-                - message: 'remove innodb_log_group_home_dir: managed by Katazuke because the agent accesses mysqld''s files'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*innodb_log_group_home_dir$'))
-                - message: 'remove innodb_undo_directory: managed by Katazuke because the agent accesses mysqld''s files'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*innodb_undo_directory$'))
-                - message: 'remove innodb_doublewrite_dir: managed by Katazuke because the agent accesses mysqld''s files'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*innodb_doublewrite_dir$'))
-                - message: 'remove innodb_directories: managed by Katazuke because the agent accesses mysqld''s files'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*innodb_directories$'))
-                - message: 'remove socket: managed by Katazuke to keep instances reachable'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*socket$'))
-                - message: 'remove port: managed by Katazuke to keep instances reachable'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*port$'))
-                - message: 'remove bind_address: managed by Katazuke to keep instances reachable'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*bind_address$'))
-                - message: 'remove skip_networking: managed by Katazuke to keep instances reachable'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*networking$'))
-                - message: 'remove admin_*: managed by Katazuke to reserve a connection for the agent'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*admin_.*$'))
-                - message: 'remove create_admin_listener_thread: managed by Katazuke to reserve a connection for the agent'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*create_admin_listener_thread$'))
-                - message: 'remove mysqlx*: managed by Katazuke to monitor and drain clients on one port'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*mysqlx.*$'))
-                - message: 'remove ssl: managed by Katazuke because replication requires TLS'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*ssl$'))
-                - message: 'remove ssl_*: managed by Katazuke because it issues the certificates'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*ssl_.*$'))
-                - message: 'remove persisted_globals_load: managed by Katazuke because it could bypass validation'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*persisted_globals_load$'))
-                - message: 'remove defaults_*: managed by Katazuke because it could bypass validation'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*defaults_.*$'))
-                - message: 'remove no_defaults: managed by Katazuke because it could bypass validation'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*no_defaults$'))
-                - message: 'remove login_path: managed by Katazuke because it could bypass validation'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*login_path$'))
-                - message: 'remove set_variable: managed by Katazuke because it could bypass validation'
-                  rule: self.all(key, !key.lowerAscii().replace('-', '_').matches(r'^((loose|skip|disable|enable|maximum|plugin)_)*set_variable$'))
+              configMapRef:
+                description: A my.cnf of at most 64 KiB in a ConfigMap. Options in config take precedence.
+                properties:
+                  key:
+                    default: my.cnf
+                    description: Key that holds the file.
+                    maxLength: 253
+                    type: string
+                  name:
+                    description: Name of a ConfigMap in the same namespace.
+                    maxLength: 253
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be the name of a ConfigMap in the same namespace
+                      rule: self.matches(r'^[a-z0-9][a-z0-9.-]*$')
+                required:
+                - name
+                type: object
               deletion:
                 default:
                   onScaleDown: Retain
@@ -341,6 +180,14 @@ spec:
                 x-kubernetes-validations:
                 - message: must be a MySQL 8.4 or 9.7 image, such as mysql:9.7
                   rule: self.matches(r'^\S+$')
+              maxReplicaLagSeconds:
+                default: 60
+                description: Replication lag above which a replica is removed from the Service <name>-replica. It returns at half this lag. If all replicas lag, those still in the Service stay. 0 means no limit.
+                format: int32
+                type: integer
+                x-kubernetes-validations:
+                - message: must be between 0 (no limit) and 86400 seconds
+                  rule: self >= 0 && self <= 86400
               offline:
                 default: false
                 description: Shuts down all instances cleanly and keeps their data.
@@ -1553,6 +1400,10 @@ spec:
                     errantGtids:
                       description: Transactions that the primary lacks. They are rolled back automatically only if known to be unacknowledged.
                       type: string
+                    lastRepairId:
+                      description: ID of the agent's latest automatic repair that was published as an Event.
+                      format: int64
+                      type: integer
                     message:
                       description: Any problem and the action required.
                       type: string
@@ -1684,6 +1535,27 @@ spec:
               situation:
                 description: Current phase of the cluster.
                 type: string
+              warnings:
+                description: Current problems that need attention but do not change the situation.
+                items:
+                  description: A problem that does not change the situation.
+                  properties:
+                    instances:
+                      description: Affected instances. Absent if the warning concerns the whole cluster.
+                      items:
+                        type: string
+                      type: array
+                    message:
+                      description: The problem, its impact and the action required.
+                      type: string
+                    reason:
+                      description: Kind of problem, also used as the Event reason.
+                      type: string
+                  required:
+                  - message
+                  - reason
+                  type: object
+                type: array
               why:
                 description: 'Status message: the cause and any action required.'
                 type: string

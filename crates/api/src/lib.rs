@@ -14,6 +14,7 @@ mod ha;
 mod managed_settings;
 mod pod_template;
 mod rules;
+mod settings;
 mod spec;
 mod status;
 
@@ -31,16 +32,20 @@ pub use ha::{
     BootstrapRecord, FormerPrimaryRecord, HaRecord, PendingDeletionRecord, PrimaryRecord,
     SemiSyncReplicaRecord, TransitionKind, TransitionRecord, TransitionStep, VolumeRecord,
 };
-pub use managed_settings::{MANAGED_SETTINGS, ManagedSetting, managed_setting};
+pub use managed_settings::{MANAGED_SETTINGS, ManagedSetting, managed_setting, setting_stem};
 pub use pod_template::PodTemplate;
+pub use settings::{
+    REMOVED_SETTINGS, RemovedSetting, SettingValue, SettingsPolicy, SettingsRule, image_series,
+    is_enforced_value, option_name, removed_setting, render_settings_page, settings_policy,
+};
 pub use spec::{
-    AdoptionSpec, ContainerResources, DeletionPolicy, DeletionSpec, DurabilityLevel,
+    AdoptionSpec, ConfigMapRef, ContainerResources, DeletionPolicy, DeletionSpec, DurabilityLevel,
     DurabilitySpec, FailoverSpec, GameDayLimits, InsufficientReplicasPolicy, MySQLCluster,
     MySQLClusterSpec, ReadPolicy, RebuildPolicy, RebuildSpec, ScaleDownPolicy, ServiceTemplate,
     ServiceType, StorageSpec,
 };
 pub use status::{
-    InstanceStatus, MySQLClusterStatus, PrimaryChangeStatus, RetainedVolume, Role,
+    ClusterWarning, InstanceStatus, MySQLClusterStatus, PrimaryChangeStatus, RetainedVolume, Role,
     RollbackArchiveStatus, RollbackArchiveSummary, has_negative_polarity,
 };
 

@@ -1,10 +1,10 @@
-//! The mysqld settings that Katazuke manages. The CRD rules and `manifests` share this list.
+//! The mysqld settings that Katazuke manages. The admission policy and `manifests` share this list.
 //!
 //! A setting has many spellings: mysqld treats hyphens as underscores and repeatedly strips the
 //! prefixes loose, skip, disable, enable and maximum. Plugin options also accept the prefix plugin.
 //! Matching ignores case, so a wrong-case name is rejected before it stops mysqld from starting.
 
-/// A setting that is not allowed in `spec.config`.
+/// A setting that `spec.config` cannot change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ManagedSetting {
     /// The name, with underscores. A trailing `*` matches any suffix.
@@ -33,8 +33,6 @@ const BYPASSES_VALIDATION: &str = "because it could bypass validation";
 /// All managed settings (docs/clustering.md, section 15).
 pub const MANAGED_SETTINGS: &[ManagedSetting] = &[
     // plugins
-    setting("plugin_load", PLUGINS),
-    setting("plugin_load_add", PLUGINS),
     setting("early_plugin_load", PLUGINS),
     setting("plugin_dir", PLUGINS),
     setting("rpl_semi_sync_*", SEMI_SYNC),
@@ -74,10 +72,6 @@ pub const MANAGED_SETTINGS: &[ManagedSetting] = &[
     setting("log_replica_updates", REPLICATION),
     setting("log_slave_updates", REPLICATION),
     setting("binlog_format", REPLICATION),
-    setting(
-        "binlog_transaction_compression",
-        "to limit fsyncs on replicas",
-    ),
     setting(
         "binlog_encryption",
         "because the agent reads binary and relay logs",
@@ -163,7 +157,7 @@ pub const MANAGED_SETTINGS: &[ManagedSetting] = &[
 ];
 
 /// Option prefixes that mysqld or its plugins strip.
-const PREFIXES: [&str; 6] = [
+pub(crate) const PREFIXES: [&str; 6] = [
     "loose_", "skip_", "disable_", "enable_", "maximum_", "plugin_",
 ];
 
@@ -175,17 +169,22 @@ const PREFIXES: [&str; 6] = [
 /// assert_eq!(api::managed_setting("max_connections"), None);
 /// ```
 pub fn managed_setting(key: &str) -> Option<&'static ManagedSetting> {
-    let name = normalize_key(key);
-    MANAGED_SETTINGS.iter().find(|row| {
-        let managed_name = normalize_key(row.name);
-        match managed_name.strip_suffix('*') {
-            Some(prefix) => name.starts_with(prefix),
-            None => name == managed_name,
-        }
-    })
+    MANAGED_SETTINGS
+        .iter()
+        .find(|row| matches_setting(key, row.name))
 }
 
-fn normalize_key(key: &str) -> String {
+/// Whether `key` is a spelling of `name`, in which a trailing `*` matches any suffix.
+pub(crate) fn matches_setting(key: &str, name: &str) -> bool {
+    let (key, name) = (setting_stem(key), setting_stem(name));
+    match name.strip_suffix('*') {
+        Some(prefix) => key.starts_with(prefix),
+        None => key == name,
+    }
+}
+
+/// Returns a key in lower case, with underscores and without any option prefix.
+pub fn setting_stem(key: &str) -> String {
     let lower = key.trim().to_ascii_lowercase().replace('-', "_");
     without_prefixes(&lower).to_owned()
 }
@@ -198,16 +197,9 @@ fn without_prefixes(name: &str) -> &str {
 }
 
 impl ManagedSetting {
-    /// Returns the equivalent regular expression for the CEL rule. It expects a lowercase key with
-    /// underscores.
-    pub(crate) fn pattern(&self) -> String {
-        let prefixes = PREFIXES
-            .map(|prefix| prefix.trim_end_matches('_'))
-            .join("|");
-        format!(
-            "^(({prefixes})_)*{}$",
-            normalize_key(self.name).replace('*', ".*")
-        )
+    /// The error message for an attempt to change the setting.
+    pub fn message(&self) -> String {
+        format!("remove {}: managed by Katazuke {}", self.name, self.reason)
     }
 }
 
@@ -251,7 +243,7 @@ mod tests {
             ("skip_innodb_doublewrite", "innodb_doublewrite"),
             ("loose_rpl_semi_sync_master_enabled", "rpl_semi_sync_*"),
             ("plugin-rpl-semi-sync-source-enabled", "rpl_semi_sync_*"),
-            ("plugin_load_add", "plugin_load_add"),
+            ("plugin-dir", "plugin_dir"),
             ("skip-clone", "clone"),
             ("replicate-do-db", "replicate_*"),
             ("skip_mysqlx", "mysqlx*"),
@@ -290,8 +282,8 @@ mod tests {
         for row in MANAGED_SETTINGS {
             let key = row.name.replace('*', "x");
             assert_eq!(
-                name(&key).map(normalize_key),
-                Some(normalize_key(row.name)),
+                name(&key).map(setting_stem),
+                Some(setting_stem(row.name)),
                 "{key}"
             );
             assert!(row.reason.len() > 10, "{}", row.name);

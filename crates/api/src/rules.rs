@@ -3,8 +3,6 @@
 //! The API server estimates a rule's cost from the size of its input, so every string or map that a
 //! rule reads needs an entry in [`SIZE_LIMITS`].
 
-use crate::managed_settings::{MANAGED_SETTINGS, ManagedSetting};
-
 /// A CRD validation rule.
 pub(crate) struct CelRule {
     /// Dot-separated schema path.
@@ -40,6 +38,10 @@ pub(crate) const SIZE_LIMITS: &[SizeLimit] = &[
     SizeLimit::Length("spec.storage.storageClassName", 253),
     SizeLimit::Properties("spec.config", 64),
     SizeLimit::Length("spec.config.*", 1024),
+    SizeLimit::Length("spec.configMapRef.name", 253),
+    SizeLimit::Length("spec.configMapRef.key", 253),
+    SizeLimit::Items("spec.components", 16),
+    SizeLimit::Length("spec.components.*", 64),
     SizeLimit::Properties("spec.resources.requests", 16),
     SizeLimit::Length("spec.resources.requests.*", 32),
     SizeLimit::Properties("spec.resources.limits", 16),
@@ -90,7 +92,6 @@ pub(crate) fn all() -> Vec<CelRule> {
     rules.extend(storage_rules());
     rules.extend(resource_rules());
     rules.extend(config_rules());
-    rules.extend(MANAGED_SETTINGS.iter().map(managed_setting_rule));
     rules.extend(pod_template_rules());
     rules.extend(service_rules(
         "spec.primaryService.labels",
@@ -152,35 +153,20 @@ fn resource_rules() -> [CelRule; 3] {
     ]
 }
 
-/// Matches mysqld option names, including structured and component variables.
-const OPTION_NAME_PATTERN: &str = "^[A-Za-z][A-Za-z0-9_.-]{0,127}$";
-
+/// The rules for `spec.config` are in [`crate::settings_policy`].
 fn config_rules() -> [CelRule; 2] {
     [
         rule(
-            "spec.config",
-            &format!("self.all(key, key.matches(r'{OPTION_NAME_PATTERN}'))"),
-            "keys must be mysqld option names (letters, digits, '_', '-', '.'), such as \
-             max_connections",
+            "spec.configMapRef.name",
+            "self.matches(r'^[a-z0-9][a-z0-9.-]*$')",
+            "must be the name of a ConfigMap in the same namespace",
         ),
         rule(
-            "spec.config",
-            r"self.all(key, !self[key].matches(r'[\x00-\x08\x0a-\x1f\x7f]'))",
-            "values must be a single line without control characters",
+            "spec.components",
+            "self.all(name, name.matches(r'^[a-z0-9_]+$'))",
+            "must be component names without file://, such as validate_password",
         ),
     ]
-}
-
-/// Each setting has its own rule. A single rule that names the offending key in a message
-/// expression exceeds the API server's CEL cost budget.
-fn managed_setting_rule(setting: &ManagedSetting) -> CelRule {
-    let pattern = setting.pattern();
-    let ManagedSetting { name, reason } = setting;
-    CelRule {
-        path: "spec.config",
-        cel: format!("self.all(key, !key.lowerAscii().replace('-', '_').matches(r'{pattern}'))"),
-        message: format!("remove {name}: managed by Katazuke {reason}"),
-    }
 }
 
 fn pod_template_rules() -> Vec<CelRule> {
@@ -236,7 +222,7 @@ fn service_rules(labels: &'static str, annotations: &'static str) -> [CelRule; 3
     ]
 }
 
-fn policy_rules() -> [CelRule; 6] {
+fn policy_rules() -> [CelRule; 7] {
     let period = "self.matches(r'^[0-9]{1,5}[smhd]$')";
     [
         rule(
@@ -259,6 +245,11 @@ fn policy_rules() -> [CelRule; 6] {
             "spec.rebuild.keepArchiveFor",
             period,
             "must be a duration in s, m, h or d, such as 30d; 0d means forever",
+        ),
+        rule(
+            "spec.maxReplicaLagSeconds",
+            "self >= 0 && self <= 86400",
+            "must be between 0 (no limit) and 86400 seconds",
         ),
         rule(
             "spec.failover.silenceSeconds",

@@ -7,6 +7,7 @@
 
 use crate::duration::parse_duration_seconds;
 use crate::pod_template::PodTemplate;
+use crate::settings::SettingValue;
 use crate::status::MySQLClusterStatus;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::CustomResource;
@@ -84,9 +85,15 @@ pub struct MySQLClusterSpec {
     /// CPU and memory of each mysqld container. Unlimited by default.
     #[serde(default)]
     pub resources: ContainerResources,
-    /// Options for the [mysqld] section of my.cnf, such as max_connections: "500". Options managed by Katazuke are rejected. Changes take effect through a rolling restart, with the primary last, after a switchover.
+    /// Options for the [mysqld] section of my.cnf, as strings, numbers or booleans, such as max_connections: 500. "" is a bare flag; null removes the option. Options managed by Katazuke cannot be changed. Most dynamic variables are applied online, others through a rolling restart.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub config: BTreeMap<String, String>,
+    pub config: BTreeMap<String, SettingValue>,
+    /// A my.cnf of at most 64 KiB in a ConfigMap. Options in config take precedence.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub config_map_ref: Option<ConfigMapRef>,
+    /// MySQL components to install, such as validate_password. Changes trigger a rolling restart. For plugins, set plugin_load_add in config.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub components: Vec<String>,
     /// Pod customization. Changes trigger a rolling restart.
     #[serde(default)]
     pub pod_template: PodTemplate,
@@ -111,6 +118,9 @@ pub struct MySQLClusterSpec {
     /// Read policy while a restarted or promoted primary waits for enough replicas to receive its transactions. Available: allow reads after 30 seconds (condition Available is False, reason ReadsOnly); rows read may be lost if the primary fails. Strict: keep waiting. Writes always wait.
     #[serde(default)]
     pub reads: ReadPolicy,
+    /// Replication lag above which a replica is removed from the Service <name>-replica. It returns at half this lag. If all replicas lag, those still in the Service stay. 0 means no limit.
+    #[serde(default = "default_max_replica_lag_seconds")]
+    pub max_replica_lag_seconds: i32,
     /// Primary failure detection.
     #[serde(default)]
     pub failover: FailoverSpec,
@@ -127,6 +137,24 @@ pub struct MySQLClusterSpec {
 
 const fn default_replicas() -> i32 {
     3
+}
+
+const fn default_max_replica_lag_seconds() -> i32 {
+    60
+}
+
+/// An option file in a ConfigMap.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ConfigMapRef {
+    /// Name of a ConfigMap in the same namespace.
+    pub name: String,
+    /// Key that holds the file.
+    #[serde(default = "default_option_file_key")]
+    pub key: String,
+}
+
+fn default_option_file_key() -> String {
+    "my.cnf".to_owned()
 }
 
 /// The volume of each instance.

@@ -23,6 +23,9 @@ pub struct MySQLClusterStatus {
     /// Status message: the cause and any action required.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
+    /// Current problems that need attention but do not change the situation.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<ClusterWarning>,
     /// Name of the primary instance.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub primary: Option<String>,
@@ -57,6 +60,18 @@ pub struct MySQLClusterStatus {
     pub on_deletion: Option<String>,
 }
 
+/// A problem that does not change the situation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ClusterWarning {
+    /// Kind of problem, also used as the Event reason.
+    pub reason: String,
+    /// The problem, its impact and the action required.
+    pub message: String,
+    /// Affected instances. Absent if the warning concerns the whole cluster.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub instances: Vec<String>,
+}
+
 /// The status of one instance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
@@ -77,6 +92,9 @@ pub struct InstanceStatus {
     /// Rolled-back transactions saved on the volume, as last reported.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub archives: Option<RollbackArchiveSummary>,
+    /// ID of the agent's latest automatic repair that was published as an Event.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_repair_id: Option<i64>,
     /// Any problem and the action required.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,

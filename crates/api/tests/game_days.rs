@@ -25,7 +25,7 @@ fn kinds() -> [(Value, Vec<Case>); 2] {
 fn validation_matches_case_headers() {
     for (schema, cases) in kinds() {
         assert!(cases.len() > 3);
-        table::assert_cases(&schema, &cases);
+        table::assert_cases(&schema, &cases, |_| None);
     }
 }
 

@@ -3,11 +3,12 @@
 
 #![allow(clippy::unwrap_used, reason = "a failed step ends the test")]
 
+mod settings_policy;
 mod table;
 
 use api::MySQLCluster;
-use serde_json::Value;
-use table::{Case, validation_errors, without_nulls};
+use serde_json::{Value, json};
+use table::{Case, without_nulls};
 
 fn cases() -> Vec<Case> {
     table::cases("specs")
@@ -19,41 +20,49 @@ fn schema() -> Value {
 
 #[test]
 fn validation_matches_case_headers() {
-    table::assert_cases(&schema(), &cases());
+    table::assert_cases(&schema(), &cases(), |case| {
+        let mut documents = case.documents.iter().rev().map(without_nulls);
+        settings_policy::denial(&documents.next().unwrap(), documents.next().as_ref())
+    });
 }
 
 #[test]
 fn every_rule_has_a_rejected_case() {
-    let mut uncovered = table::uncovered_messages(&schema(), &cases());
-    // Skip the rules generated for each managed setting.
-    uncovered.retain(|message| !message.starts_with("remove "));
+    let uncovered = table::uncovered_messages(&schema(), &cases());
     assert_eq!(uncovered, Vec::<String>::new());
 }
 
 #[test]
-fn cel_and_rust_agree_on_managed_settings() {
-    let schema = schema();
-    let mut forced = 0;
-    for case in cases() {
-        let refused = validation_errors(&schema, &case)
-            .iter()
-            .any(|text| text.contains(": remove "));
-        let config = case.documents.last().unwrap()["spec"]["config"]
-            .as_object()
-            .cloned();
-        let found = config
-            .iter()
-            .flat_map(|map| map.keys())
-            .any(|key| api::managed_setting(key).is_some());
-        assert_eq!(
-            refused,
-            found && !case.file.starts_with("key-with-"),
-            "{}",
-            case.file
-        );
-        forced += i32::from(refused);
-    }
-    assert!(forced > 20, "{forced}");
+fn policy_names_every_managed_and_removed_setting() {
+    let key = |name: &str| name.replace('*', "x").replace('_', "-").to_uppercase();
+    let managed = api::MANAGED_SETTINGS
+        .iter()
+        .map(|row| (key(row.name), row.message()));
+    let removed = api::REMOVED_SETTINGS.iter().map(|row| {
+        (
+            key(row.name),
+            format!("{} {}", key(row.name), row.message()),
+        )
+    });
+    let (keys, mut expected): (Vec<_>, Vec<_>) = managed.chain(removed).unzip();
+    let config: Value = keys.into_iter().map(|key| (key, 7)).collect();
+    let cluster = json!({"spec": {"image": "mysql:9.7", "config": config}});
+    let denial = settings_policy::denial(&cluster, None).unwrap();
+    let mut actual: Vec<_> = denial
+        .trim_start_matches("spec.config: ")
+        .split("; ")
+        .collect();
+    actual.sort_unstable();
+    expected.sort();
+    assert_eq!(actual, expected);
+}
+
+#[test]
+fn policy_allows_other_updates_to_a_resource_admitted_earlier() {
+    let old = json!({"spec": {"image": "mysql:9.7", "config": {"query_cache_size": "0"}}});
+    let mut new = old.clone();
+    new["spec"]["replicas"] = 5.into();
+    assert_eq!(settings_policy::denial(&new, Some(&old)), None);
 }
 
 /// Includes invalid specs, which an older version may have admitted.

@@ -56,7 +56,7 @@ pub fn my_cnf(cluster: &ValidatedCluster) -> String {
     let user_options: Vec<String> = cluster
         .config
         .keys()
-        .map(|key| normalize_option_name(key))
+        .map(|key| api::option_name(key))
         .collect();
     let mut file = format!(
         "# Made by Katazuke for MySQLCluster {}/{}. Change spec.config there, not this file.\n\
@@ -66,13 +66,15 @@ pub fn my_cnf(cluster: &ValidatedCluster) -> String {
         cluster.namespace, cluster.name
     );
     for (name, value, comment) in DEFAULTS {
-        if !user_options.contains(&normalize_option_name(name)) {
+        if !user_options.contains(&api::option_name(name)) {
             file.extend(["# ", comment, "\n", name, " = ", value, "\n"]);
         }
     }
     file.extend(["\n", USER_CONFIG_MARKER, "\n"]);
-    for (key, value) in &cluster.config {
-        file.extend([key, " = ", &quote_value(value), "\n"]);
+    for (key, values) in &cluster.config {
+        for value in values.split('\n') {
+            file.extend([key, " = ", &quote_value(value), "\n"]);
+        }
     }
     file
 }
@@ -83,16 +85,15 @@ pub fn parse_user_config(my_cnf: &str) -> BTreeMap<String, String> {
         .lines()
         .skip_while(|line| *line != USER_CONFIG_MARKER)
         .skip(1);
-    let settings = lines.filter_map(|line| line.split_once(" = "));
+    let mut settings = BTreeMap::<String, String>::new();
+    for (key, value) in lines.filter_map(|line| line.split_once(" = ")) {
+        let value = unquote_value(value);
+        settings
+            .entry(key.to_owned())
+            .and_modify(|values| values.extend(["\n", &value]))
+            .or_insert(value);
+    }
     settings
-        .map(|(key, value)| (key.to_owned(), unquote_value(value)))
-        .collect()
-}
-
-fn normalize_option_name(key: &str) -> String {
-    let name = key.to_ascii_lowercase().replace('-', "_");
-    name.strip_prefix("loose_")
-        .map_or(name.clone(), str::to_owned)
 }
 
 /// Quotes a value if needed. In an option file, `#` starts a comment and surrounding whitespace is

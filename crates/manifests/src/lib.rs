@@ -2,10 +2,12 @@
 //!
 //! Builders are pure and deterministic, and set only the fields that Katazuke owns.
 
+mod config;
 mod config_map;
 mod disruption_budget;
 pub mod field_manager;
 mod hash;
+pub mod image_check;
 mod install;
 pub mod labels;
 pub mod names;
@@ -20,10 +22,11 @@ mod service;
 mod tests;
 mod validate;
 
+pub use config::{ResolvedConfig, resolve_config};
 pub use config_map::{config_map, my_cnf, parse_user_config};
 pub use disruption_budget::disruption_budget;
 pub use field_manager::{ConflictPolicy, FieldManager};
-pub use hash::{SPEC_HASH, TEMPLATE_ANNOTATION, spec_hash};
+pub use hash::{RESTART_HASH, SPEC_HASH, TEMPLATE_ANNOTATION, needs_restart, spec_hash};
 pub use install::{
     GAME_DAYS_VARIABLE, InstallFile, OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT, game_days,
     install, monitoring,

@@ -2,12 +2,13 @@
 //! [`ValidatedCluster`]. Invalid values are reported, not corrected.
 
 use api::{
-    AdoptionSpec, ContainerResources, DeletionPolicy, FailoverSpec, MySQLCluster, MySQLClusterSpec,
-    PodTemplate, RebuildSpec, ServiceTemplate, StorageSpec, managed_setting,
-    parse_duration_seconds,
+    AdoptionSpec, ConfigMapRef, ContainerResources, DeletionPolicy, FailoverSpec, MySQLCluster,
+    MySQLClusterSpec, PodTemplate, RebuildSpec, ServiceTemplate, SettingValue, StorageSpec,
+    managed_setting, parse_duration_seconds,
 };
 use std::collections::BTreeMap;
 
+use crate::config::{COMPONENTS_OPTION, check_allowed, component_list, is_component_name};
 use crate::quantity;
 
 /// A validation error for one field.
@@ -38,8 +39,10 @@ pub struct ValidatedCluster {
     pub storage: StorageSpec,
     /// CPU and memory of mysqld.
     pub resources: ContainerResources,
-    /// mysqld options, none of which is a managed setting.
+    /// mysqld options, none of which is a managed setting. [`crate::resolve_config`] completes them.
     pub config: BTreeMap<String, String>,
+    /// The user's option file.
+    pub config_map_ref: Option<ConfigMapRef>,
     /// Pod customization.
     pub pod_template: PodTemplate,
     /// Primary Service customization.
@@ -64,6 +67,9 @@ pub fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, Vec<InvalidF
         storage,
         resources,
         config,
+        config_map_ref,
+        components,
+        max_replica_lag_seconds,
         pod_template,
         primary_service,
         replica_service,
@@ -81,21 +87,13 @@ pub fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, Vec<InvalidF
     validator.validate_image(&image);
     validator.validate_adoption(adopt.as_ref());
     validator.validate_storage(&storage);
-    validator.validate_config(&config);
+    let mut config = validator.validate_config(&config);
+    config.extend(validator.validate_components(&components));
+    validator.validate_config_map_ref(config_map_ref.as_ref());
+    validator.validate_replica_lag(max_replica_lag_seconds);
     validator.validate_pod_template(&pod_template);
     validator.validate_durations(failover, &rebuild);
-    validator.reject_reserved_labels("spec.primaryService.labels", &primary_service.labels);
-    validator.reject_reserved_labels("spec.replicaService.labels", &replica_service.labels);
-    validator.reject_reserved_keys(
-        "spec.primaryService.annotations",
-        &primary_service.annotations,
-        &[RESERVED_PREFIX],
-    );
-    validator.reject_reserved_keys(
-        "spec.replicaService.annotations",
-        &replica_service.annotations,
-        &[RESERVED_PREFIX],
-    );
+    validator.validate_services(&primary_service, &replica_service);
     let validated = ValidatedCluster {
         name: validator.validate_name(cluster.metadata.name.as_deref()),
         namespace: validator
@@ -106,6 +104,7 @@ pub fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, Vec<InvalidF
         storage,
         resources,
         config,
+        config_map_ref,
         pod_template,
         primary_service,
         replica_service,
@@ -211,22 +210,70 @@ impl SpecValidator {
         );
     }
 
-    fn validate_config(&mut self, config: &BTreeMap<String, String>) {
+    /// Returns the settings as text, without those that repeat an enforced value.
+    fn validate_config(
+        &mut self,
+        config: &BTreeMap<String, SettingValue>,
+    ) -> BTreeMap<String, String> {
         const FIELD: &str = "spec.config";
-        for (key, value) in config {
-            if let Some(setting) = managed_setting(key) {
-                let (name, reason) = (setting.name, setting.reason);
+        let mut settings = BTreeMap::new();
+        for (key, value) in config.iter().filter(|(_, value)| !value.0.is_null()) {
+            let Some(text) = value.to_text(key) else {
                 self.add_error(
                     FIELD,
-                    format!("remove {name}: managed by Katazuke {reason}"),
+                    format!("write the value of {key:?} as a quoted string"),
                 );
-            } else if !is_option_name(key) {
-                self.add_error(FIELD, format!("{key:?} is not a valid mysqld option name"));
+                continue;
+            };
+            if let Err(message) = check_allowed(key, &text) {
+                self.add_error(FIELD, message);
+            } else if managed_setting(key).is_none() {
+                settings.insert(key.clone(), text);
             }
-            // Control characters other than tab could inject a line into my.cnf.
-            if value.contains(|letter: char| letter.is_control() && letter != '\t') {
-                self.add_error(FIELD, format!("the value of {key:?} must be a single line"));
-            }
+        }
+        settings
+    }
+
+    /// Returns the option that passes the components to the agent.
+    fn validate_components(&mut self, names: &[String]) -> Option<(String, String)> {
+        self.check(
+            names.iter().all(|name| is_component_name(name)),
+            "spec.components",
+            "must be component names without file://, such as validate_password",
+        );
+        (!names.is_empty()).then(|| (COMPONENTS_OPTION.to_owned(), component_list(names)))
+    }
+
+    fn validate_config_map_ref(&mut self, reference: Option<&ConfigMapRef>) {
+        let is_name = |name: &str| {
+            name.starts_with(|first: char| first.is_ascii_alphanumeric())
+                && name
+                    .bytes()
+                    .all(|b| matches!(b, b'a'..=b'z' | b'0'..=b'9' | b'.' | b'-'))
+        };
+        self.check(
+            reference.is_none_or(|reference| is_name(&reference.name)),
+            "spec.configMapRef.name",
+            "must be the name of a ConfigMap in the same namespace",
+        );
+    }
+
+    fn validate_replica_lag(&mut self, seconds: i32) {
+        self.check(
+            (0..=86_400).contains(&seconds),
+            "spec.maxReplicaLagSeconds",
+            "must be between 0 (no limit) and 86400 seconds",
+        );
+    }
+
+    fn validate_services(&mut self, primary: &ServiceTemplate, replica: &ServiceTemplate) {
+        self.reject_reserved_labels("spec.primaryService.labels", &primary.labels);
+        self.reject_reserved_labels("spec.replicaService.labels", &replica.labels);
+        for (field, service) in [
+            ("spec.primaryService.annotations", primary),
+            ("spec.replicaService.annotations", replica),
+        ] {
+            self.reject_reserved_keys(field, &service.annotations, &[RESERVED_PREFIX]);
         }
     }
 
@@ -283,12 +330,4 @@ impl SpecValidator {
             "must be a duration in s, m, h or d, such as 24h",
         );
     }
-}
-
-fn is_option_name(key: &str) -> bool {
-    key.len() <= 128
-        && key.starts_with(|first: char| first.is_ascii_alphabetic())
-        && key
-            .bytes()
-            .all(|b| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'-' | b'.'))
 }

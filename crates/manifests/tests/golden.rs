@@ -143,6 +143,7 @@ fn install_files_match_snapshots() {
             "25-protection.yaml" => {
                 expect_file!["golden/install-protection.yaml"].assert_eq(&text);
             }
+            "26-settings.yaml" => assert!(text.contains("policyName: katazuke-mysql-settings")),
             "30-operator.yaml" => expect_file!["golden/install-operator.yaml"].assert_eq(&text),
             other => panic!("no snapshot for {other}"),
         }

@@ -1,9 +1,11 @@
-//! Tests that `validate` rejects the same specs as the CRD rules.
+//! Tests that `validate` rejects the same specs as the CRD rules and the admission policy.
 
 #![allow(clippy::unwrap_used, reason = "a failed step ends the test")]
 
+mod config;
+
 use api::MySQLCluster;
-use manifests::validate;
+use manifests::{resolve_config, validate};
 use serde::Deserialize;
 use std::path::PathBuf;
 
@@ -18,7 +20,7 @@ fn with_spec(lines: &str) -> MySQLCluster {
 }
 
 fn validation_errors(cluster: &MySQLCluster) -> Vec<String> {
-    match validate(cluster) {
+    match validate(cluster).and_then(|cluster| resolve_config(&cluster, None)) {
         Ok(_) => Vec::new(),
         Err(invalid) => invalid.iter().map(ToString::to_string).collect(),
     }

@@ -16,6 +16,9 @@ spec:
     sql_mode: ""
     hot.key_buffer_size: 1M
     init_connect: SET NAMES utf8mb4
+  configMapRef: {name: my-cnf}
+  components: [validate_password]
+  maxReplicaLagSeconds: 0
   podTemplate:
     labels: {team: payments, example.com/tier: gold}
     annotations: {example.com/Owner: "Ann, team payments"}

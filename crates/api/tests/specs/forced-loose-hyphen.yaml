@@ -6,4 +6,4 @@ metadata: {name: shop, namespace: default}
 spec:
   image: mysql:9.7
   storage: {size: 20Gi}
-  config: {loose-sync-binlog: "1"}
+  config: {loose-sync-binlog: "0"}

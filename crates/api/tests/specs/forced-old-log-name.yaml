@@ -6,4 +6,4 @@ metadata: {name: shop, namespace: default}
 spec:
   image: mysql:9.7
   storage: {size: 20Gi}
-  config: {log-slave-updates: "1"}
+  config: {log-slave-updates: "0"}

@@ -1,9 +1,9 @@
 # at: spec.config
-# refused: remove plugin_load_add: managed by Katazuke
+# refused: remove plugin_dir: managed by Katazuke
 apiVersion: mysql.katazuke.dev/v1alpha1
 kind: MySQLCluster
 metadata: {name: shop, namespace: default}
 spec:
   image: mysql:9.7
   storage: {size: 20Gi}
-  config: {plugin-load-add: "1"}
+  config: {plugin-dir: "1"}

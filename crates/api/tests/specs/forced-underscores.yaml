@@ -6,4 +6,4 @@ metadata: {name: shop, namespace: default}
 spec:
   image: mysql:9.7
   storage: {size: 20Gi}
-  config: {sync_binlog: "1"}
+  config: {sync_binlog: "0"}

@@ -6,4 +6,4 @@ metadata: {name: shop, namespace: default}
 spec:
   image: mysql:9.7
   storage: {size: 20Gi}
-  config: {SYNC_BINLOG: "1"}
+  config: {SYNC_BINLOG: "0"}

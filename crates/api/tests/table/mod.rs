@@ -100,11 +100,13 @@ pub fn validation_errors(schema: &Value, case: &Case) -> Vec<String> {
     messages
 }
 
-/// Asserts that each case has the result stated in its header.
-pub fn assert_cases(schema: &Value, cases: &[Case]) {
+/// Asserts that each case has the result stated in its header. `admission` returns the error of
+/// an admission policy.
+pub fn assert_cases(schema: &Value, cases: &[Case], admission: impl Fn(&Case) -> Option<String>) {
     let mut wrong = Vec::new();
     for case in cases {
-        let messages = validation_errors(schema, case);
+        let mut messages = validation_errors(schema, case);
+        messages.extend(admission(case));
         let as_expected = match &case.refused {
             None => messages.is_empty(),
             Some((field_path, message)) => {

@@ -16,6 +16,8 @@ const INSTANCE: InstanceGeneration = InstanceGeneration {
     generation: 2,
 };
 const IMAGE: &str = "localhost/katazuke/katazuke:0.1.0";
+const CONFIG_SCHEMA: &str =
+    "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/config";
 
 fn cluster(name: &str) -> ValidatedCluster {
     let resource: MySQLCluster = compat::load(&format!("clusters/{name}.yaml"));
@@ -27,10 +29,53 @@ fn crds_match_baseline() {
     let [game_day, run] = api::game_day_crds();
     for crd in [api::crd(), game_day, run] {
         let file = format!("crds/{}.yaml", crd.spec.names.plural);
-        assert_document(&file, &crd);
+        let mut released: Value = compat::load(&file);
+        // Widened on purpose; see `baseline_settings_are_still_admitted`.
+        if let Some(Value::Object(config)) = released.pointer_mut(CONFIG_SCHEMA) {
+            config.remove("x-kubernetes-validations");
+            config["additionalProperties"]
+                .as_object_mut()
+                .unwrap()
+                .remove("type");
+        }
+        assert_eq!(compat::changes(&file, &released, &json!(crd)), [""; 0]);
         let schema = |crd: Value| crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"].clone();
         assert_no_new_required_field(&file, &schema(compat::load(&file)), &schema(json!(crd)));
     }
+}
+
+/// The values of `spec.config` are no longer only strings, and its rules are in the admission
+/// policy. The schema, the syntax rules and the managed settings must be no stricter than released.
+#[test]
+fn baseline_settings_are_still_admitted() {
+    let current = json!(api::crd());
+    let current = current.pointer(CONFIG_SCHEMA).unwrap();
+    let any_value = json!({"maxLength": 1024, "x-kubernetes-preserve-unknown-fields": true});
+    assert_eq!(current["additionalProperties"], any_value);
+    assert_eq!(current["x-kubernetes-validations"], Value::Null);
+
+    let released: Value = compat::load("crds/mysqlclusters.yaml");
+    let rules = &released.pointer(CONFIG_SCHEMA).unwrap()["x-kubernetes-validations"];
+    let rules = rules.as_array().unwrap().iter();
+    let released: Vec<String> = rules
+        .filter_map(|rule| regex_of(rule["rule"].as_str()?))
+        .collect();
+    let policy = api::settings_policy();
+    let syntax = policy
+        .rules
+        .iter()
+        .filter_map(|rule| regex_of(&rule.expression));
+    assert_eq!(syntax.collect::<Vec<_>>(), released[..2]);
+    for setting in api::MANAGED_SETTINGS {
+        let name = api::setting_stem(setting.name).replace('*', ".*");
+        let regex = format!("^((loose|skip|disable|enable|maximum|plugin)_)*{name}$");
+        assert!(released.contains(&regex), "{name} used to be allowed");
+    }
+}
+
+fn regex_of(rule: &str) -> Option<String> {
+    let (_, rest) = rule.split_once("matches(r'")?;
+    Some(rest.split_once('\'')?.0.to_owned())
 }
 
 /// A new required field is an addition that makes existing resources invalid.

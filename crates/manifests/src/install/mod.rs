@@ -5,6 +5,7 @@ pub mod monitoring;
 mod operator;
 mod protection;
 mod rbac;
+mod settings;
 
 use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -48,6 +49,8 @@ pub fn install(image: &str) -> Result<Vec<InstallFile>, serde_json::Error> {
     for (policy, binding) in protection::objects() {
         protection.extend([to_value(policy)?, to_value(binding)?]);
     }
+    let (policy, binding) = settings::objects();
+    let settings = vec![to_value(policy)?, to_value(binding)?];
     let operator = vec![
         to_value(operator.deployment)?,
         to_value(operator.disruption_budget)?,
@@ -68,6 +71,10 @@ pub fn install(image: &str) -> Result<Vec<InstallFile>, serde_json::Error> {
         InstallFile {
             name: "25-protection.yaml",
             documents: protection,
+        },
+        InstallFile {
+            name: "26-settings.yaml",
+            documents: settings,
         },
         InstallFile {
             name: "30-operator.yaml",

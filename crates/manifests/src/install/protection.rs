@@ -104,15 +104,21 @@ fn policy_with_binding(
     conditions: Vec<MatchCondition>,
     validation: Validation,
 ) -> PolicyWithBinding {
+    let spec = ValidatingAdmissionPolicySpec {
+        failure_policy: Some("Fail".to_owned()),
+        match_constraints: Some(matched),
+        match_conditions: (!conditions.is_empty()).then_some(conditions),
+        validations: Some(vec![validation]),
+        ..ValidatingAdmissionPolicySpec::default()
+    };
+    bind_policy(name, spec)
+}
+
+/// Builds a policy and the binding that enforces it in all namespaces.
+pub(super) fn bind_policy(name: &str, spec: ValidatingAdmissionPolicySpec) -> PolicyWithBinding {
     let policy = ValidatingAdmissionPolicy {
         metadata: cluster_scoped_metadata(name),
-        spec: Some(ValidatingAdmissionPolicySpec {
-            failure_policy: Some("Fail".to_owned()),
-            match_constraints: Some(matched),
-            match_conditions: (!conditions.is_empty()).then_some(conditions),
-            validations: Some(vec![validation]),
-            ..ValidatingAdmissionPolicySpec::default()
-        }),
+        spec: Some(spec),
         status: None,
     };
     let binding = ValidatingAdmissionPolicyBinding {

@@ -9,9 +9,10 @@ use kube::api::{
     ApiResource, DeleteParams, DynamicObject, GroupVersionKind, Patch, PatchParams, PostParams,
 };
 use serde::Deserialize;
-use serde_json::Value;
-use testbed::harness::{HarnessError, TestHarness};
+use serde_json::{Value, json};
+use testbed::harness::{HarnessError, MysqlClusterName, TestHarness, WaitOptions};
 use testbed::host::{project_root, run_with_stdin};
+use testbed::terminal::Terminal;
 
 /// A fixture: setup documents followed by the document to validate.
 struct ValidationCase {
@@ -110,6 +111,7 @@ fn difference(case: &ValidationCase, answer: &Result<(), String>) -> Option<Stri
 
 #[test]
 fn validates_cluster_fixtures() {
+    install_settings_policy(&e2e::bare_test_bed());
     check_fixtures("specs", "deploy/00-crd.yaml");
 }
 
@@ -130,6 +132,57 @@ fn install_crds(harness: &TestHarness, file: &str) {
         &file,
     ];
     harness.cluster.kubectl(wait).unwrap();
+}
+
+/// Installs the CRD and the policy, and waits until the API server enforces it.
+fn install_settings_policy(harness: &TestHarness) {
+    install_crds(harness, "deploy/00-crd.yaml");
+    harness
+        .apply(&project_root().join("deploy/26-settings.yaml"))
+        .unwrap();
+    let probe = case(&project_root().join("crates/api/tests/specs/forced-datadir.yaml"));
+    let wait = WaitOptions {
+        what: "the settings policy to take effect",
+        seconds_max: 90,
+    };
+    let cluster = MysqlClusterName::new("default", "shop");
+    let denied = |harness: &TestHarness| Ok(validate_case(harness, &probe).err());
+    harness
+        .wait(&wait, &mut Terminal::new(), &cluster, denied)
+        .unwrap();
+}
+
+#[test]
+fn null_removes_a_setting_and_the_largest_config_fits_the_cost_limit() {
+    let harness = e2e::bare_test_bed();
+    install_settings_policy(&harness);
+    let mut config: Value = (0..64)
+        .map(|index| (format!("k{index:0127}"), "v".repeat(1024)))
+        .collect();
+    let mut cluster = json!({
+        "apiVersion": format!("{GROUP}/{VERSION}"),
+        "kind": KIND,
+        "metadata": {"name": "nulls"},
+        "spec": {"image": "mysql:9.7", "storage": {"size": "1Gi"}, "paused": true, "config": config},
+    });
+    cluster["spec"]["config"]["without_value"] = Value::Null;
+    let clusters = resources(&harness, KIND);
+    let cluster = serde_json::from_value(cluster).unwrap();
+    let created = harness
+        .api_request("create", clusters.create(&PostParams::default(), &cluster))
+        .unwrap();
+    let key = format!("k{:0127}", 0);
+    let patch = Patch::Merge(json!({"spec": {"config": {&key: null}}}));
+    let patched = harness.api_request(
+        "patch",
+        clusters.patch("nulls", &PatchParams::default(), &patch),
+    );
+    harness
+        .api_request("delete", clusters.delete("nulls", &DeleteParams::default()))
+        .unwrap();
+    assert_eq!(created.data["spec"]["config"], config);
+    config.as_object_mut().unwrap().remove(&key);
+    assert_eq!(patched.unwrap().data["spec"]["config"], config);
 }
 
 /// The Katazuke resources in the YAML blocks of the user documentation, with their pages.
@@ -162,7 +215,7 @@ fn documented_resources() -> Vec<(PathBuf, Value)> {
 #[test]
 fn every_resource_in_the_documentation_is_valid() {
     let harness = e2e::bare_test_bed();
-    install_crds(&harness, "deploy/00-crd.yaml");
+    install_settings_policy(&harness);
     install_crds(&harness, "deploy/game-days/00-crds.yaml");
     let validate = |resource: &Value| {
         let mut kubectl = harness.cluster.kubectl_command();
@@ -226,7 +279,7 @@ fn default_status_is_unseen() {
     install_crds(&harness, "deploy/00-crd.yaml");
     let namespace = "e2e-unseen";
     harness.ensure_namespace(namespace).unwrap();
-    let resource = serde_json::json!({
+    let resource = json!({
         "apiVersion": format!("{GROUP}/{VERSION}"),
         "kind": KIND,
         "metadata": {"name": "shop", "namespace": namespace},

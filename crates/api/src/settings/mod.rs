@@ -1,0 +1,20 @@
+//! The mysqld settings in `spec.config`: their values, and the rules that the admission policy and
+//! the operator share. The managed settings are in `crate::managed_settings`.
+
+mod enforced;
+mod policy;
+mod reference;
+mod removed;
+mod value;
+
+pub use enforced::is_enforced_value;
+pub use policy::{SettingsPolicy, SettingsRule, settings_policy};
+pub use reference::render_settings_page;
+pub use removed::{REMOVED_SETTINGS, RemovedSetting, image_series, removed_setting};
+pub use value::SettingValue;
+
+/// Returns a key in lower case, with underscores and without the prefix `loose_`.
+pub fn option_name(key: &str) -> String {
+    let name = key.to_ascii_lowercase().replace('-', "_");
+    name.trim_start_matches("loose_").to_owned()
+}

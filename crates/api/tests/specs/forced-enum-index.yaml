@@ -1,0 +1,10 @@
+# at: spec.config
+# refused: remove gtid_mode: managed by Katazuke
+apiVersion: mysql.katazuke.dev/v1alpha1
+kind: MySQLCluster
+metadata: {name: shop, namespace: default}
+spec:
+  image: mysql:9.7
+  storage: {size: 20Gi}
+  config:
+    gtid_mode: 1

@@ -1,0 +1,9 @@
+# at: spec.maxReplicaLagSeconds
+# refused: must be between 0
+apiVersion: mysql.katazuke.dev/v1alpha1
+kind: MySQLCluster
+metadata: {name: shop, namespace: default}
+spec:
+  image: mysql:9.7
+  storage: {size: 20Gi}
+  maxReplicaLagSeconds: -1

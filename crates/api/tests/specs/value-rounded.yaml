@@ -1,0 +1,10 @@
+# at: spec.config
+# refused: values must be strings, booleans or numbers
+apiVersion: mysql.katazuke.dev/v1alpha1
+kind: MySQLCluster
+metadata: {name: shop, namespace: default}
+spec:
+  image: mysql:9.7
+  storage: {size: 20Gi}
+  config:
+    max_join_size: 18446744073709551615

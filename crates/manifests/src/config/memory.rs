@@ -1,0 +1,49 @@
+//! Warns about buffers that do not fit into the memory limit. They are not rejected, because mysqld
+//! runs until they fill up.
+
+use crate::quantity;
+use api::{ClusterWarning, ContainerResources, option_name};
+use std::collections::BTreeMap;
+use wire::variables::parse_size;
+
+const MIB: i128 = 1 << 20;
+/// A low estimate of what mysqld and the agent need in addition to the buffers.
+const OVERHEAD_MIB: i128 = 256;
+/// Session buffers are left out, because their total depends on the workload.
+const GLOBAL_BUFFERS: [&str; 3] = [
+    "innodb_buffer_pool_size",
+    "innodb_log_buffer_size",
+    "temptable_max_ram",
+];
+
+pub(super) fn warning(
+    settings: &BTreeMap<String, String>,
+    resources: &ContainerResources,
+) -> Option<ClusterWarning> {
+    let limit = resources.limits.get("memory")?;
+    let limit_bytes = quantity::to_nano_units(limit)? / 1_000_000_000;
+    let buffers: BTreeMap<String, i128> = settings
+        .iter()
+        .filter_map(|(key, value)| Some((option_name(key), parse_size(value)?.into())))
+        .filter(|(name, _)| GLOBAL_BUFFERS.contains(&name.as_str()))
+        .collect();
+    let needed = buffers.values().sum::<i128>() + OVERHEAD_MIB * MIB;
+    // A limit of zero means no limit.
+    if buffers.is_empty() || limit_bytes == 0 || needed <= limit_bytes {
+        return None;
+    }
+    let sizes = buffers
+        .iter()
+        .map(|(name, bytes)| format!("{name} ({} MiB)", bytes / MIB));
+    Some(ClusterWarning {
+        reason: "MemoryLimitTooLow".to_owned(),
+        message: format!(
+            "The memory limit of {} is too low for {} plus at least {OVERHEAD_MIB} MiB for the \
+             server. mysqld can be OOM-killed under load. Reduce or remove these settings, or \
+             increase spec.resources.limits.memory.",
+            limit.0,
+            sizes.collect::<Vec<_>>().join(", ")
+        ),
+        instances: Vec::new(),
+    })
+}
