@@ -18,10 +18,14 @@ use crate::validate::ValidatedCluster;
 /// different Pod. An older version does not trigger a restart.
 pub const TEMPLATE_ANNOTATION: &str = "mysql.katazuke.dev/template";
 /// The builder's version.
-pub(crate) const TEMPLATE_VERSION: u32 = 2;
+pub(crate) const TEMPLATE_VERSION: u32 = 3;
 
 /// Pod annotation with the spec hash.
 pub const SPEC_HASH: &str = "mysql.katazuke.dev/spec-hash";
+
+/// Pod annotation with the spec hash without dynamic variables. Only Pods whose agent applies those
+/// online have it.
+pub const RESTART_HASH: &str = "mysql.katazuke.dev/restart-hash";
 
 /// Init container environment variable with the spec hash. Unlike the annotation, it is immutable.
 pub(crate) const SPEC_HASH_VARIABLE: &str = "KATAZUKE_SPEC_HASH";
@@ -41,7 +45,34 @@ pub fn spec_hash(pod: &Pod) -> Option<&str> {
         .or_else(|| Some(annotations?.get(SPEC_HASH)?.as_str()))
 }
 
-/// The spec fields that need a restart to take effect. A new field must be skipped while it has its
+/// Whether the Pod must be replaced for the spec to take effect. `None` means unknown.
+pub fn needs_restart(
+    pod: &Pod,
+    cluster: &ValidatedCluster,
+    instance: InstanceGeneration,
+) -> Option<bool> {
+    if spec_hash(pod)? == compute_spec_hash(cluster, instance)? {
+        return Some(false);
+    }
+    let annotations = pod.metadata.annotations.as_ref();
+    let actual = annotations.and_then(|annotations| annotations.get(RESTART_HASH));
+    Some(actual != Some(&compute_restart_hash(cluster, instance)?))
+}
+
+/// Depends on the table of dynamic variables. A release that changes the table must keep the old
+/// one for Pods of earlier templates, or an operator upgrade could restart them.
+pub(crate) fn compute_restart_hash(
+    cluster: &ValidatedCluster,
+    instance: InstanceGeneration,
+) -> Option<String> {
+    let mut cluster = cluster.clone();
+    cluster
+        .config
+        .retain(|key, _| !wire::variables::is_dynamic(key));
+    compute_spec_hash(&cluster, instance)
+}
+
+/// The spec fields that affect an instance's Pod. A new field must be skipped while it has its
 /// default value, or every existing hash would change.
 #[derive(Serialize)]
 struct SpecHashInput<'c> {

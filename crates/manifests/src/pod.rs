@@ -5,7 +5,7 @@ use crate::hash::{self, SPEC_HASH, SPEC_HASH_VARIABLE, TEMPLATE_ANNOTATION, TEMP
 use crate::labels::{self, Component};
 use crate::service::{PORT_AGENT, PORT_MYSQL, PORT_PROBES};
 use crate::validate::ValidatedCluster;
-use crate::{names, owner, server_id};
+use crate::{names, owner, quantity, server_id};
 use api::PodTemplate;
 use k8s_openapi::api::core::v1::{
     Affinity, Capabilities, Container, ContainerPort, EmptyDirVolumeSource, EnvVar, HTTPGetAction,
@@ -51,6 +51,8 @@ pub fn pod(cluster: &ValidatedCluster, instance: InstanceGeneration, agent_image
     let spec = pod_spec(cluster, instance, init_container);
     let mut annotations = annotations.clone();
     annotations.extend(spec_hash.map(|spec_hash| (SPEC_HASH.to_owned(), spec_hash)));
+    let restart_hash = hash::compute_restart_hash(cluster, instance);
+    annotations.extend(restart_hash.map(|value| (hash::RESTART_HASH.to_owned(), value)));
     annotations.insert(TEMPLATE_ANNOTATION.to_owned(), TEMPLATE_VERSION.to_string());
     let name = names::instance(&cluster.name, instance.ordinal);
     let mut metadata = owner::owned_metadata(cluster, name, labels);
@@ -62,7 +64,7 @@ pub fn pod(cluster: &ValidatedCluster, instance: InstanceGeneration, agent_image
     }
 }
 
-fn pod_spec(
+pub(crate) fn pod_spec(
     cluster: &ValidatedCluster,
     instance: InstanceGeneration,
     init_container: Container,
@@ -135,7 +137,7 @@ pub(crate) fn restricted_security_context() -> SecurityContext {
 }
 
 /// Copies the agent binary into the Pod.
-fn agent_init_container(image: &str, spec_hash: Option<String>) -> Container {
+pub(crate) fn agent_init_container(image: &str, spec_hash: Option<String>) -> Container {
     let spec_hash = spec_hash.map(|spec_hash| EnvVar {
         name: SPEC_HASH_VARIABLE.to_owned(),
         value: Some(spec_hash),
@@ -169,7 +171,7 @@ fn mysqld_container(cluster: &ValidatedCluster, instance: InstanceGeneration) ->
         name: MYSQLD_CONTAINER.to_owned(),
         image: Some(cluster.image.clone()),
         command: Some(to_strings([layout::AGENT_BIN])),
-        args: Some(agent_args(cluster, instance)),
+        args: Some(agent_args("run", cluster, instance)),
         ports: Some(vec![
             port(PORT_MYSQL, layout::MYSQL_PORT),
             port(PORT_AGENT, layout::AGENT_PORT),
@@ -197,7 +199,11 @@ fn mysqld_container(cluster: &ValidatedCluster, instance: InstanceGeneration) ->
     }
 }
 
-fn agent_args(cluster: &ValidatedCluster, instance: InstanceGeneration) -> Vec<String> {
+pub(crate) fn agent_args(
+    subcommand: &str,
+    cluster: &ValidatedCluster,
+    instance: InstanceGeneration,
+) -> Vec<String> {
     let InstanceGeneration {
         ordinal,
         generation,
@@ -218,12 +224,22 @@ fn agent_args(cluster: &ValidatedCluster, instance: InstanceGeneration) -> Vec<S
         ),
     ];
     let generation = (generation > 0).then(|| (layout::args::GENERATION, generation.to_string()));
-    let named = named.into_iter().chain(generation);
+    let memory = memory_bytes(cluster).map(|bytes| ("memory-bytes", bytes.to_string()));
+    let named = named.into_iter().chain(generation).chain(memory);
     let named = named.map(|(name, value)| format!("--{name}={value}"));
-    to_strings(["agent", "run"])
+    to_strings(["agent", subcommand])
         .into_iter()
         .chain(named)
         .collect()
+}
+
+/// The memory from which the agent derives its defaults: the limit, or else the request.
+fn memory_bytes(cluster: &ValidatedCluster) -> Option<u64> {
+    let api::ContainerResources { requests, limits } = &cluster.resources;
+    [limits, requests].into_iter().find_map(|amounts| {
+        let bytes = quantity::to_nano_units(amounts.get("memory")?)? / 1_000_000_000;
+        u64::try_from(bytes).ok().filter(|bytes| *bytes > 0)
+    })
 }
 
 fn volumes(cluster: &ValidatedCluster, instance: InstanceGeneration) -> Vec<Volume> {
@@ -345,7 +361,7 @@ pub(crate) fn port(name: &str, number: u16) -> ContainerPort {
     }
 }
 
-fn mount(volume: &str, path: &str) -> VolumeMount {
+pub(crate) fn mount(volume: &str, path: &str) -> VolumeMount {
     VolumeMount {
         name: volume.to_owned(),
         mount_path: path.to_owned(),
@@ -353,7 +369,7 @@ fn mount(volume: &str, path: &str) -> VolumeMount {
     }
 }
 
-fn read_only(mount: VolumeMount) -> VolumeMount {
+pub(crate) fn read_only(mount: VolumeMount) -> VolumeMount {
     VolumeMount {
         read_only: Some(true),
         ..mount

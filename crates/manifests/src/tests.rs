@@ -98,6 +98,8 @@ fn changes() -> Vec<SpecMutation> {
             limits: _,
         },
         config: _,
+        // `resolve_config` merges the file into `config`.
+        config_map_ref: _,
         pod_template:
             PodTemplate {
                 labels: _,
@@ -424,4 +426,47 @@ fn user_option_overrides_default_in_any_spelling() {
         assert!(file.contains(&format!("{key} = 60\n")), "{file}");
     }
     assert!(my_cnf("max_connections").contains("replica_net_timeout = 10\n"));
+}
+
+#[test]
+fn agent_gets_the_memory_limit_or_else_the_request() {
+    for (resources, expected) in [
+        (
+            r#"{"requests": {"memory": "1Gi"}, "limits": {"memory": "2G"}}"#,
+            Some("2000000000"),
+        ),
+        (r#"{"requests": {"memory": "0.5Gi"}}"#, Some("536870912")),
+        ("{}", None),
+    ] {
+        let mut cluster = shop();
+        cluster.resources = serde_json::from_str(resources).unwrap();
+        let spec = pod(&cluster, INSTANCE, "katazuke:1").spec.unwrap();
+        let mut args = spec.containers[0].args.iter().flatten();
+        assert_eq!(
+            args.find_map(|arg| arg.strip_prefix("--memory-bytes=")),
+            expected
+        );
+    }
+}
+
+#[test]
+fn image_check_pod_avoids_anti_affinity_data_and_secrets() {
+    let mut cluster = shop();
+    let term =
+        serde_json::json!({"topologyKey": "node", "labelSelector": {"matchLabels": {"app": "db"}}});
+    let template = serde_json::json!({
+        "labels": {"app": "db", "team": "shop"},
+        "affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}},
+    });
+    cluster.pod_template = serde_json::from_value(template).unwrap();
+    let pod = crate::image_check::pod(&cluster, "katazuke:1");
+    let labels: Vec<_> = pod.metadata.labels.unwrap().into_keys().collect();
+    assert_eq!(
+        labels,
+        [crate::labels::MANAGED_BY, crate::image_check::LABEL, "team"]
+    );
+    let spec = pod.spec.unwrap();
+    assert_eq!(spec.affinity.unwrap().pod_anti_affinity, None);
+    let volumes: Vec<_> = spec.volumes.iter().flatten().map(|v| &v.name).collect();
+    assert_eq!(volumes, ["run", "tmp", "bin", "config"]);
 }

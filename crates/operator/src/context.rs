@@ -19,6 +19,7 @@ use crate::agents::PassTrigger;
 use crate::cluster::config_validation::ConfigValidations;
 use crate::cluster::crd_check::CrdSchemaCheck;
 use crate::cluster::explain::PassExplanations;
+use crate::cluster::mysqld_states::MysqldStates;
 use crate::cluster::resources::{CertificateExpiries, EventMessages, GameDayMode, ValidatedSpec};
 use crate::events::EventPublisher;
 use crate::k8s::cache::{Cache, ClusterKey, key_by_label, key_by_name};
@@ -195,6 +196,8 @@ pub struct SharedClusterState {
     pub passes: PassCounter,
     /// The validation of the latest `spec.config` change.
     pub config_validations: ConfigValidations,
+    /// Whether each Pod's mysqld started.
+    pub mysqld_states: MysqldStates,
     resource_report: Mutex<ResourceReport>,
 }
 
@@ -211,6 +214,8 @@ pub struct ResourceReport {
     pub event_messages: EventMessages,
     /// What would happen to the data if the resource were deleted now.
     pub on_deletion: Option<String>,
+    /// Warnings about the spec and Pods, for `status.warnings`.
+    pub warnings: Vec<api::ClusterWarning>,
     /// When the certificates expire.
     pub expiries: CertificateExpiries,
 }
@@ -234,6 +239,7 @@ impl SharedClusterState {
             wake_resources: Notify::new(),
             passes: PassCounter::default(),
             config_validations: ConfigValidations::default(),
+            mysqld_states: MysqldStates::default(),
             resource_report: Mutex::default(),
         }
     }

@@ -2,8 +2,9 @@ apiVersion: v1
 kind: Pod
 metadata:
   annotations:
+    mysql.katazuke.dev/restart-hash: 6716d4a206138e4ebbd14e02962c32452d84077ba2e912733eccdce3ce693825
     mysql.katazuke.dev/spec-hash: 2b872d8208acb98d92660812e5a138a80acecb94180445b9eb38eb7bce1580c4
-    mysql.katazuke.dev/template: '2'
+    mysql.katazuke.dev/template: '3'
   labels:
     app.kubernetes.io/component: instance
     app.kubernetes.io/instance: shop
@@ -48,6 +49,7 @@ spec:
     - --server-id=3936092224
     - --advertise=shop-0.shop.db.svc
     - --generation=2
+    - --memory-bytes=805306368
     command:
     - /katazuke/bin/katazuke
     image: localhost/katazuke/mysql:9.7

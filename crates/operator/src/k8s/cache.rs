@@ -38,7 +38,11 @@ pub type ClusterKeyFn<K> = fn(&K) -> Option<ClusterKey>;
 
 /// Keys an object by its cluster label.
 pub fn key_by_label<K: ResourceExt>(object: &K) -> Option<ClusterKey> {
-    let name = object.labels().get(manifests::labels::CLUSTER)?.clone();
+    let keys = [manifests::labels::CLUSTER, manifests::image_check::LABEL];
+    let name = keys
+        .iter()
+        .find_map(|key| object.labels().get(*key))?
+        .clone();
     Some(ClusterKey {
         namespace: object.namespace()?,
         name,

@@ -401,7 +401,7 @@ async fn rollout_survives_crashes() {
         spec: json!({"replicas": 3}),
         trigger: |env| {
             env.api.change("mysqlclusters", "shop", |shop| {
-                shop["spec"]["config"] = json!({"max_connections": "321"});
+                shop["spec"]["config"] = json!({"back_log": "321"});
             });
         },
         is_complete: |env| {

@@ -176,14 +176,14 @@ async fn pod_without_spec_hash_restarts_only_on_spec_change() {
     env.advance(IDLE_PERIOD).await;
     assert_eq!(env.deleted(), [] as [String; 0]);
     env.api.change("mysqlclusters", "shop", |shop| {
-        shop["spec"]["image"] = json!("mysql:9.8");
+        shop["spec"]["image"] = json!("mysql:9.7.9");
     });
     let restarted = |env: &TestEnv| {
         let pods = env.api.all("pods");
         pods.len() == 2
             && pods
                 .iter()
-                .all(|pod| pod["spec"]["containers"][0]["image"] == "mysql:9.8")
+                .all(|pod| pod["spec"]["containers"][0]["image"] == "mysql:9.7.9")
     };
     env.wait_until("both are of the new spec", WAIT_TIMEOUT, restarted)
         .await;

@@ -5,17 +5,10 @@ use serde_json::{Value, json};
 use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, assert_idle, start_healthy_cluster};
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::{NAMESPACE, TestEnv};
+use crate::settings::update_spec;
 
 fn get(env: &TestEnv, plural: &str, name: &str) -> Value {
     env.api.get(plural, NAMESPACE, name).unwrap_or_default()
-}
-
-fn update_spec(env: &TestEnv, spec: &Value) {
-    env.api.change("mysqlclusters", "shop", |shop| {
-        for (key, value) in spec.as_object().unwrap() {
-            shop["spec"][key] = value.clone();
-        }
-    });
 }
 
 fn selected_cluster(env: &TestEnv) -> Value {

@@ -42,7 +42,7 @@ async fn only_valid_config_triggers_rollout() {
     assert_idle(&env).await;
     assert_eq!(uids(&env, "pods"), pods);
 
-    configure(&env, &json!({"max_connections": "50"}));
+    configure(&env, &json!({"back_log": "50"}));
     let is_new = |env: &TestEnv| both_pods_replaced(env, &pods);
     env.wait_until("all have the new one", WAIT_TIMEOUT * 2, is_new)
         .await;
@@ -98,7 +98,7 @@ async fn config_stays_rejected_after_leader_change() {
 }
 
 /// A digest instead of a tag, as policies that verify images write it.
-fn rewrite_images_to_digests(env: &TestEnv) {
+pub(crate) fn rewrite_images_to_digests(env: &TestEnv) {
     env.api.with_store(|store| {
         store.admission = Some(|plural, object| {
             if plural != "pods" {
@@ -121,10 +121,10 @@ async fn validates_config_when_admission_rewrites_images() {
     env.advance(SETTLE_TIME).await;
     let pods = uids(&env, "pods");
     // Right, and before any instance has it, wrong.
-    configure(&env, &json!({"max_connections": "50"}));
+    configure(&env, &json!({"back_log": "50"}));
     let is_taken = |env: &TestEnv| {
         let map = env.api.get("configmaps", NAMESPACE, "shop-config");
-        map.unwrap()["data"].to_string().contains("max_connections")
+        map.unwrap()["data"].to_string().contains("back_log")
     };
     env.wait_until("the first is taken", WAIT_TIMEOUT, is_taken)
         .await;
@@ -143,14 +143,13 @@ async fn unvalidated_config_emits_event() {
     let env = TestEnv::new(54, &[("shop", 1)]);
     let _process = start_healthy_cluster(&env, "shop", 1).await;
     env.api.change("mysqlclusters", "shop", |shop| {
-        shop["spec"]["image"] = json!("mysql:9.8");
-        shop["spec"]["config"] = json!({"max_connections": "50"});
+        shop["spec"]["offline"] = json!(true);
     });
-    let said = |env: &TestEnv| {
-        let all = event_messages(env, "SettingsNotTried");
-        all.iter().any(|note| note.contains("mysql:9.8"))
-    };
-    env.wait_until("that is told", WAIT_TIMEOUT, said).await;
+    env.wait_until("no Pod is left", WAIT_TIMEOUT, |env| {
+        uids(env, "pods").is_empty()
+    })
+    .await;
+    configure(&env, &json!({"back_log": "50"}));
     env.advance(WAIT_TIMEOUT).await;
     assert_eq!(event_messages(&env, "SettingsNotTried").len(), 1);
 }
@@ -165,7 +164,7 @@ async fn rollout_waits_for_config_map_update() {
     env.api.set_faults(Some(Box::new(|call| {
         (call.is_write() && call.name == "shop-config").then_some(Fault::Reject(403))
     })));
-    configure(&env, &json!({"max_connections": "50"}));
+    configure(&env, &json!({"back_log": "50"}));
     env.wait_until("why says that they wait", WAIT_TIMEOUT, is_config_pending)
         .await;
     env.advance(IDLE_PERIOD).await;
@@ -186,7 +185,7 @@ async fn rollout_waits_for_config_map_update() {
 
 fn is_config_pending(env: &TestEnv) -> bool {
     let why = env.status("shop")["why"].to_string();
-    why.contains("ConfigMap shop-config does not contain the new spec.config yet")
+    why.contains("ConfigMap shop-config does not contain the new spec.config")
 }
 
 #[tokio::test(start_paused = true)]
@@ -199,17 +198,146 @@ async fn config_map_conflict_blocks_rollout_across_leaders() {
     let map = env.api.get("configmaps", NAMESPACE, "shop-config");
     let data = map.unwrap()["data"].clone();
     let there = data["my.cnf"].as_str().unwrap();
-    let theirs = json!({"data": {"my.cnf": format!("{there}max_connections = 20\n")}});
+    let theirs = json!({"data": {"my.cnf": format!("{there}back_log = 20\n")}});
     env.apply_as("argocd", "configmaps", "shop-config", &theirs);
     env.advance(SETTLE_TIME).await;
     drop(process);
     let _next = OperatorProcess::start(&env, "operator-b", 1);
     env.advance(WAIT_TIMEOUT).await;
     assert!(!is_config_pending(&env));
-    configure(&env, &json!({"max_connections": "50"}));
+    configure(&env, &json!({"back_log": "50"}));
     env.wait_until("why says that they wait", WAIT_TIMEOUT, is_config_pending)
         .await;
     env.advance(IDLE_PERIOD).await;
     assert_eq!(uids(&env, "pods"), pods);
     assert!(!event_messages(&env, "FieldConflict").is_empty());
+}
+
+pub(crate) fn update_spec(env: &TestEnv, fields: &Value) {
+    env.api.change("mysqlclusters", "shop", |shop| {
+        for (key, value) in fields.as_object().unwrap() {
+            shop["spec"][key] = value.clone();
+        }
+    });
+}
+
+pub(crate) fn my_cnf(env: &TestEnv) -> String {
+    let map = env.api.get("configmaps", NAMESPACE, "shop-config").unwrap();
+    map["data"]["my.cnf"].as_str().unwrap().to_owned()
+}
+
+pub(crate) async fn wait_for_unreconciled(env: &TestEnv, words: &[&str]) {
+    env.wait_until(&words.join(", "), WAIT_TIMEOUT, |env| {
+        let condition = env.condition("shop", "Reconciled");
+        let message = condition["message"].to_string();
+        condition["status"] == "False" && words.iter().all(|word| message.contains(word))
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn dynamic_variable_replaces_only_pods_with_an_old_agent() {
+    let env = TestEnv::new(57, &[("shop", 3)]);
+    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    env.api.change("pods", "shop-2", |pod| {
+        let annotations = pod["metadata"]["annotations"].as_object_mut().unwrap();
+        annotations.remove(manifests::RESTART_HASH).unwrap();
+    });
+    env.advance(SETTLE_TIME).await;
+    assert_eq!(env.deleted(), [] as [String; 0]);
+    for settings in [
+        json!({"max_connections": "50"}),
+        json!({"max-connections": "60"}),
+        json!({}),
+    ] {
+        configure(&env, &settings);
+        env.advance(SETTLE_TIME * 3).await;
+        assert_eq!(json!(manifests::parse_user_config(&my_cnf(&env))), settings);
+        assert_eq!(env.deleted(), ["pods/shop-2"]);
+        assert_eq!(env.condition("shop", "Ready")["status"], "True");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn follows_option_file_and_replaces_the_primary_without_it() {
+    let env = TestEnv::new(58, &[("shop", 3)]);
+    let process = OperatorProcess::start(&env, "operator-a", 0);
+    env.create_cluster(
+        "shop",
+        "uid",
+        &json!({"replicas": 3, "configMapRef": {"name": "mine"}}),
+    );
+    wait_for_unreconciled(&env, &["ConfigMap mine does not exist"]).await;
+    assert_eq!(uids(&env, "pods"), [] as [Value; 0]);
+    let metadata = json!({"name": "mine", "namespace": NAMESPACE});
+    env.api.put(
+        "v1",
+        "configmaps",
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}),
+    );
+    let write = |line: &str| {
+        env.api.change("configmaps", "mine", |map| {
+            map["data"] = json!({"my.cnf": format!("[mysqld]\r\nback_log=50\r\n{line}\r\n")});
+        });
+    };
+    for line in ["max_connections = 50", "max_connections = 60"] {
+        write(line);
+        env.wait_until(line, WAIT_TIMEOUT, |env| {
+            env.is_healthy("shop") && my_cnf(env).contains(line)
+        })
+        .await;
+    }
+    let accepted = my_cnf(&env);
+    for (line, error) in [
+        ("max_conections=5", "unknown variable"),
+        ("[mysqld", "mine"),
+    ] {
+        write(line);
+        wait_for_unreconciled(&env, &[error]).await;
+    }
+    env.api.delete("configmaps", "mine");
+    drop(process);
+    let _next = OperatorProcess::start(&env, "operator-b", 1);
+    wait_for_unreconciled(&env, &["ConfigMap mine does not exist"]).await;
+    assert_eq!(env.deleted(), [] as [String; 0]);
+    let primary = env.primary("shop").unwrap();
+    env.api.delete("pods", &format!("shop-{primary}"));
+    env.wait_until("a new primary", WAIT_TIMEOUT, |env| {
+        env.is_healthy("shop") && env.primary("shop") != Some(primary)
+    })
+    .await;
+    assert_eq!(my_cnf(&env), accepted);
+}
+
+#[tokio::test(start_paused = true)]
+async fn warns_about_memory_and_names_an_oom_kill() {
+    let env = TestEnv::new(59, &[("shop", 1)]);
+    let _process = OperatorProcess::start(&env, "operator-a", 0);
+    let spec = json!({
+        "replicas": 1,
+        "resources": {"limits": {"memory": "420Mi"}},
+        "config": {"innodb_buffer_pool_size": "1G"},
+    });
+    env.create_cluster("shop", "uid", &spec);
+    env.wait_until("Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
+        .await;
+    for (hours_ago, expected) in [
+        (0, json!(["MemoryLimitTooLow", "OOMKilled"])),
+        (25, json!(["MemoryLimitTooLow"])),
+    ] {
+        let time = jiff::Timestamp::now() - Duration::from_hours(hours_ago);
+        let kill = json!({"exitCode": 137, "reason": "OOMKilled", "finishedAt": time.to_string()});
+        env.api.change("pods", "shop-0", |pod| {
+            pod["status"]["containerStatuses"] =
+                json!([{"name": "mysqld", "lastState": {"terminated": kill}}]);
+        });
+        env.advance(SETTLE_TIME).await;
+        let status = env.status("shop");
+        let warnings = status["warnings"].as_array().unwrap().iter();
+        let reasons: Value = warnings.map(|warning| warning["reason"].clone()).collect();
+        assert_eq!(reasons, expected);
+    }
+    for reason in ["MemoryLimitTooLow", "OOMKilled"] {
+        assert_eq!(event_messages(&env, reason).len(), 1, "{reason}");
+    }
 }

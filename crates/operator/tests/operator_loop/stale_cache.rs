@@ -100,7 +100,7 @@ async fn rollout_deletes_each_pod_once_despite_stale_cache() {
     );
     let before = uids(&env, "pods");
     env.api.change("mysqlclusters", "shop", |shop| {
-        shop["spec"]["config"] = json!({"max_connections": "321"});
+        shop["spec"]["config"] = json!({"back_log": "321"});
     });
     let rolled = |env: &TestEnv| {
         let now = uids(env, "pods");

@@ -1,12 +1,13 @@
 //! A terminating PVC exists only while its Pod does, so the operator keeps the Pod until other
 //! instances have all its data.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::clusters::{
     SETTLE_TIME, assert_idle, cluster_event_messages, start_healthy_cluster, uids,
 };
 use crate::fake::test_env::{NAMESPACE, TestEnv};
+use crate::settings::update_spec;
 
 fn delete_pvc(env: &TestEnv, of: u32) {
     let name = format!("data-shop-{of}-0");
@@ -16,14 +17,6 @@ fn delete_pvc(env: &TestEnv, of: u32) {
     assert!(marked, "{name} waits for its Pod");
 }
 
-fn update_spec(env: &TestEnv, spec: &Value) {
-    env.api.change("mysqlclusters", "shop", |shop| {
-        for (key, value) in spec.as_object().unwrap() {
-            shop["spec"][key] = value.clone();
-        }
-    });
-}
-
 #[tokio::test(start_paused = true)]
 async fn single_instance_with_terminating_pvc_is_not_restarted() {
     let env = TestEnv::new(31, &[("shop", 1)]);
@@ -31,7 +24,7 @@ async fn single_instance_with_terminating_pvc_is_not_restarted() {
     env.advance(SETTLE_TIME).await;
     let pods = uids(&env, "pods");
     delete_pvc(&env, 0);
-    update_spec(&env, &json!({"config": {"max_connections": "77"}}));
+    update_spec(&env, &json!({"config": {"back_log": "77"}}));
     assert_idle(&env).await;
     assert_eq!(uids(&env, "pods"), pods, "nobody ended the last use");
     let durable = env.condition("shop", "Durable");

@@ -11,16 +11,9 @@ use crate::clusters::{
 };
 use crate::fake::operator_process::OperatorProcess;
 use crate::fake::test_env::{NAMESPACE, TestEnv};
+use crate::settings::update_spec;
 
 const PVCS: &str = "persistentvolumeclaims";
-
-fn update_spec(env: &TestEnv, spec: &Value) {
-    env.api.change("mysqlclusters", "shop", |shop| {
-        for (key, value) in spec.as_object().unwrap() {
-            shop["spec"][key] = value.clone();
-        }
-    });
-}
 
 fn get_pvc(env: &TestEnv, name: &str) -> Value {
     env.api.get(PVCS, NAMESPACE, name).unwrap_or_default()

@@ -1,11 +1,16 @@
-//! Asks an agent to validate a changed MySQL configuration on behalf of the resources task.
+//! Gives the resources task what it needs from the agents to validate settings and images.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use api::MySQLCluster;
+use katazuke_core::record::Ordinal;
+use kube::ResourceExt;
 
 use super::HaReconciler;
+use crate::agents::AgentSnapshot;
 use crate::cluster::config_validation::ConfigValidationResult;
+use crate::cluster::mysqld_states::StartOutcome;
 use crate::cluster::ordinal::parse_ordinal;
 
 /// The delay before retrying when no agent could validate the configuration.
@@ -13,6 +18,21 @@ const VALIDATION_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 const VALIDATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl HaReconciler {
+    /// Publishes whether each Pod's mysqld started.
+    pub(super) fn share_mysqld_states(&self, snapshots: &BTreeMap<Ordinal, AgentSnapshot>) {
+        let outcomes = snapshots.iter().filter_map(|(ordinal, snapshot)| {
+            let AgentSnapshot::Reachable(agent) = snapshot else {
+                return None;
+            };
+            let name = manifests::names::instance(&self.key.name, ordinal.0);
+            let pod = self.context.caches.pods.get(&self.key, &name)?;
+            Some((pod.uid()?, StartOutcome::from_agent(&agent.state)?))
+        });
+        if self.shared.mysqld_states.replace(outcomes.collect()) {
+            self.shared.wake_resources.notify_one();
+        }
+    }
+
     /// Validates a pending configuration in the background. Agents are tried in turn, starting with
     /// the primary.
     pub(super) fn spawn_config_validation(&self, cluster: &MySQLCluster) {

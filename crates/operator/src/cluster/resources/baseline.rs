@@ -108,10 +108,8 @@ fn condition_types_and_reasons() {
         references::condition(&[]),
         references::condition(&[missing]),
     ]);
-    let valid_spec = ValidatedSpec {
-        cluster: manifests::validate(&compat::load("clusters/full.yaml")).unwrap(),
-        agent_image: String::new(),
-    };
+    let cluster = manifests::validate(&compat::load("clusters/full.yaml")).unwrap();
+    let valid_spec = ValidatedSpec::new(cluster, String::new());
     for mode in [GameDayMode::Off, GameDayMode::Armed] {
         all.extend(game_days::condition(&valid_spec, mode));
     }

@@ -1,43 +1,24 @@
-//! Reconciles the `my.cnf` ConfigMap.
-//!
-//! A change to `spec.config` takes effect once mysqld has validated it
-//! ([`crate::cluster::config_validation`]) and the ConfigMap contains it. Until then, or if it is
-//! rejected, the previous settings are used with the rest of the new spec. No running mysqld can
-//! validate the initial settings or those for a new image, so they are accepted. An Event reports
-//! each unvalidated change.
+//! Reconciles the `my.cnf` ConfigMap, which also stores the accepted image. One write therefore
+//! changes both, and a new leader continues with the same pair.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api::MySQLCluster;
-use k8s_openapi::api::core::v1::{ConfigMap, Pod};
+use k8s_openapi::api::core::v1::ConfigMap;
 use kube::{Api, ResourceExt};
-use manifests::{FieldManager, ValidatedCluster, my_cnf, names, parse_user_config};
-use tokio::time::Instant;
+use manifests::{FieldManager, ValidatedCluster, names, parse_user_config};
 use wire::layout::MY_CNF_FILE;
 
 use super::error::ReconcileError;
 use super::fetch::OwnedObjects;
+use super::instance_images::{matches_spec, mysqld_image};
 use super::{ResourceReconciler, ValidatedSpec};
-use crate::cluster::config_validation::ConfigValidationResult;
-use crate::cluster::ordinal::parse_ordinal;
-use crate::cluster::record::read_ha_record;
-use crate::context::{SharedClusterState, object_reference};
-use crate::events::{ClusterEvent, EventReason};
+use crate::k8s::ownership::is_created_by;
 
-/// The references, such as a digest or mirror, to which admission rewrote the spec's image.
-#[derive(Default)]
-pub(super) struct ImageAliases {
-    requested: String,
-    aliases: BTreeSet<String>,
-}
-
-impl ImageAliases {
-    /// Whether `actual` is the `requested` image or a known rewrite of it.
-    fn matches(&self, actual: &str, requested: &str) -> bool {
-        actual == requested || (self.requested == requested && self.aliases.contains(actual))
-    }
-}
+/// ConfigMap annotation with the image of new Pods.
+const ACCEPTED_IMAGE: &str = "mysql.katazuke.dev/accepted-image";
+/// ConfigMap annotation with the `ImageHistory` as JSON.
+const IMAGE_HISTORY: &str = "mysql.katazuke.dev/image-history";
 
 impl ResourceReconciler {
     pub(super) async fn reconcile_config_map(
@@ -46,68 +27,19 @@ impl ResourceReconciler {
         valid_spec: &ValidatedSpec,
         objects: &OwnedObjects,
     ) -> Result<(), ReconcileError> {
-        let desired = manifests::config_map(&valid_spec.cluster);
+        let mut desired = manifests::config_map(&valid_spec.cluster);
+        let history = serde_json::to_string(&valid_spec.images).unwrap_or_default();
+        desired.annotations_mut().extend([
+            (ACCEPTED_IMAGE.to_owned(), valid_spec.cluster.image.clone()),
+            (IMAGE_HISTORY.to_owned(), history),
+        ]);
         let live = objects.config_maps.get(&desired.name_any()).cloned();
         self.reconcile_object(resource, FieldManager::Config, &desired, live)
             .await
     }
 
-    /// Returns the spec with the accepted settings, and the errors if the new ones were rejected.
-    /// Returns `None` while validation is in progress.
-    pub(super) fn validate_config(
-        &mut self,
-        mut cluster: ValidatedCluster,
-        resource: &MySQLCluster,
-        shared: &SharedClusterState,
-    ) -> Option<(ValidatedCluster, Vec<String>)> {
-        // A paused cluster's settings are validated when it resumes.
-        let previous = self
-            .previous_spec(&cluster)
-            .filter(|_| !resource.spec.paused);
-        let Some(previous) = previous else {
-            return Some((cluster, Vec::new()));
-        };
-        self.record_image_aliases(&previous, resource);
-        let previous = &previous.cluster.config;
-        if *previous == cluster.config {
-            return Some((cluster, Vec::new()));
-        }
-        if !self.can_validate_config(&cluster.image) {
-            let reason = format!(
-                "not all instances run image {} yet, and only its mysqld can validate the \
-                 settings",
-                cluster.image
-            );
-            self.publish_validation_skipped(resource, &reason);
-            return Some((cluster, Vec::new()));
-        }
-        let Some(verdict) = shared
-            .config_validations
-            .poll_result(&my_cnf(&cluster), Instant::now())
-        else {
-            shared.wake.trigger();
-            return None;
-        };
-        let spec_errors = match verdict {
-            ConfigValidationResult::Valid => Vec::new(),
-            ConfigValidationResult::TimedOut => {
-                self.publish_validation_skipped(resource, "no instance responded");
-                Vec::new()
-            }
-            ConfigValidationResult::Invalid(reason) => {
-                cluster.config.clone_from(previous);
-                let reason = reason.trim_end_matches('.');
-                vec![format!(
-                    "spec.config was rejected by mysqld: {reason}. No instance is restarted and \
-                     the previous settings remain in effect. Correct spec.config."
-                )]
-            }
-        };
-        Some((cluster, spec_errors))
-    }
-
-    /// Keeps the previous settings in the spec until the ConfigMap has the new ones. A Pod
-    /// restarted earlier would get the old settings with the new spec hash, and would not be
+    /// Keeps the previous settings and image in the spec until the ConfigMap has the new ones. A
+    /// Pod restarted earlier would get the old settings with the new spec hash, and would not be
     /// restarted again.
     pub(super) async fn spec_with_stored_config(
         &self,
@@ -116,122 +48,104 @@ impl ResourceReconciler {
         errors: &mut Vec<ReconcileError>,
     ) -> Option<Arc<ValidatedSpec>> {
         let valid_spec = valid_spec?;
-        let desired = &valid_spec.cluster.config;
-        let name = names::config_map(&valid_spec.cluster.name);
-        let maps = &self.context.caches.config_maps;
-        let cached = maps.get(&self.key, &name);
-        let cached = cached.and_then(|map| Some(parse_user_config(stored_my_cnf(&map)?)));
-        if resource.spec.paused || cached.as_ref() == Some(desired) {
+        let desired = &valid_spec.cluster;
+        let is_desired = |spec: &ValidatedSpec| {
+            spec.cluster.config == desired.config && spec.cluster.image == desired.image
+        };
+        let read = |map: &ConfigMap| self.stored_spec(desired, resource, Some(map));
+        let name = names::config_map(&desired.name);
+        let cached = self.cached_config_map().as_deref().map(read);
+        if resource.spec.paused || cached.as_ref().is_some_and(is_desired) {
             return Some(valid_spec);
         }
         // The cache may not show the latest write yet.
         let client = self.context.client.clone();
         let api: Api<ConfigMap> = Api::namespaced(client, &self.key.namespace);
         let actual = match api.get_opt(&name).await {
-            Ok(live) => live.and_then(|map| Some(parse_user_config(stored_my_cnf(&map)?))),
+            Ok(live) => live.filter(has_my_cnf).as_ref().map(read),
             // Fall back to the cached version.
             Err(_) => cached,
         };
-        if actual.as_ref() == Some(desired) {
+        if actual.as_ref().is_some_and(is_desired) {
             return Some(valid_spec);
         }
         let previous = match &self.last_report.valid_spec {
-            Some(previous) => Some(previous.cluster.config.clone()),
+            Some(previous) => Some(ValidatedSpec::clone(previous)),
             // All Pods already have these settings, so the ConfigMap was modified externally.
-            None if self.all_pods_match_spec(&valid_spec, resource) => None,
+            None if self.all_pods_created_from(&valid_spec, resource) => None,
             None => actual,
         };
-        let Some(previous) = previous.filter(|previous| previous != desired) else {
+        let Some(previous) = previous.filter(|previous| !is_desired(previous)) else {
             return Some(valid_spec);
         };
         errors.push(ReconcileError::SettingsWait { config_map: name });
-        let mut cluster = valid_spec.cluster.clone();
-        cluster.config = previous;
-        let agent_image = valid_spec.agent_image.clone();
-        Some(Arc::new(ValidatedSpec {
-            cluster,
-            agent_image,
-        }))
+        Some(Arc::new(previous.with_other_fields_of(desired)))
     }
 
-    /// Whether every Pod was created from this spec.
-    fn all_pods_match_spec(&self, valid_spec: &ValidatedSpec, resource: &MySQLCluster) -> bool {
-        let Ok(record) = read_ha_record(resource) else {
-            return false;
-        };
-        let pods = self.context.caches.pods.for_cluster(&self.key);
-        let is_up_to_date = |(name, pod): (&String, &Arc<Pod>)| {
-            let instance = parse_ordinal(&self.key.name, name);
-            let expected_hash = instance
-                .and_then(|instance| valid_spec.spec_hash(instance, record.generation(instance)));
-            expected_hash.is_some() && manifests::spec_hash(pod) == expected_hash.as_deref()
-        };
-        !pods.is_empty() && pods.iter().all(is_up_to_date)
+    fn all_pods_created_from(&self, valid_spec: &ValidatedSpec, resource: &MySQLCluster) -> bool {
+        let pods = self.instance_pods();
+        !pods.is_empty()
+            && pods.iter().all(|(ordinal, pod)| {
+                valid_spec.has_spec_hash(resource, *ordinal, manifests::spec_hash(pod))
+            })
     }
 
-    /// Returns the spec with the settings currently in effect. This does not depend on Pods, so
-    /// rejected settings stay rejected while no instance is running.
-    fn previous_spec(&self, cluster: &ValidatedCluster) -> Option<Arc<ValidatedSpec>> {
-        if let Some(valid_spec) = &self.last_report.valid_spec {
-            return Some(valid_spec.clone());
-        }
-        let maps = &self.context.caches.config_maps;
-        let map = maps.get(&self.key, &names::config_map(&cluster.name))?;
-        let mut cluster = cluster.clone();
-        cluster.config = parse_user_config(stored_my_cnf(&map)?);
-        let agent_image = self.context.agent_image.clone();
-        Some(Arc::new(ValidatedSpec {
-            cluster,
-            agent_image,
-        }))
+    /// Whether any settings were accepted before.
+    pub(super) fn has_previous_config(&self) -> bool {
+        self.last_report.valid_spec.is_some() || self.cached_config_map().is_some()
     }
 
-    /// A Pod with the previous spec's hash was created with that spec's image. If it shows a
-    /// different reference, admission rewrote it.
-    fn record_image_aliases(&mut self, previous: &ValidatedSpec, resource: &MySQLCluster) {
-        let requested = &previous.cluster.image;
-        if self.image_aliases.requested != *requested {
-            self.image_aliases = ImageAliases {
-                requested: requested.clone(),
-                aliases: BTreeSet::new(),
-            };
-        }
-        let Ok(record) = read_ha_record(resource) else {
-            return;
-        };
-        for (name, pod) in self.context.caches.pods.for_cluster(&self.key) {
-            let (Some(actual), Some(instance)) =
-                (mysqld_image(&pod), parse_ordinal(&self.key.name, &name))
-            else {
-                continue;
-            };
-            if self.image_aliases.matches(actual, requested) {
-                continue;
-            }
-            let expected_hash = previous.spec_hash(instance, record.generation(instance));
-            if expected_hash.is_some() && manifests::spec_hash(&pod) == expected_hash.as_deref() {
-                self.image_aliases.aliases.insert(actual.to_owned());
-            }
+    /// Returns the spec with the settings and image currently in effect. Rejected ones stay
+    /// rejected while no instance is running.
+    pub(super) fn previous_spec(
+        &self,
+        desired: &ValidatedCluster,
+        resource: &MySQLCluster,
+    ) -> ValidatedSpec {
+        match &self.last_report.valid_spec {
+            Some(valid_spec) => ValidatedSpec::clone(valid_spec),
+            None => self.stored_spec(desired, resource, self.cached_config_map().as_deref()),
         }
     }
 
-    fn can_validate_config(&self, requested: &str) -> bool {
-        let pods = self.context.caches.pods.for_cluster(&self.key);
-        let runs = |pod: &Pod| {
-            mysqld_image(pod).is_some_and(|actual| self.image_aliases.matches(actual, requested))
-        };
-        pods.values().all(|pod| runs(pod))
+    fn cached_config_map(&self) -> Option<Arc<ConfigMap>> {
+        let name = names::config_map(&self.key.name);
+        let map = self.context.caches.config_maps.get(&self.key, &name);
+        map.filter(|map| has_my_cnf(map))
     }
 
-    fn publish_validation_skipped(&self, resource: &MySQLCluster, reason: &str) {
-        let note = format!(
-            "Applying spec.config without validation: {reason}. One instance is restarted first; \
-             if it fails to start, correct spec.config."
-        );
-        let event = ClusterEvent::new(EventReason::SettingsNotTried, note);
-        self.context
-            .events
-            .publish(&object_reference(resource), event);
+    /// Returns `desired` with the stored settings and image. If an older operator wrote the
+    /// ConfigMap or it is missing, the image comes from the Pods.
+    fn stored_spec(
+        &self,
+        desired: &ValidatedCluster,
+        resource: &MySQLCluster,
+        map: Option<&ConfigMap>,
+    ) -> ValidatedSpec {
+        let mut spec = ValidatedSpec::new(desired.clone(), self.context.agent_image.clone());
+        if let Some(my_cnf) = map.and_then(stored_my_cnf) {
+            spec.cluster.config = parse_user_config(my_cnf);
+        }
+        let map = map.filter(|map| is_created_by(*map, &self.uid));
+        let annotation = |key| map?.annotations().get(key);
+        let history = annotation(IMAGE_HISTORY).and_then(|text| serde_json::from_str(text).ok());
+        spec.images = history.unwrap_or_default();
+        let image = annotation(ACCEPTED_IMAGE).cloned();
+        if let Some(image) = image.or_else(|| self.other_image_of_pods(&spec, resource)) {
+            spec.cluster.image = image;
+        }
+        spec
+    }
+
+    /// Returns a Pod's image, unless any Pod has the image of `spec`.
+    fn other_image_of_pods(&self, spec: &ValidatedSpec, resource: &MySQLCluster) -> Option<String> {
+        let pods = self.instance_pods();
+        let is_in_use = pods.iter().any(|(ordinal, pod)| {
+            mysqld_image(pod) == Some(&spec.cluster.image)
+                || matches_spec(spec, resource, *ordinal, pod)
+        });
+        let (_, pod) = pods.first().filter(|_| !is_in_use)?;
+        mysqld_image(pod).map(str::to_owned)
     }
 }
 
@@ -239,8 +153,6 @@ fn stored_my_cnf(map: &ConfigMap) -> Option<&str> {
     map.data.as_ref()?.get(MY_CNF_FILE).map(String::as_str)
 }
 
-fn mysqld_image(pod: &Pod) -> Option<&str> {
-    let mut containers = pod.spec.iter().flat_map(|spec| &spec.containers);
-    let mysqld = containers.find(|container| container.name == manifests::MYSQLD_CONTAINER)?;
-    mysqld.image.as_deref()
+fn has_my_cnf(map: &ConfigMap) -> bool {
+    stored_my_cnf(map).is_some()
 }

@@ -33,8 +33,8 @@ pub(super) enum ReconcileError {
     },
     /// The ConfigMap that mysqld reads does not match `spec.config` yet.
     #[error(
-        "ConfigMap {config_map} does not contain the new spec.config yet. The rolling restart is \
-         postponed and the previous settings remain in effect"
+        "ConfigMap {config_map} does not contain the new spec.config or spec.image yet. The \
+         rolling restart is postponed and the previous settings remain in effect"
     )]
     SettingsWait { config_map: String },
     /// A certificate could not be issued or parsed.

@@ -11,8 +11,13 @@ mod config;
 mod error;
 mod fetch;
 mod game_days;
+mod image_check;
+mod image_history;
+mod instance_images;
 mod name_conflicts;
 mod objects;
+mod oom_kills;
+mod option_file;
 mod pending_reasons;
 mod pods;
 mod prune;
@@ -22,17 +27,17 @@ mod repair;
 mod report;
 mod secrets;
 mod services;
+mod spec_review;
 mod update_loops;
+mod validated_spec;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use api::MySQLCluster;
-use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use katazuke_core::conditions::Condition;
-use katazuke_core::record::Ordinal;
 use kube::Resource;
-use manifests::{ConflictPolicy, InstanceGeneration, ValidatedCluster, validate};
+use manifests::ConflictPolicy;
 use serde::Serialize;
 use serde_json::Value;
 use time::OffsetDateTime;
@@ -57,47 +62,15 @@ pub use pending_reasons::EventMessages;
 use pending_reasons::PendingReasons;
 pub(crate) use pvcs::grow_pvc_to_match;
 use report::ReconciledState;
+use spec_review::SpecReview;
+pub use validated_spec::ValidatedSpec;
+use validated_spec::instance_identity;
 
 /// Passes also run without changes, because certificates become due for renewal.
 const RESYNC_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Fallback interval during config validation. A result wakes the task immediately.
 const CONFIG_VALIDATION_POLL_INTERVAL: Duration = Duration::from_secs(1);
-
-/// A validated spec, from which Pods and PVCs are built.
-#[derive(Debug, PartialEq)]
-pub struct ValidatedSpec {
-    cluster: ValidatedCluster,
-    agent_image: String,
-}
-
-impl ValidatedSpec {
-    /// Builds the PVC of an instance.
-    pub fn pvc(&self, ordinal: Ordinal, generation: u32) -> PersistentVolumeClaim {
-        manifests::persistent_volume_claim(&self.cluster, instance_identity(ordinal, generation))
-    }
-
-    /// Builds the Pod of an instance.
-    pub fn pod(&self, ordinal: Ordinal, generation: u32) -> Pod {
-        manifests::pod(
-            &self.cluster,
-            instance_identity(ordinal, generation),
-            &self.agent_image,
-        )
-    }
-
-    /// Returns the spec hash of an up-to-date Pod.
-    pub fn spec_hash(&self, ordinal: Ordinal, generation: u32) -> Option<String> {
-        manifests::spec_hash(&self.pod(ordinal, generation)).map(str::to_owned)
-    }
-}
-
-fn instance_identity(ordinal: Ordinal, generation: u32) -> InstanceGeneration {
-    InstanceGeneration {
-        ordinal: ordinal.0,
-        generation,
-    }
-}
 
 /// Returns the cluster's CA from the Secret cache.
 pub fn cached_ca(caches: &Caches, key: &ClusterKey, uid: &str) -> Option<CertificateAndKey> {
@@ -127,7 +100,7 @@ pub async fn run(
         terminating_namespace: TerminatingNamespace::default(),
         last_report: ResourceReport::default(),
         last_known_secrets: secrets::LastKnownSecrets::default(),
-        image_aliases: config::ImageAliases::default(),
+        image_aliases: instance_images::ImageAliases::default(),
     };
     loop {
         let span = shared.passes.span(&reconciler.key, "resources");
@@ -155,7 +128,7 @@ struct ResourceReconciler {
     terminating_namespace: TerminatingNamespace,
     last_report: ResourceReport,
     last_known_secrets: secrets::LastKnownSecrets,
-    image_aliases: config::ImageAliases,
+    image_aliases: instance_images::ImageAliases,
 }
 
 impl ResourceReconciler {
@@ -176,19 +149,23 @@ impl ResourceReconciler {
             return None;
         };
         let started_at = Instant::now();
-        let Some((valid_spec, spec_errors)) = self.validate_spec(&cluster, shared) else {
+        let Some(mut review) = self.review_spec(&cluster, shared).await else {
             return Some(CONFIG_VALIDATION_POLL_INTERVAL);
         };
-        let mut errors = Vec::new();
-        if let Some(valid_spec) = &valid_spec {
-            errors = self.reconcile(&cluster, valid_spec).await;
+        let mut errors = std::mem::take(&mut review.errors);
+        if !cluster.spec.paused && errors.is_empty() {
+            let to_check = review.to_check.as_ref();
+            errors.extend(self.reconcile_image_check(to_check).await.err());
+        }
+        if let Some(valid_spec) = &review.valid_spec {
+            errors.extend(self.reconcile(&cluster, valid_spec).await);
             match references::find_missing_secrets(&context.client, &valid_spec.cluster).await {
                 Ok(missing) => self.missing_secrets = missing,
                 Err(error) => errors.push(error),
             }
         }
         let valid_spec = self
-            .spec_with_stored_config(valid_spec, &cluster, &mut errors)
+            .spec_with_stored_config(review.valid_spec.take(), &cluster, &mut errors)
             .await;
         context
             .metrics
@@ -206,10 +183,27 @@ impl ResourceReconciler {
         }
         // Withhold the spec so that no Pods are created for a new cluster with a name conflict.
         let may_bootstrap = !errors.iter().any(ReconcileError::blocks_bootstrap);
-        let valid_spec = valid_spec.filter(|_| may_bootstrap);
+        review.valid_spec = valid_spec.filter(|_| may_bootstrap);
+        self.publish_report(&cluster, review, &errors, shared);
+        Some(self.requeue_delay(&cluster, &errors))
+    }
+
+    fn publish_report(
+        &mut self,
+        cluster: &MySQLCluster,
+        review: SpecReview,
+        errors: &[ReconcileError],
+        shared: &SharedClusterState,
+    ) {
+        let conditions = self.conditions(cluster, &review, errors);
+        let (valid_spec, mut warnings) = (review.valid_spec, review.warnings);
+        for (_, pod) in self.instance_pods() {
+            warnings.extend(oom_kills::warning(&pod, jiff::Timestamp::now()));
+        }
         let mut resource_report = ResourceReport {
             generation: cluster.metadata.generation,
-            conditions: self.conditions(&cluster, valid_spec.as_deref(), &spec_errors, &errors),
+            conditions,
+            warnings,
             event_messages: self.pending_reasons.messages(),
             on_deletion: valid_spec
                 .as_deref()
@@ -223,12 +217,11 @@ impl ResourceReconciler {
                 .valid_spec
                 .clone_from(&self.last_report.valid_spec);
         }
-        self.publish_condition_events(&cluster, &resource_report);
+        self.publish_condition_events(cluster, &resource_report);
         if resource_report != self.last_report {
             self.last_report = resource_report.clone();
             shared.set_resource_report(resource_report);
         }
-        Some(self.requeue_delay(&errors))
     }
 
     fn back_off_terminating_namespace(&mut self) {
@@ -242,11 +235,12 @@ impl ResourceReconciler {
         }
     }
 
-    fn requeue_delay(&self, errors: &[ReconcileError]) -> Duration {
+    fn requeue_delay(&self, cluster: &MySQLCluster, errors: &[ReconcileError]) -> Duration {
+        let polls = !self.missing_secrets.is_empty() || cluster.spec.config_map_ref.is_some();
         errors
             .iter()
             .map(ReconcileError::retry_delay)
-            .chain((!self.missing_secrets.is_empty()).then_some(references::MISSING_POLL_INTERVAL))
+            .chain(polls.then_some(references::POLL_INTERVAL))
             .chain(self.pending_reasons.next_poll_delay())
             .min()
             .unwrap_or(RESYNC_INTERVAL)
@@ -255,18 +249,23 @@ impl ResourceReconciler {
     fn conditions(
         &self,
         resource: &MySQLCluster,
-        valid_spec: Option<&ValidatedSpec>,
-        spec_errors: &[String],
+        review: &SpecReview,
         errors: &[ReconcileError],
     ) -> Vec<Condition> {
+        let valid_spec = review.valid_spec.as_deref();
         let larger = valid_spec.and_then(|valid_spec| self.oversized_pvcs_message(valid_spec));
-        let state = match larger {
+        let state = match (&review.pending, larger) {
             _ if resource.spec.paused => ReconciledState::Paused,
-            Some(message) => ReconciledState::VolumesLarger(message),
-            None => ReconciledState::AsWanted,
+            (Some(message), _) => ReconciledState::ImageCheckPending(message.clone()),
+            (None, Some(message)) => ReconciledState::VolumesLarger(message),
+            (None, None) => ReconciledState::AsWanted,
         };
-        let mut all =
-            report::conditions(spec_errors, errors, state, self.apply_history.conflicts());
+        let mut all = report::conditions(
+            &review.refusals,
+            errors,
+            state,
+            self.apply_history.conflicts(),
+        );
         all.push(update_loops::condition(&self.update_loops()));
         all.push(references::condition(&self.missing_secrets));
         all.extend(
@@ -274,29 +273,6 @@ impl ResourceReconciler {
                 .and_then(|valid_spec| game_days::condition(valid_spec, self.context.game_days)),
         );
         all
-    }
-
-    /// Returns the current spec if it is valid, otherwise the last valid one, along with any
-    /// validation errors. Returns `None` while mysqld validates `spec.config`.
-    fn validate_spec(
-        &mut self,
-        cluster: &MySQLCluster,
-        shared: &SharedClusterState,
-    ) -> Option<(Option<Arc<ValidatedSpec>>, Vec<String>)> {
-        match validate(cluster) {
-            Ok(valid_spec) => {
-                let (cluster, spec_errors) = self.validate_config(valid_spec, cluster, shared)?;
-                let valid_spec = ValidatedSpec {
-                    cluster,
-                    agent_image: self.context.agent_image.clone(),
-                };
-                Some((Some(Arc::new(valid_spec)), spec_errors))
-            }
-            Err(invalid) => {
-                let messages = invalid.iter().map(ToString::to_string).collect();
-                Some((self.last_report.valid_spec.clone(), messages))
-            }
-        }
     }
 
     /// Reconciles each kind independently, so that one failure does not block the others. For a

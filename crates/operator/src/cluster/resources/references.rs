@@ -10,8 +10,8 @@ use manifests::ValidatedCluster;
 
 use super::error::ReconcileError;
 
-/// Missing objects are polled for, because the watches cover only managed objects.
-pub(super) const MISSING_POLL_INTERVAL: Duration = Duration::from_secs(10);
+/// Referenced objects are polled, because the watches cover only managed objects.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A referenced Secret that does not exist.
 #[derive(Debug, Clone, PartialEq, Eq)]

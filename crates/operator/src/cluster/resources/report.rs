@@ -15,6 +15,8 @@ pub(super) enum ReconciledState {
     AsWanted,
     /// All objects match, except for the oversized PVCs that the message lists.
     VolumesLarger(String),
+    /// A changed image is not accepted yet, for the reason in the message.
+    ImageCheckPending(String),
     /// Reconciliation is paused, so manual changes are kept.
     Paused,
 }
@@ -28,6 +30,7 @@ impl ReconciledState {
                 "All owned objects match the spec.".to_owned(),
             ),
             Self::VolumesLarger(sentence) => (Some(true), "VolumesLarger", sentence),
+            Self::ImageCheckPending(message) => (Some(false), "ImageCheckPending", message),
             Self::Paused => (
                 None,
                 "Paused",
@@ -98,7 +101,9 @@ fn capitalized_message(error: &ReconcileError) -> String {
 pub(super) fn event_reason(condition: &Condition) -> Option<EventReason> {
     match (condition.kind, condition.status, condition.reason) {
         ("Reconciled", Some(false), "SpecRefused") => Some(EventReason::SpecRefused),
-        ("Reconciled", Some(false), _) => Some(EventReason::ReconcileFailed),
+        ("Reconciled", Some(false), reason) if reason != "ImageCheckPending" => {
+            Some(EventReason::ReconcileFailed)
+        }
         ("ReferencesResolved", Some(false), _) => Some(EventReason::ReferenceMissing),
         ("ReconcileUnstable", Some(true), _) => Some(EventReason::ReconcileUnstable),
         _ => None,

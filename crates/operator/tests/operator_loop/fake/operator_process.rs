@@ -257,6 +257,9 @@ impl SimulatedAgent {
             sequence,
         };
         let mut state = words::state(speaker, &agent);
+        let notices = self.simulation.lock().unwrap().notices.clone();
+        (state.warnings, state.repairs) = notices.get(&state.instance).cloned().unwrap_or_default();
+        super::images::adjust_state(&self.pod.image, &mut state);
         let kept = self.simulation.lock().unwrap().archives.clone();
         state.archives = kept.get(&state.instance).cloned().unwrap_or_default();
         Some((

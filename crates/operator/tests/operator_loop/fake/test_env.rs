@@ -16,6 +16,7 @@ use sim::SimulatedCluster;
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
+use super::images;
 use super::wire::ordinal;
 
 /// The sync interval of the simulated kubelets and controllers.
@@ -31,6 +32,7 @@ pub(crate) struct PodIdentity {
     pub(crate) cluster_uid: String,
     pub(crate) ordinal: Ordinal,
     pub(crate) pod_uid: String,
+    pub(crate) image: String,
 }
 
 /// Simulated state outside the API server.
@@ -44,6 +46,8 @@ pub(crate) struct SimulationState {
     pub(crate) unresponsive: BTreeSet<String>,
     /// Rollback archives by instance name.
     pub(crate) archives: BTreeMap<String, Vec<wire::RollbackArchive>>,
+    /// Agent warnings and repairs by instance name.
+    pub(crate) notices: BTreeMap<String, (Vec<wire::AgentWarning>, Vec<wire::AgentRepair>)>,
     /// Clusters whose status was restored from an older copy. The simulator keeps the lost HA
     /// record until a newer one is written.
     pub(crate) status_restored: BTreeSet<String>,
@@ -338,6 +342,9 @@ fn sync_pods(api: &FakeApi, ground: &Mutex<SimulationState>) -> bool {
     });
     let mut busy = false;
     for (place, pod) in pods {
+        if images::sync_pod(api, &place, &pod) {
+            continue;
+        }
         let mut ground = ground.lock().unwrap();
         let step = sync_pod(api, &mut ground, &place, &pod);
         drop(ground);
@@ -409,6 +416,7 @@ fn sync_pod(
         cluster: cluster.to_owned(),
         cluster_uid: owner_uid(pod),
         ordinal: of,
+        image: images::image(pod).to_owned(),
         pod_uid: pod["metadata"]["uid"]
             .as_str()
             .unwrap_or_default()

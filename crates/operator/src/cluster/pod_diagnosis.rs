@@ -135,7 +135,10 @@ fn diagnose_container(status: &ContainerStatus) -> Option<PodDiagnosis> {
             .last_state
             .as_ref()
             .and_then(|last| last.terminated.as_ref());
-        let last_exit = last_exit.map(|last| format!(" (last exit code {})", last.exit_code));
+        let last_exit = last_exit.map(|last| match last.reason.as_deref() {
+            Some("OOMKilled") => " (OOMKilled: it ran out of memory)".to_owned(),
+            _ => format!(" (last exit code {})", last.exit_code),
+        });
         return Some(PodDiagnosis {
             message: format!(
                 "container {}: {text}{}",

@@ -1,0 +1,134 @@
+//! Builds the one-shot Pod that reports an image's MySQL version and validates my.cnf with it. The
+//! Pod mounts no data and no Secret.
+
+use k8s_openapi::api::core::v1::{
+    Affinity, Container, DownwardAPIVolumeFile, DownwardAPIVolumeSource, ObjectFieldSelector, Pod,
+    PodReadinessGate, PodSpec, ResourceRequirements, Volume,
+};
+use wire::layout;
+
+use crate::hash::{self, SPEC_HASH};
+use crate::labels::{self, Labels};
+use crate::pod::{self, InstanceGeneration, mount, quantities, read_only, to_strings};
+use crate::validate::ValidatedCluster;
+use crate::{my_cnf, owner};
+
+/// Label with the cluster's name. The Pod lacks the usual labels, because an anti-affinity rule
+/// that selects them would keep it off every node that has an instance.
+pub const LABEL: &str = "mysql.katazuke.dev/image-check";
+/// Annotation with the my.cnf to validate, which the ConfigMap must not contain yet.
+pub const MY_CNF: &str = "mysql.katazuke.dev/my-cnf";
+
+const INSTANCE: InstanceGeneration = InstanceGeneration {
+    ordinal: 0,
+    generation: 0,
+};
+
+/// The name of a cluster's image check Pod.
+pub fn name(cluster: &str) -> String {
+    format!("{cluster}-image-check")
+}
+
+/// The spec hash of the Pod, which identifies what it checks.
+pub fn spec_hash(cluster: &ValidatedCluster) -> Option<String> {
+    hash::compute_spec_hash(cluster, INSTANCE)
+}
+
+/// The Pod. Its termination message is a [`wire::ImageCheckResult`].
+pub fn pod(cluster: &ValidatedCluster, agent_image: &str) -> Pod {
+    let mut annotations = cluster.pod_template.annotations.clone();
+    annotations.extend(spec_hash(cluster).map(|hash| (SPEC_HASH.to_owned(), hash)));
+    annotations.insert(MY_CNF.to_owned(), my_cnf(cluster));
+    let mut metadata = owner::owned_metadata(cluster, name(&cluster.name), pod_labels(cluster));
+    metadata.annotations = Some(annotations);
+    let init_container = pod::agent_init_container(agent_image, None);
+    let instance = pod::pod_spec(cluster, INSTANCE, init_container);
+    let mut volumes = instance.volumes.unwrap_or_default();
+    volumes.retain(|volume| volume.empty_dir.is_some());
+    volumes.push(config_volume());
+    let spec = PodSpec {
+        hostname: None,
+        subdomain: None,
+        restart_policy: Some("Never".to_owned()),
+        termination_grace_period_seconds: Some(1),
+        // Never satisfied, so that no Service routes to this Pod.
+        readiness_gates: Some(vec![PodReadinessGate {
+            condition_type: LABEL.to_owned(),
+        }]),
+        containers: vec![container(cluster)],
+        volumes: Some(volumes),
+        affinity: instance.affinity.map(|affinity| Affinity {
+            node_affinity: affinity.node_affinity,
+            ..Affinity::default()
+        }),
+        topology_spread_constraints: None,
+        ..instance
+    };
+    Pod {
+        metadata,
+        spec: Some(spec),
+        status: None,
+    }
+}
+
+/// Keeps the user's labels, which admission policies may require, unless anti-affinity uses them.
+fn pod_labels(cluster: &ValidatedCluster) -> Labels {
+    let mut all = cluster.pod_template.labels.clone();
+    let affinity = cluster.pod_template.affinity.iter();
+    let selectors = affinity
+        .flat_map(|affinity| &affinity.pod_anti_affinity)
+        .flat_map(|rules| &rules.required_during_scheduling_ignored_during_execution)
+        .flatten()
+        .flat_map(|term| &term.label_selector);
+    for selector in selectors {
+        let keys = selector.match_labels.iter().flat_map(Labels::keys);
+        let expressions = selector.match_expressions.iter().flatten();
+        for key in keys.chain(expressions.map(|expression| &expression.key)) {
+            all.remove(key);
+        }
+    }
+    all.insert(labels::MANAGED_BY.to_owned(), labels::KATAZUKE.to_owned());
+    all.insert(LABEL.to_owned(), cluster.name.clone());
+    all
+}
+
+fn container(cluster: &ValidatedCluster) -> Container {
+    Container {
+        name: pod::MYSQLD_CONTAINER.to_owned(),
+        image: Some(cluster.image.clone()),
+        command: Some(to_strings([layout::AGENT_BIN])),
+        args: Some(pod::agent_args("check-image", cluster, INSTANCE)),
+        resources: Some(ResourceRequirements {
+            requests: Some(quantities([("cpu", "10m"), ("memory", "64Mi")])),
+            limits: Some(quantities([("cpu", "1"), ("memory", "512Mi")])),
+            claims: None,
+        }),
+        security_context: Some(pod::restricted_security_context()),
+        volume_mounts: Some(vec![
+            mount("run", layout::RUN_DIR),
+            mount("tmp", layout::TMP_DIR),
+            read_only(mount("bin", layout::BIN_DIR)),
+            read_only(mount("config", layout::CONFIG_DIR)),
+        ]),
+        ..Container::default()
+    }
+}
+
+fn config_volume() -> Volume {
+    let file = DownwardAPIVolumeFile {
+        path: layout::MY_CNF_FILE.to_owned(),
+        field_ref: Some(ObjectFieldSelector {
+            api_version: None,
+            field_path: format!("metadata.annotations['{MY_CNF}']"),
+        }),
+        ..DownwardAPIVolumeFile::default()
+    };
+    Volume {
+        name: "config".to_owned(),
+        downward_api: Some(DownwardAPIVolumeSource {
+            default_mode: None,
+            items: Some(vec![file]),
+        }),
+        ..Volume::default()
+    }
+}

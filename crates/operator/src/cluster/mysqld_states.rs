@@ -1,0 +1,63 @@
+//! Tells the resources task whether each Pod's mysqld started. Only the HA task connects to agents.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+
+use wire::{AgentState, MysqldState};
+
+/// Leaves the agent time to retry with the last working my.cnf.
+const FAILED_STARTS_MAX: u32 = 3;
+
+/// The outcome of starting mysqld.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum StartOutcome {
+    /// mysqld responds.
+    Running {
+        /// `@@version`.
+        version: String,
+        /// The agent had to fall back to the last working my.cnf.
+        is_config_rolled_back: bool,
+    },
+    /// mysqld repeatedly failed to start, with this error.
+    Failed(String),
+}
+
+impl StartOutcome {
+    /// Returns `None` while the outcome is unknown.
+    pub fn from_agent(state: &AgentState) -> Option<Self> {
+        match &state.mysqld {
+            MysqldState::Running { server } => Some(Self::Running {
+                version: server.version.clone(),
+                is_config_rolled_back: state
+                    .warnings
+                    .iter()
+                    .any(|warning| warning.reason == wire::variables::CONFIG_ROLLED_BACK),
+            }),
+            MysqldState::Gated {
+                last_exit: Some(exit),
+            } if exit.failed_starts >= FAILED_STARTS_MAX => {
+                let message = exit.message.as_deref().unwrap_or("mysqld exited");
+                Some(Self::Failed(message.to_owned()))
+            }
+            MysqldState::Gated { .. } | MysqldState::Starting => None,
+        }
+    }
+}
+
+/// The known outcomes by Pod UID.
+#[derive(Default)]
+pub struct MysqldStates(Mutex<BTreeMap<String, StartOutcome>>);
+
+impl MysqldStates {
+    /// Replaces all outcomes, and returns whether they changed.
+    pub fn replace(&self, outcomes: BTreeMap<String, StartOutcome>) -> bool {
+        let mut current = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        std::mem::replace(&mut *current, outcomes) != *current
+    }
+
+    /// Returns the outcome in one Pod.
+    pub fn get(&self, pod_uid: &str) -> Option<StartOutcome> {
+        let current = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        current.get(pod_uid).cloned()
+    }
+}

@@ -1,0 +1,82 @@
+//! The spec from which the HA task builds Pods and PVCs.
+
+use std::collections::BTreeSet;
+
+use api::MySQLCluster;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
+use katazuke_core::record::Ordinal;
+use manifests::{InstanceGeneration, ValidatedCluster};
+
+use super::image_history::ImageHistory;
+use crate::cluster::pvc_usage::mounts_pvc;
+use crate::cluster::record::read_ha_record;
+
+/// A validated spec with the accepted image and settings.
+#[derive(Debug, Clone, PartialEq)]
+pub struct ValidatedSpec {
+    pub(super) cluster: ValidatedCluster,
+    agent_image: String,
+    pub(super) images: ImageHistory,
+    /// While the rolling restart is suspended, the only instances that may be restarted.
+    pub(super) restartable: Option<BTreeSet<Ordinal>>,
+}
+
+impl ValidatedSpec {
+    pub(super) fn new(cluster: ValidatedCluster, agent_image: String) -> Self {
+        Self {
+            cluster,
+            agent_image,
+            images: ImageHistory::default(),
+            restartable: None,
+        }
+    }
+
+    /// Takes everything except the image and settings from `desired`.
+    pub(super) fn with_other_fields_of(mut self, desired: &ValidatedCluster) -> Self {
+        let previous = std::mem::replace(&mut self.cluster, desired.clone());
+        self.cluster.image = previous.image;
+        self.cluster.config = previous.config;
+        self
+    }
+
+    /// Builds the PVC of an instance.
+    pub fn pvc(&self, ordinal: Ordinal, generation: u32) -> PersistentVolumeClaim {
+        manifests::persistent_volume_claim(&self.cluster, instance_identity(ordinal, generation))
+    }
+
+    /// Builds the Pod of an instance.
+    pub fn pod(&self, ordinal: Ordinal, generation: u32) -> Pod {
+        let instance = instance_identity(ordinal, generation);
+        manifests::pod(&self.cluster, instance, &self.agent_image)
+    }
+
+    /// Whether the Pod must be replaced. One without a spec hash is not, to avoid a needless
+    /// restart. A suspended rolling restart does not delay the move to a new volume.
+    pub fn is_outdated(&self, ordinal: Ordinal, generation: u32, pod: &Pod) -> bool {
+        let is_suspended = self.restartable.as_ref().is_some_and(|restartable| {
+            let pvc = manifests::names::pvc(&self.cluster.name, ordinal.0, generation);
+            !restartable.contains(&ordinal) && mounts_pvc(pod, &pvc)
+        });
+        let instance = instance_identity(ordinal, generation);
+        !is_suspended && manifests::needs_restart(pod, &self.cluster, instance) == Some(true)
+    }
+
+    /// Whether a Pod with this hash was created from exactly this spec.
+    pub(super) fn has_spec_hash(
+        &self,
+        resource: &MySQLCluster,
+        ordinal: Ordinal,
+        hash: Option<&str>,
+    ) -> bool {
+        read_ha_record(resource).is_ok_and(|record| {
+            manifests::spec_hash(&self.pod(ordinal, record.generation(ordinal))) == hash
+        })
+    }
+}
+
+pub(super) fn instance_identity(ordinal: Ordinal, generation: u32) -> InstanceGeneration {
+    InstanceGeneration {
+        ordinal: ordinal.0,
+        generation,
+    }
+}

@@ -1,0 +1,76 @@
+//! Simulates images. Words in an image's name select its version and its defects.
+
+use fake_api::FakeApi;
+use fake_api::store::ObjectKey;
+use manifests::image_check;
+use serde_json::{Value, json};
+use wire::{AgentState, AgentWarning, MysqldState};
+
+/// An image with MySQL 8.4 whose reference shows no version.
+pub(crate) const DIGEST_8_4: &str = "mysql@sha256:0ddba11";
+
+pub(crate) fn image(pod: &Value) -> &str {
+    pod["spec"]["containers"][0]["image"]
+        .as_str()
+        .unwrap_or_default()
+}
+
+fn version(image: &str) -> &'static str {
+    match image {
+        _ if image == DIGEST_8_4 || image.contains(":8.4") => "8.4.8",
+        "mysql:latest" => "26.10.0",
+        _ => "9.7.4",
+    }
+}
+
+/// Acts as the kubelet for image check Pods and Pods that cannot start. Returns false for others.
+pub(super) fn sync_pod(api: &FakeApi, key: &ObjectKey, pod: &Value) -> bool {
+    let Some(state) = container_state(pod) else {
+        return false;
+    };
+    if !pod["metadata"]["deletionTimestamp"].is_null() {
+        api.with_store(|store| store.remove(key));
+    } else if pod["status"]["containerStatuses"].is_null() {
+        api.change("pods", &key.name, |pod| {
+            pod["status"]["containerStatuses"] = json!([{"name": "mysqld", "state": state}]);
+        });
+    }
+    true
+}
+
+fn container_state(pod: &Value) -> Option<Value> {
+    let image = image(pod);
+    let waiting = |reason| Some(json!({"waiting": {"reason": reason}}));
+    match pod["metadata"]["annotations"][image_check::MY_CNF].as_str() {
+        _ if image.contains("missing") => waiting("ImagePullBackOff"),
+        Some(my_cnf) => {
+            let error = my_cnf
+                .contains("max_conections")
+                .then_some("unknown variable");
+            let result = json!({"version": version(image), "error": error});
+            Some(json!({"terminated": {"exitCode": 0, "message": result.to_string()}}))
+        }
+        None if image.contains("rate-limited") => waiting("ImagePullBackOff"),
+        None if image.contains("blocked") => waiting("CreateContainerConfigError"),
+        None => None,
+    }
+}
+
+/// Makes an agent's state reflect its Pod's image.
+pub(super) fn adjust_state(image: &str, state: &mut AgentState) {
+    if image.contains("crashing") {
+        let exit = json!({"code": 1, "message": "upgrade failed", "failed_starts": 3});
+        let last_exit = serde_json::from_value(exit).unwrap();
+        state.mysqld = MysqldState::Gated { last_exit };
+    } else if image.contains("slow") {
+        state.mysqld = MysqldState::Starting;
+    } else if let MysqldState::Running { server } = &mut state.mysqld {
+        version(image).clone_into(&mut server.version);
+    }
+    if image.contains("fallback") {
+        let reason = wire::variables::CONFIG_ROLLED_BACK;
+        state
+            .warnings
+            .push(AgentWarning::new(reason, "mysqld failed to start."));
+    }
+}

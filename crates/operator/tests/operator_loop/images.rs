@@ -1,0 +1,195 @@
+//! Image changes are checked before any instance stops, and rolled back if they fail to start.
+
+use serde_json::{Value, json};
+
+use crate::clusters::{SETTLE_TIME, WAIT_TIMEOUT, assert_idle, event_messages};
+use crate::fake::images::{DIGEST_8_4, image};
+use crate::fake::operator_process::OperatorProcess;
+use crate::fake::test_env::{NAMESPACE, TestEnv};
+use crate::settings::{my_cnf, rewrite_images_to_digests, update_spec, wait_for_unreconciled};
+
+async fn start(image: &str, replicas: u32) -> (TestEnv, OperatorProcess) {
+    let env = TestEnv::new(60, &[("shop", replicas)]);
+    let process = OperatorProcess::start(&env, "operator-a", 0);
+    env.create_cluster(
+        "shop",
+        "uid",
+        &json!({"replicas": replicas, "image": image}),
+    );
+    wait_for_image(&env, image).await;
+    (env, process)
+}
+
+fn instance_pods(env: &TestEnv) -> Vec<Value> {
+    let mut pods = env.api.all("pods");
+    pods.retain(|pod| pod["metadata"]["name"] != "shop-image-check");
+    pods
+}
+
+fn deleted_instances(env: &TestEnv) -> Vec<String> {
+    let mut deleted = env.deleted();
+    deleted.retain(|name| name != "pods/shop-image-check");
+    deleted
+}
+
+async fn wait_for_image(env: &TestEnv, expected: &str) {
+    env.advance(SETTLE_TIME).await;
+    env.wait_until(expected, WAIT_TIMEOUT * 2, |env| {
+        env.is_healthy("shop") && instance_pods(env).iter().all(|pod| image(pod) == expected)
+    })
+    .await;
+}
+
+async fn assert_ready_without_check_pod(env: &TestEnv) {
+    env.advance(SETTLE_TIME).await;
+    assert_eq!(env.condition("shop", "Ready")["status"], "True");
+    assert_eq!(env.api.get("pods", NAMESPACE, "shop-image-check"), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn unusable_image_stops_no_instance() {
+    let (env, _process) = start("mysql:9.7", 2).await;
+    let before = my_cnf(&env);
+    for (image, setting, reason) in [
+        ("mysql:8.4", "back_log", "cannot be downgraded to 8.4"),
+        (DIGEST_8_4, "back_log", "cannot be downgraded to 8.4"),
+        ("mysql:latest", "back_log", "9.7 to 26.10 is not supported"),
+        ("mysql:missing", "back_log", "ImagePullBackOff"),
+        ("mysql:9.7.9", "max_conections", "unknown variable"),
+    ] {
+        let template = json!({"runAsUser": 1001});
+        update_spec(
+            &env,
+            &json!({"image": image, "config": {setting: "50"}, "podTemplate": template}),
+        );
+        wait_for_unreconciled(&env, &[image, reason]).await;
+        env.advance(SETTLE_TIME).await;
+        assert_eq!((deleted_instances(&env), &my_cnf(&env)), (vec![], &before));
+    }
+    assert_idle(&env).await;
+    update_spec(
+        &env,
+        &json!({"image": "mysql:9.7", "config": {}, "podTemplate": {}}),
+    );
+    assert_ready_without_check_pod(&env).await;
+    assert_eq!(deleted_instances(&env), [] as [String; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn new_leader_recreates_pods_with_the_accepted_image() {
+    let (env, process) = start("mysql:9.7", 2).await;
+    update_spec(&env, &json!({"image": "mysql:8.4", "offline": true}));
+    env.wait_until("no instance is left", WAIT_TIMEOUT, |env| {
+        instance_pods(env).is_empty()
+    })
+    .await;
+    drop(process);
+    update_spec(&env, &json!({"offline": false}));
+    let _next = OperatorProcess::start(&env, "operator-b", 1);
+    wait_for_image(&env, "mysql:9.7").await;
+    wait_for_unreconciled(&env, &["cannot be downgraded"]).await;
+    assert_eq!(deleted_instances(&env).len(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn downgrade_is_refused_without_a_stored_image() {
+    let (env, process) = start("mysql:9.7", 2).await;
+    drop(process);
+    env.api.delete("configmaps", "shop-config");
+    update_spec(&env, &json!({"image": "mysql:8.4"}));
+    let _next = OperatorProcess::start(&env, "operator-b", 1);
+    wait_for_unreconciled(&env, &["cannot be downgraded"]).await;
+    assert_eq!(deleted_instances(&env), [] as [String; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn operator_upgrade_keeps_pods_with_rewritten_images() {
+    let env = TestEnv::new(61, &[("shop", 2)]);
+    rewrite_images_to_digests(&env);
+    drop(crate::clusters::start_healthy_cluster(&env, "shop", 2).await);
+    env.api.change("configmaps", "shop-config", |map| {
+        map["metadata"]["annotations"] = json!({});
+    });
+    let _next = OperatorProcess::start(&env, "operator-b", 1);
+    env.advance(WAIT_TIMEOUT).await;
+    assert_ready_without_check_pod(&env).await;
+    assert_eq!(env.deleted(), [] as [String; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn upgrade_with_settings_restarts_once_and_cannot_be_reverted() {
+    let (env, _process) = start("mysql:8.4", 3).await;
+    update_spec(
+        &env,
+        &json!({"image": "mysql:9.7", "config": {"back_log": "50"}}),
+    );
+    wait_for_image(&env, "mysql:9.7").await;
+    assert_ready_without_check_pod(&env).await;
+    assert!(my_cnf(&env).contains("back_log"));
+    update_spec(&env, &json!({"image": "mysql:8.4", "config": {}}));
+    wait_for_unreconciled(&env, &["cannot be downgraded"]).await;
+    assert_eq!(deleted_instances(&env).len(), 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn image_that_fails_to_start_is_rolled_back_once() {
+    for (image, reason, replicas) in [
+        ("mysql:crashing", "upgrade failed", 3),
+        ("mysql:rate-limited", "ImagePullBackOff", 2),
+        ("mysql:rate-limited", "ImagePullBackOff", 1),
+        ("mysql:crashing", "upgrade failed", 1),
+    ] {
+        let (env, process) = start("mysql:8.4", replicas).await;
+        let before = my_cnf(&env);
+        update_spec(&env, &json!({"image": image, "config": {"back_log": "50"}}));
+        wait_for_unreconciled(&env, &["failed to start", reason]).await;
+        wait_for_image(&env, "mysql:8.4").await;
+        assert_eq!(my_cnf(&env), before);
+        assert!(event_messages(&env, "SpecRefused")[0].contains(reason));
+        drop(process);
+        let _next = OperatorProcess::start(&env, "operator-b", 1);
+        env.advance(SETTLE_TIME * 3).await;
+        update_spec(&env, &json!({"image": "mysql:8.4", "config": {}}));
+        assert_ready_without_check_pod(&env).await;
+        let deleted = deleted_instances(&env);
+        assert_eq!(deleted, [deleted[0].as_str(); 2]);
+    }
+}
+
+/// Reverts an upgrade once its first Pod exists.
+async fn revert_upgrade_to(new: &str) -> (TestEnv, OperatorProcess) {
+    let (env, process) = start("mysql:8.4", 3).await;
+    update_spec(&env, &json!({"image": new}));
+    env.wait_until(new, WAIT_TIMEOUT, |env| {
+        instance_pods(env).iter().any(|pod| image(pod) == new)
+    })
+    .await;
+    update_spec(&env, &json!({"image": "mysql:8.4"}));
+    (env, process)
+}
+
+#[tokio::test(start_paused = true)]
+async fn never_started_image_can_be_reverted() {
+    let (env, _process) = revert_upgrade_to("mysql:blocked").await;
+    wait_for_image(&env, "mysql:8.4").await;
+    assert_ready_without_check_pod(&env).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn revert_waits_while_data_files_may_be_upgraded() {
+    let (env, _process) = revert_upgrade_to("mysql:slow").await;
+    wait_for_unreconciled(&env, &["still starting with mysql:slow"]).await;
+    env.advance(SETTLE_TIME).await;
+    assert_eq!(deleted_instances(&env).len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn fallback_to_previous_settings_suspends_the_rollout() {
+    let (env, _process) = start("mysql:9.7", 3).await;
+    update_spec(&env, &json!({"image": "mysql:fallback"}));
+    wait_for_unreconciled(&env, &["uses its last working settings"]).await;
+    env.advance(WAIT_TIMEOUT).await;
+    assert_eq!(deleted_instances(&env).len(), 1);
+    update_spec(&env, &json!({"image": "mysql:9.7"}));
+    wait_for_image(&env, "mysql:9.7").await;
+}
