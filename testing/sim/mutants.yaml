@@ -102,8 +102,8 @@
   breaks: [I1, I5]
   edits:
     - file: crates/core/src/replication/election.rs
-      find: .filter(|m| m.member.ordinal != ordinal && required_gtids(observed, &m.received) == *gtids)
-      put: .filter(|m| m.member.ordinal != ordinal)
+      find: m.member.ordinal != ordinal && required_gtids(observed, &m.received) == *gtids
+      put: m.member.ordinal != ordinal
 
 - name: watermark-ignored
   rule: fo-3

@@ -213,6 +213,10 @@ impl Simulation {
             self.counters.increment("responses lost");
             return;
         }
+        // As in the real operator, a successful command clears the last rejection.
+        self.operators[asked.operator]
+            .refusals
+            .remove(&asked.ordinal);
         let pod = self
             .process(id)
             .map(|process| process.pod.clone())

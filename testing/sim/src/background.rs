@@ -217,17 +217,14 @@ impl Simulation {
         else {
             return;
         };
-        let Some((uuid, base)) = self
-            .data_of(at)
-            .map(|data| (data.uuid, data.base.union(&data.purged)))
-        else {
+        let Some((uuid, gone)) = self.data_of(at).map(|data| (data.uuid, data.unsendable())) else {
             return;
         };
         let now = self.now;
         let Some((server, data)) = self.server_and_data(id) else {
             return;
         };
-        let lacks = base.subtract(&server.received(data));
+        let lacks = gone.subtract(&server.received(data));
         if !lacks.is_empty() {
             server.stop_receiver();
             let lacks = Simulation::format_gtids(&lacks);

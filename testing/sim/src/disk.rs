@@ -130,6 +130,11 @@ impl DataDir {
         }
     }
 
+    /// The GTIDs that no binlog here can supply to a replica.
+    pub(crate) fn unsendable(&self) -> GtidSet {
+        self.base.union(&self.purged)
+    }
+
     /// Truncates the last binlog at the first transaction not in `kept`. Returns the removed GTIDs.
     pub(crate) fn truncate_binlog(&mut self, kept: &GtidSet) -> GtidSet {
         let first = self.files.last().map_or(0, |file| file.first);

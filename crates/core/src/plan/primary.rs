@@ -378,6 +378,8 @@ pub(super) fn is_clone_running(observed: &Observed) -> bool {
 /// Selects a clone donor: a healthy member, or else a primary without waiting commits (section 10).
 pub(super) fn select_donor(observed: &Classified<'_>) -> Option<crate::record::Ordinal> {
     let primary = observed.record.primary_ordinal()?;
+    // A lagging member comes last: the primary may have purged binlogs that its clone would need.
+    let is_lagging = |ordinal: &crate::record::Ordinal| is_acker_lagging(observed, *ordinal);
     let replica = observed
         .record
         .ackers
@@ -385,18 +387,20 @@ pub(super) fn select_donor(observed: &Classified<'_>) -> Option<crate::record::O
         .map(|member| member.ordinal)
         // The clone would also lack the unlogged GTIDs and could not replicate.
         .filter(|ordinal| missing_unlogged_gtids(observed, *ordinal).is_none())
-        // The primary may have purged the binlogs that a lagging donor has yet to apply.
-        .filter(|ordinal| !is_acker_lagging(observed, *ordinal))
-        .find(|ordinal| {
+        .filter(|ordinal| {
             matches!(
                 observed.replica_state(*ordinal),
                 ReplicaState::Acker | ReplicaState::Draining | ReplicaState::NeedsReadsEnabled
             )
-        });
-    replica.or_else(|| {
-        observed
-            .primary_server()
-            .filter(|server| !server.has_waiting_commits)
-            .map(|_| primary)
-    })
+        })
+        .min_by_key(is_lagging);
+    replica
+        .filter(|ordinal| !is_lagging(ordinal))
+        .or_else(|| {
+            observed
+                .primary_server()
+                .filter(|server| !server.has_waiting_commits)
+                .map(|_| primary)
+        })
+        .or(replica)
 }

@@ -5,26 +5,38 @@
 
 use gtid::{Gtid, GtidSet};
 
-use crate::observed::{Observed, Server};
+use crate::observed::{Agent, Observed, Server};
 use crate::replication::semisync::{FencedMember, replica_ordinals};
 
 /// The size limit of one command, because each empty transaction waits for acknowledgements.
 const BATCH_SIZE_MAX: usize = 100;
 
 /// The GTIDs that the replicas' agents prove to change no data. The proof covers every copy.
-///
-/// Those of a current or unverified former primary do not count. They are part of its history, and
-/// retaining one would prevent truncating the unacknowledged transactions before it.
+/// The primary's own transactions never count.
 pub(crate) fn no_op_gtids(observed: &Observed) -> GtidSet {
-    let record = &observed.record;
     let reported = replica_ordinals(observed)
         .filter_map(|ordinal| observed.agent(ordinal))
+        .filter(|agent| !agent.no_op_gtids.is_empty() && !may_need_rollback(observed, agent))
         .fold(GtidSet::new(), |all, agent| all.union(&agent.no_op_gtids));
-    let current = record.primary.iter().map(|primary| primary.uuid);
-    let former = record.deposed.iter().map(|former| former.uuid);
-    current
-        .chain(former)
-        .fold(reported, |all, uuid| all.subtract(&all.only(uuid)))
+    match &observed.record.primary {
+        Some(primary) => reported.subtract(&reported.only(primary.uuid)),
+        None => reported,
+    }
+}
+
+/// Whether this is a former primary with other extra transactions. Retaining a no-op transaction
+/// would prevent truncating those before it.
+fn may_need_rollback(observed: &Observed, agent: &Agent) -> bool {
+    let mut former = agent
+        .no_op_gtids
+        .uuids()
+        .filter_map(|uuid| observed.record.former_primary(uuid));
+    former.any(|former| {
+        let harmless = former.kept.union(&agent.no_op_gtids);
+        agent
+            .received()
+            .is_none_or(|received| !harmless.contains(&received.only(former.uuid)))
+    })
 }
 
 /// The GTIDs that a replica of this primary may have without being errant.

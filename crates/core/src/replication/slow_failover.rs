@@ -20,13 +20,17 @@ const RECONNECT_TIMEOUT_MILLISECONDS: u64 = 40_000;
 
 /// Whether every member that could be elected is far behind in applying its relay log.
 pub(crate) fn is_failover_slow(observed: &Observed) -> bool {
-    let members: Vec<(&Agent, GtidSet)> = observed
+    let members: Option<Vec<(&Agent, GtidSet)>> = observed
         .record
         .ackers
         .iter()
         .filter_map(|member| intact_member_agent(observed, member).ok())
-        .filter_map(|agent| Some((agent, required_gtids(observed, &agent.received()?))))
+        .map(|agent| Some((agent, required_gtids(observed, &agent.received()?))))
         .collect();
+    // A starting member may hold transactions that the restart check (re-1) cannot see yet.
+    let Some(members) = members else {
+        return false;
+    };
     let mut candidates = members
         .iter()
         .filter(|(_, received)| members.iter().all(|(_, other)| received.contains(other)))
