@@ -8,6 +8,8 @@ use std::io::{self, BufReader, Read, Seek, SeekFrom};
 
 use gtid::{Gtid, GtidSet, Interval, Uuid};
 
+use no_op::NoOpGtids;
+
 const MAGIC: [u8; 4] = [0xfe, b'b', b'i', b'n'];
 const MAGIC_ENCRYPTED: [u8; 4] = [0xfd, b'b', b'i', b'n'];
 const HEADER_BYTES: usize = 19;
@@ -28,6 +30,11 @@ mod kind {
     pub(super) const ROTATE: u8 = 4;
     pub(super) const FORMAT_DESCRIPTION: u8 = 15;
     pub(super) const XID: u8 = 16;
+    pub(super) const TABLE_MAP: u8 = 19;
+    pub(super) const ROWS_QUERY: u8 = 29;
+    pub(super) const WRITE_ROWS: u8 = 30;
+    pub(super) const UPDATE_ROWS: u8 = 31;
+    pub(super) const DELETE_ROWS: u8 = 32;
     pub(super) const GTID: u8 = 33;
     pub(super) const ANONYMOUS_GTID: u8 = 34;
     pub(super) const PREVIOUS_GTIDS: u8 = 35;
@@ -60,6 +67,8 @@ pub(crate) struct BinlogScan {
     pub(crate) gtids: GtidSet,
     /// The same transactions in file order.
     pub(crate) order: GtidSequence,
+    /// The newest of them that change no data.
+    pub(crate) no_ops: NoOpGtids,
     /// The in-use flag of the format description event, which stays set after a crash (fact 4).
     pub(crate) in_use: bool,
     /// There is a Stop event: a clean shutdown.
@@ -76,6 +85,8 @@ pub(crate) struct BinlogScan {
 struct OpenTransaction {
     gtid: Option<Gtid>,
     began: bool,
+    /// Every event so far is a statement that changes no data.
+    is_no_op: bool,
 }
 
 /// GTID intervals in file order.
@@ -129,6 +140,12 @@ impl BinlogScan {
     /// Scans newly appended events. A partial event at the end is left for the next call.
     pub(crate) fn resume(&mut self, file: impl Read + Seek) -> Result<(), BinlogError> {
         self.resume_with_callback(file, |_, _| {})
+    }
+
+    /// Adds this file's no-op transactions to `earlier` ones. This file takes precedence, because
+    /// GTIDs are reused after `RESET BINARY LOGS AND GTIDS`.
+    pub(crate) fn extend_no_ops(&self, earlier: &GtidSet) -> GtidSet {
+        earlier.subtract(&self.gtids).union(&self.no_ops.to_set())
     }
 
     /// Resumes the scan, passing each event and the open transaction's GTID to the callback.
@@ -190,6 +207,9 @@ impl BinlogScan {
             kind: event.kind,
             at: event.at,
         };
+        if let Some(open) = &mut self.open {
+            open.is_no_op &= event.kind == kind::QUERY;
+        }
         match event.kind {
             kind::FORMAT_DESCRIPTION => {
                 if event.at == 4 {
@@ -211,7 +231,11 @@ impl BinlogScan {
                     kind::GTID_TAGGED => Some(parse_tagged_gtid(&body).ok_or_else(damaged)?),
                     _ => None,
                 };
-                self.open = Some(OpenTransaction { gtid, began: false });
+                self.open = Some(OpenTransaction {
+                    gtid,
+                    began: false,
+                    is_no_op: true,
+                });
                 return Ok(body_bytes - body.len() as u64);
             }
             kind::QUERY => {
@@ -237,6 +261,7 @@ impl BinlogScan {
     fn process_query_event(&mut self, body: &[u8]) {
         let text = query_text(body).unwrap_or_default();
         let Some(open) = &mut self.open else { return };
+        open.is_no_op = open.is_no_op && no_op::changes_no_data(text);
         if matches_keyword(text, b"BEGIN") || text.starts_with(b"XA START") {
             open.began = true;
         } else if !open.began
@@ -250,11 +275,30 @@ impl BinlogScan {
     }
 
     fn finish_transaction(&mut self) {
-        if let Some(gtid) = self.open.take().and_then(|open| open.gtid) {
+        if let Some(open) = self.open.take()
+            && let Some(gtid) = open.gtid
+        {
+            if open.is_no_op {
+                self.no_ops.push(&gtid);
+            }
             self.order.push(&gtid);
             self.gtids.insert(gtid);
         }
     }
+}
+
+/// Reads only the Previous_gtids event, which follows the format description.
+pub(crate) fn read_previous_gtids(mut file: impl Read + Seek) -> Result<GtidSet, BinlogError> {
+    let length = file.seek(SeekFrom::End(0))?;
+    let mut at = file.seek(SeekFrom::Start(MAGIC.len() as u64))?;
+    let mut body = Vec::new();
+    for kind in [kind::FORMAT_DESCRIPTION, kind::PREVIOUS_GTIDS] {
+        let event = next_event(&mut file, at, length)?.filter(|event| event.kind == kind);
+        let size = event.ok_or(BinlogError::Damaged { kind, at })?.size;
+        body = read_event_body(&mut file, size - HEADER_BYTES as u64, GTID_EVENT_BYTES_MAX)?;
+        at += size;
+    }
+    parse_previous_gtids(&body).ok_or(BinlogError::NotABinlog)
 }
 
 /// Returns `None` at end of file or at a partial event.
@@ -395,6 +439,8 @@ impl<'a> ByteReader<'a> {
     }
 }
 
+pub(crate) mod memory_changes;
+pub(crate) mod no_op;
 #[cfg(test)]
 pub(crate) mod tests;
 pub(crate) mod truncation_range;

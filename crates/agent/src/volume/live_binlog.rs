@@ -8,11 +8,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use gtid::GtidSet;
-use wire::{BinlogPosition, layout};
+use gtid::{GtidSet, Uuid};
+use wire::{BinlogPosition, VolumeState, layout};
 
 use super::{
-    binlog::{BinlogError, BinlogScan},
+    binlog::{BinlogError, BinlogScan, no_op::NoOpGtids},
     on_disk::{VolumeScanError, read_log_index},
 };
 
@@ -32,9 +32,25 @@ pub(crate) enum LiveBinlogError {
 #[derive(Debug, Default)]
 pub(crate) struct LiveBinlog {
     scans: BTreeMap<PathBuf, BinlogScan>,
+    /// Includes files that are no longer scanned.
+    no_ops: NoOpGtids,
 }
 
 impl LiveBinlog {
+    /// Keeps the no-op transactions found before a start, which rotates the binlog.
+    pub(crate) fn from_volume(volume: &VolumeState) -> Self {
+        let mut binlog = Self::default();
+        if let VolumeState::Data { on_disk } = volume {
+            binlog.no_ops = NoOpGtids::from_set(&on_disk.no_op_gtids);
+        }
+        binlog
+    }
+
+    /// Returns the newest transactions of server `uuid` that change no data.
+    pub(crate) fn no_op_gtids(&self, uuid: Uuid) -> GtidSet {
+        self.no_ops.to_set().only(uuid)
+    }
+
     /// Returns the cached scan of a file, or an empty one.
     pub(crate) fn cached_scan(&self, path: &Path) -> BinlogScan {
         self.scans.get(path).cloned().unwrap_or_default()
@@ -47,9 +63,13 @@ impl LiveBinlog {
     ) -> Result<(BinlogPosition, GtidSet), LiveBinlogError> {
         let files = read_log_index(datadir, layout::BINLOG_BASENAME)?;
         let last_two = &files[files.len().saturating_sub(2)..];
-        self.scans.retain(|path, _| last_two.contains(path));
+        // Include the files that several rotations since the last call have left behind.
+        let known = files.iter().rposition(|path| self.scans.contains_key(path));
+        let first = known
+            .unwrap_or(usize::MAX)
+            .min(files.len() - last_two.len());
         let mut found = None;
-        for path in last_two {
+        for path in &files[first..] {
             let failed = |source| LiveBinlogError::Scan {
                 path: path.clone(),
                 source,
@@ -60,18 +80,20 @@ impl LiveBinlog {
                 self.scans.remove(path);
                 return Err(failed(source));
             }
+            self.no_ops = NoOpGtids::from_set(&scan.extend_no_ops(&self.no_ops.to_set()));
             let position = BinlogPosition {
                 file: file_number(path),
                 offset: scan.complete,
             };
             found = Some((position, scan.gtids.clone()));
         }
+        self.scans.retain(|path, _| last_two.contains(path));
         found.ok_or(LiveBinlogError::NoFile)
     }
 }
 
 /// `binlog.000012` is 12.
-fn file_number(path: &Path) -> u64 {
+pub(super) fn file_number(path: &Path) -> u64 {
     path.extension()
         .and_then(|extension| extension.to_str())
         .and_then(|extension| extension.parse().ok())

@@ -9,5 +9,6 @@ pub(crate) mod incarnation;
 pub(crate) mod live_binlog;
 pub(crate) mod lock;
 pub(crate) mod on_disk;
+pub(crate) mod purge;
 pub(crate) mod record;
 pub(crate) mod truncation;

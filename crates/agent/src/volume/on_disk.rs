@@ -89,17 +89,21 @@ fn scan_datadir(
     let files = read_log_index(datadir, layout::BINLOG_BASENAME)?;
     let mut binlog = GtidSet::default();
     let mut last_binlogs = Vec::new();
+    let uuid = read_server_uuid(datadir)?;
+    let mut no_ops = uuid.map(|uuid| known.no_op_gtids(uuid)).unwrap_or_default();
     for path in files.iter().rev().take(2).rev() {
-        let (previous, summary) = scan_binlog(path, known.cached_scan(path))?;
+        let (scan, summary) = scan_binlog(path, known.cached_scan(path))?;
+        no_ops = scan.extend_no_ops(&no_ops);
         if last_binlogs.is_empty() {
-            binlog = previous;
+            binlog = scan.previous;
         }
         binlog = binlog.union(&summary.gtids);
         last_binlogs.push(summary);
     }
     let (relay, damage) = scan_relay_logs(datadir)?;
     let on_disk = DataDirState {
-        uuid: read_server_uuid(datadir)?,
+        uuid,
+        no_op_gtids: uuid.map(|uuid| no_ops.only(uuid)).unwrap_or_default(),
         binlog,
         relay,
         last_binlogs,
@@ -118,7 +122,7 @@ fn open(path: &Path) -> Result<File, VolumeScanError> {
 fn scan_binlog(
     path: &Path,
     mut scan: BinlogScan,
-) -> Result<(GtidSet, BinlogFileSummary), VolumeScanError> {
+) -> Result<(BinlogScan, BinlogFileSummary), VolumeScanError> {
     let (scan, unparsable) = match scan.resume(open(path)?) {
         Ok(()) => (scan, false),
         Err(BinlogError::Encrypted | BinlogError::NotABinlog | BinlogError::Damaged { .. }) => {
@@ -136,13 +140,13 @@ fn scan_binlog(
             .file_name()
             .map(|name| name.to_string_lossy().into_owned())
             .unwrap_or_default(),
-        gtids: scan.gtids,
-        order: scan.order.intervals(),
+        gtids: scan.gtids.clone(),
+        order: scan.order.clone().intervals(),
         in_use: scan.in_use,
         stopped: scan.stopped,
         unparsable,
     };
-    Ok((scan.previous, summary))
+    Ok((scan, summary))
 }
 
 /// Reads relay logs up to the first corruption, where mysqld truncates them at startup (fact 25).

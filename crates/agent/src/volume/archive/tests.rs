@@ -28,6 +28,7 @@ fn archiving_is_idempotent_and_never_overwrites() {
     let retained = GtidSet::default();
     let kept = |tail: &str| {
         let on_disk = DataDirState {
+            no_op_gtids: GtidSet::default(),
             uuid: None,
             binlog: GtidSet::default(),
             relay: GtidSet::default(),

@@ -1,0 +1,89 @@
+//! `CommitEmpty`: commits empty transactions on the primary under the GTIDs of a replica's no-op
+//! transactions, which are then no longer errant.
+
+use std::time::Duration;
+
+use gtid::{Gtid, GtidSet};
+use tokio::{sync::Mutex, time::timeout};
+use wire::{CommandOutcome, EMPTY_TRANSACTIONS_MAX};
+
+use super::{CommandError, CommandSession, require_running};
+use crate::{agent::RunningMysqld, lock, sql::session::Session};
+
+/// How long to wait before replying and continuing in the background.
+const REPLY_TIMEOUT: Duration = Duration::from_millis(300);
+
+/// Keeps repeated commands from using more connections while a commit waits for acknowledgements.
+static IN_PROGRESS: Mutex<()> = Mutex::const_new(());
+
+/// Returns `Done` if the commits finish quickly, otherwise `Started`.
+pub(crate) async fn commit_on_primary(
+    context: &mut CommandSession<'_>,
+    gtids: &GtidSet,
+) -> Result<CommandOutcome, CommandError> {
+    let server = context.observe().await?;
+    require_writable(context.running)?;
+    let missing = gtids.subtract(&server.executed);
+    if missing.has_tags()
+        || !missing.only(server.uuid).is_empty()
+        || missing.count() > u128::from(EMPTY_TRANSACTIONS_MAX)
+    {
+        return Err(CommandError::wrong_state(format!(
+            "expected at most {EMPTY_TRANSACTIONS_MAX} untagged GTIDs of other servers, got {missing}"
+        )));
+    }
+    if missing.is_empty() {
+        return Ok(CommandOutcome::Done);
+    }
+    let Ok(guard) = IN_PROGRESS.try_lock() else {
+        return Ok(CommandOutcome::Started);
+    };
+    let running = require_running(context.agent)?;
+    let (sender, receiver) = tokio::sync::oneshot::channel();
+    tokio::spawn(async move {
+        let result = commit_all(&running, &missing).await;
+        drop(guard);
+        if let Err(Err(error)) = sender.send(result) {
+            tracing::warn!(%error, "failed to commit empty transactions");
+        }
+    });
+    match timeout(REPLY_TIMEOUT, receiver).await {
+        Ok(Ok(result)) => result.map(|()| CommandOutcome::Done),
+        Ok(Err(_)) | Err(_) => Ok(CommandOutcome::Started),
+    }
+}
+
+async fn commit_all(running: &RunningMysqld, gtids: &GtidSet) -> Result<(), CommandError> {
+    let mut session = Session::open_without_timeout(running.login.clone()).await?;
+    for (uuid, _, interval) in gtids.intervals() {
+        let numbers = interval.first()..=interval.last();
+        for gtid in numbers.filter_map(|number| Gtid::new(uuid, None, number)) {
+            // `super_read_only` does not reject empty transactions (fact 30).
+            require_writable(running)?;
+            for statement in empty_transaction(&gtid) {
+                session.query_without_timeout(&statement).await?;
+            }
+        }
+    }
+    Ok(())
+}
+
+fn require_writable(running: &RunningMysqld) -> Result<(), CommandError> {
+    match lock(&running.state).is_writable_primary() {
+        true => Ok(()),
+        false => Err(CommandError::wrong_state(
+            "the instance is not a writable primary",
+        )),
+    }
+}
+
+/// The statements of an empty transaction. mysqld ignores it if the GTID is already executed.
+pub(crate) fn empty_transaction(gtid: &Gtid) -> [String; 4] {
+    [
+        &format!("SET SESSION gtid_next='{gtid}'"),
+        "BEGIN",
+        "COMMIT",
+        "SET SESSION gtid_next='AUTOMATIC'",
+    ]
+    .map(str::to_owned)
+}

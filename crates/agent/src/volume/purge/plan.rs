@@ -1,0 +1,147 @@
+//! Decides which binlogs to purge. The limits are relative to the free space, so binlogs yield to
+//! growing data, and a volume with room keeps the configured retention.
+
+use gtid::GtidSet;
+
+/// Rollbacks and their proofs read the last two binlogs (re-0).
+const RETAINED_FILES: usize = 2;
+
+/// How much of the volume's remaining space the binlogs use.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Pressure {
+    /// More than the free space.
+    High,
+    /// More than three times the free space.
+    Critical,
+}
+
+/// What the instances have applied. Received transactions do not count, because a replica fetches
+/// them again if it loses its relay logs.
+#[derive(Debug, Clone)]
+pub(super) struct AppliedGtids {
+    /// `None` if unknown.
+    pub(super) primary: Option<GtidSet>,
+    /// The names and GTIDs of the semi-sync replicas that responded.
+    pub(super) replicas: Vec<(String, GtidSet)>,
+    /// The number of replicas, including absent and joining ones.
+    pub(super) expected_replicas: usize,
+    pub(super) required_acks: usize,
+}
+
+/// Why a binlog must be kept.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Hold {
+    /// It may contain errant or unacknowledged transactions.
+    NotOnPrimary,
+    /// A replica needs it from the primary, or from this instance after a failover.
+    NotOnReplicas,
+}
+
+/// Every reason to keep the binlogs that contain `gtids` belongs here. An archiver adds its own,
+/// and must also disable `binlog_expire_logs_auto_purge`, because mysqld's expiry ignores holds.
+fn find_hold(gtids: &GtidSet, applied: &AppliedGtids, pressure: Pressure) -> Option<Hold> {
+    if !applied
+        .primary
+        .as_ref()
+        .is_some_and(|set| set.contains(gtids))
+    {
+        return Some(Hold::NotOnPrimary);
+    }
+    let required = match pressure {
+        Pressure::High => applied.expected_replicas.max(applied.required_acks),
+        // Re-cloning the other replicas is better than a full volume.
+        Pressure::Critical => applied.required_acks,
+    };
+    (applied.replicas_with(gtids).count() < required).then_some(Hold::NotOnReplicas)
+}
+
+impl AppliedGtids {
+    pub(super) fn replicas_with(&self, gtids: &GtidSet) -> impl Iterator<Item = &str> {
+        let replicas = self.replicas.iter().filter(|(_, set)| set.contains(gtids));
+        replicas.map(|(name, _)| name.as_str())
+    }
+}
+
+/// Returns how many of the oldest files must go to end `pressure`.
+pub(super) fn excess_files(sizes: &[u64], free_bytes: u64, pressure: Pressure) -> usize {
+    let mut used: u64 = sizes.iter().sum();
+    let space = used.saturating_add(free_bytes);
+    let limit = match pressure {
+        Pressure::High => space / 2,
+        Pressure::Critical => space / 4 * 3,
+    };
+    let older = &sizes[..sizes.len().saturating_sub(RETAINED_FILES)];
+    let excess = older.iter().take_while(|size| {
+        let is_excess = used > limit;
+        used -= **size;
+        is_excess
+    });
+    excess.count()
+}
+
+/// Takes the GTIDs of the excess files, oldest first, of which the first `critical` cause critical
+/// pressure. Returns how many to purge, and the hold if that pressure remains.
+pub(super) fn plan_purge(
+    files: &[GtidSet],
+    critical: usize,
+    applied: &AppliedGtids,
+) -> (usize, Option<Hold>) {
+    for (index, gtids) in files.iter().enumerate() {
+        let pressure = if index < critical {
+            Pressure::Critical
+        } else {
+            Pressure::High
+        };
+        if let Some(hold) = find_hold(gtids, applied, pressure) {
+            return (index, (pressure == Pressure::Critical).then_some(hold));
+        }
+    }
+    (files.len(), None)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn limits_follow_free_space_and_spare_the_last_two_files() {
+        let excess = |sizes: &[u64], free| {
+            [Pressure::High, Pressure::Critical].map(|pressure| excess_files(sizes, free, pressure))
+        };
+        assert_eq!(excess(&[10; 10], 100), [0, 0]);
+        assert_eq!(excess(&[10; 10], 60), [2, 0]);
+        assert_eq!(excess(&[10; 10], 20), [4, 1]);
+        assert_eq!(excess(&[1, 500, 500], 0), [1, 1]);
+        assert_eq!(excess(&[], 0), [0, 0]);
+    }
+
+    #[test]
+    fn purges_only_what_enough_instances_have_applied() {
+        let through = |last: u32| -> GtidSet {
+            format!("11111111-1111-1111-1111-111111111111:1-{last}")
+                .parse()
+                .unwrap()
+        };
+        let plan = |critical, primary: Option<u32>, replicas: &[u32]| {
+            let applied = AppliedGtids {
+                primary: primary.map(through),
+                replicas: replicas
+                    .iter()
+                    .map(|last| (String::new(), through(*last)))
+                    .collect(),
+                expected_replicas: 2,
+                required_acks: 1,
+            };
+            plan_purge(&[1, 2, 3, 4].map(through), critical, &applied)
+        };
+        assert_eq!(plan(0, Some(9), &[9, 9]), (4, None));
+        // A lagging or absent replica loses only the files that cause critical pressure.
+        assert_eq!(plan(0, Some(9), &[9, 1]), (1, None));
+        assert_eq!(plan(0, Some(9), &[9]), (0, None));
+        assert_eq!(plan(3, Some(9), &[9, 1]), (3, None));
+        assert_eq!(plan(3, Some(9), &[2, 1]), (2, Some(Hold::NotOnReplicas)));
+        assert_eq!(plan(3, Some(9), &[]), (0, Some(Hold::NotOnReplicas)));
+        assert_eq!(plan(3, Some(1), &[9, 9]), (1, Some(Hold::NotOnPrimary)));
+        assert_eq!(plan(3, None, &[9, 9]), (0, Some(Hold::NotOnPrimary)));
+    }
+}

@@ -1,0 +1,138 @@
+//! Binlogs and relay logs on small volumes.
+
+use gtid::GtidSet;
+use mysql_async::prelude::Queryable;
+use wire::{AgentState, Command, VolumeState};
+
+use crate::no_op_transactions::{run_as_admin, wait_until_applied};
+use crate::tier::{Cluster, WAIT_TIMEOUT};
+
+const VOLUME_MIB: u64 = 400;
+
+async fn start_on_small_volumes() -> Cluster {
+    let mut cluster = Cluster::start_empty(3).await;
+    for instance in &mut cluster.instances {
+        instance.kill_agent();
+        instance.volume_bytes = Some(VOLUME_MIB << 20);
+        instance.start();
+        instance
+            .wait_for_state("empty volume", |state| state.volume == VolumeState::Empty)
+            .await;
+    }
+    cluster.bootstrap().await;
+    for replica in [1, 2] {
+        let donor = cluster.endpoint(0).await;
+        cluster.send(replica, Command::Clone { donor }).await;
+        cluster.join(replica, 0).await;
+    }
+    cluster.execute(0, Command::SemiSync { k: 1 }).await;
+    cluster.enable_writes(0, 1).await;
+    cluster.publish_topology(0, 1, &[1, 2]).await;
+    let schema = "CREATE DATABASE d; CREATE TABLE d.t (id INT PRIMARY KEY, v INT, b LONGBLOB); \
+                  INSERT INTO d.t VALUES (1, 0, REPEAT('x', 512 * 1024))";
+    run_as_admin(&cluster, 0, schema).await;
+    cluster
+}
+
+/// Each update logs two row images. The rate is limited in proportion to the volume.
+async fn write_binlogs(cluster: &Cluster, primary: usize, mebibytes: u64) {
+    let mut admin = cluster.instances[primary].admin_client().await.unwrap();
+    let mut pace = tokio::time::interval(std::time::Duration::from_millis(25));
+    pace.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    for _ in 0..mebibytes {
+        pace.tick().await;
+        let update = admin.query_drop("UPDATE d.t SET v=v+1");
+        tokio::time::timeout(WAIT_TIMEOUT, update)
+            .await
+            .unwrap()
+            .unwrap();
+    }
+}
+
+async fn purged_gtids(cluster: &Cluster, ordinal: usize) -> GtidSet {
+    let mut admin = cluster.instances[ordinal].admin_client().await.unwrap();
+    let purged: Option<String> = admin.query_first("SELECT @@gtid_purged").await.unwrap();
+    purged.unwrap().parse().unwrap()
+}
+
+async fn wait_for_warning(cluster: &Cluster, ordinal: usize, reason: &str) {
+    let has_warning = |state: &AgentState| {
+        state
+            .warnings
+            .iter()
+            .any(|warning| warning.reason == reason)
+    };
+    cluster.wait_for_state(ordinal, reason, has_warning).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn five_volumes_of_binlogs_stop_neither_writes_nor_failover() {
+    let cluster = start_on_small_volumes().await;
+    write_binlogs(&cluster, 0, 5 * VOLUME_MIB).await;
+    for ordinal in 0..3 {
+        wait_for_warning(&cluster, ordinal, "BinlogsPurgedEarly").await;
+    }
+    // Instance 2 falls behind by more than the usual share of binlogs, then needs a new source.
+    wait_until_applied(&cluster, 2, 0).await;
+    wait_until_applied(&cluster, 1, 0).await;
+    cluster.execute(2, Command::Fence).await;
+    let backlog = (cluster.state(1).await.disk.free_bytes >> 20) * 11 / 10;
+    write_binlogs(&cluster, 0, backlog).await;
+    let written = cluster.query_server(0).await.executed;
+    let VolumeState::Data { on_disk } = cluster.kill_mysqld(0).await.volume else {
+        panic!("the volume has no data")
+    };
+    assert_eq!(on_disk.binlog, written);
+    cluster.increment_epoch();
+    cluster.promote(1, 1).await;
+    cluster.publish_topology(1, 1, &[2]).await;
+    cluster.attach(2, 1).await;
+    cluster.enable_writes(1, 1).await;
+    write_binlogs(&cluster, 1, 1).await;
+    wait_until_applied(&cluster, 2, 1).await;
+    let mut admin = cluster.instances[2].admin_client().await.unwrap();
+    let updates = admin.query_first("SELECT v FROM d.t").await.unwrap();
+    assert_eq!(updates, Some(5 * VOLUME_MIB + backlog + 1));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stalled_replica_fills_no_volume_and_errant_transactions_are_kept() {
+    let cluster = start_on_small_volumes().await;
+    wait_until_applied(&cluster, 2, 0).await;
+    run_as_admin(&cluster, 2, "STOP REPLICA SQL_THREAD").await;
+    write_binlogs(&cluster, 0, VOLUME_MIB * 3 / 2).await;
+    wait_for_warning(&cluster, 2, "RelayLogFull").await;
+    cluster.execute(2, Command::Fence).await;
+    let received = cluster.server(2).await.received();
+    assert!(!received.contains(&purged_gtids(&cluster, 0).await));
+    run_as_admin(&cluster, 2, "START REPLICA SQL_THREAD").await;
+    cluster
+        .wait_for_server(2, "applied relay logs", |server| {
+            server.executed == received
+        })
+        .await;
+
+    let errant =
+        "SET GLOBAL super_read_only=0; CREATE DATABASE errant; SET GLOBAL super_read_only=1";
+    run_as_admin(&cluster, 1, errant).await;
+    let is_blocked = |state: AgentState| {
+        state
+            .warnings
+            .iter()
+            .any(|warning| warning.message.contains("lacks transactions"))
+    };
+    for round in 0.. {
+        if is_blocked(cluster.state(1).await) {
+            break;
+        }
+        assert!(
+            round < VOLUME_MIB,
+            "the errant transaction did not block purging"
+        );
+        write_binlogs(&cluster, 0, 1).await;
+    }
+    assert_eq!(
+        purged_gtids(&cluster, 1).await.only(cluster.uuid(1).await),
+        GtidSet::default()
+    );
+}

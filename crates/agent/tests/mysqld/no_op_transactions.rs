@@ -1,0 +1,181 @@
+//! Transactions that a replica originates without changing data, and MEMORY tables.
+
+use gtid::GtidSet;
+use mysql_async::prelude::Queryable;
+use wire::{Command, CommandOutcome, ServerState, VolumeState};
+
+use crate::tier::Cluster;
+
+pub(crate) async fn run_as_admin(cluster: &Cluster, ordinal: usize, statements: &str) {
+    let mut admin = cluster.instances[ordinal].admin_client().await.unwrap();
+    for statement in statements.split(';') {
+        admin.query_drop(statement).await.expect(statement);
+    }
+}
+
+/// Also asserts that the replica reports no applier error meanwhile.
+pub(crate) async fn wait_until_applied(cluster: &Cluster, replica: usize, primary: usize) {
+    let written = cluster.query_server(primary).await.executed;
+    let has_applied = |server: &ServerState| {
+        assert_eq!(server.replication.as_ref().unwrap().applier_error, None);
+        server.executed.contains(&written)
+    };
+    cluster
+        .wait_for_server(replica, "applied writes", has_applied)
+        .await;
+}
+
+async fn commit_empty(cluster: &Cluster, ordinal: usize, gtids: &GtidSet) -> CommandOutcome {
+    let gtids = gtids.clone();
+    cluster
+        .send(ordinal, Command::CommitEmpty { gtids })
+        .await
+        .outcome
+}
+
+async fn assert_all_no_ops(cluster: &Cluster, ordinal: usize, count: u128) -> GtidSet {
+    let server = cluster.query_server(ordinal).await;
+    assert_eq!(server.no_op_gtids, server.executed.only(server.uuid));
+    assert_eq!(server.no_op_gtids.count(), count);
+    server.no_op_gtids
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_ops_are_proven_across_restarts_and_reconciled() {
+    let cluster = Cluster::start_writable(2).await;
+    run_as_admin(
+        &cluster,
+        0,
+        "CREATE TABLE shop.t (id INT PRIMARY KEY, c INT)",
+    )
+    .await;
+    wait_until_applied(&cluster, 1, 0).await;
+    let uuid = cluster.uuid(1).await;
+    let statements = format!(
+        "FLUSH STATUS; FLUSH LOGS; /* client */ flush privileges; FLUSH LOGS; FLUSH LOGS; \
+         ANALYZE TABLE shop.t UPDATE HISTOGRAM ON c; REPAIR TABLE shop.t; \
+         SET gtid_next='{uuid}:5'; BEGIN; COMMIT"
+    );
+    run_as_admin(&cluster, 1, &statements).await;
+    let no_ops = assert_all_no_ops(&cluster, 1, 5).await;
+    let VolumeState::Data { on_disk } = cluster.kill_mysqld(1).await.volume else {
+        panic!("the volume has no data")
+    };
+    assert_eq!(on_disk.no_op_gtids, no_ops);
+    cluster.boot(1).await;
+    assert_all_no_ops(&cluster, 1, 5).await;
+
+    let own = format!("{}:999", cluster.uuid(0).await).parse().unwrap();
+    let too_many = format!("{uuid}:1-1001").parse().unwrap();
+    for (ordinal, gtids) in [(1, &no_ops), (0, &own), (0, &too_many)] {
+        let outcome = commit_empty(&cluster, ordinal, gtids).await;
+        assert!(
+            matches!(outcome, CommandOutcome::Refused { .. }),
+            "{outcome:?}"
+        );
+    }
+    // The commits wait for the only replica, which already has their GTIDs.
+    for _ in 0..2 {
+        assert_eq!(
+            commit_empty(&cluster, 0, &no_ops).await,
+            CommandOutcome::Started
+        );
+    }
+    let source = cluster.endpoint(0).await;
+    let within = cluster.server(0).await.executed.union(&no_ops);
+    let admit = Command::Admit {
+        source: source.uuid,
+    };
+    cluster.execute(1, Command::Follow { source, within }).await;
+    cluster.execute(1, admit).await;
+    cluster
+        .wait_for_server(0, "empty transactions", |server| {
+            server.executed.contains(&no_ops)
+        })
+        .await;
+    assert_eq!(
+        commit_empty(&cluster, 0, &no_ops).await,
+        CommandOutcome::Done
+    );
+
+    let writes =
+        "SET GLOBAL super_read_only=0; INSERT INTO shop.t VALUES (1, 1); TRUNCATE TABLE `shop`.`t`";
+    run_as_admin(&cluster, 1, writes).await;
+    let server = cluster.query_server(1).await;
+    assert_eq!(
+        (server.executed.only(uuid).count(), server.no_op_gtids),
+        (7, no_ops)
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn memory_table_stops_neither_replication_nor_failover() {
+    let cluster = Cluster::start_writable(3).await;
+    let schema = "USE shop; CREATE TABLE m (id INT PRIMARY KEY, v INT) ENGINE=MEMORY; \
+                  CREATE TABLE t (id INT PRIMARY KEY, v INT); \
+                  INSERT INTO m VALUES (1, 0); INSERT INTO t VALUES (1, 0)";
+    run_as_admin(&cluster, 0, schema).await;
+    for replica in [1, 2] {
+        wait_until_applied(&cluster, replica, 0).await;
+        cluster.stop(replica).await;
+        cluster.boot(replica).await;
+        cluster.attach(replica, 0).await;
+        cluster.execute(replica, Command::ServeReads).await;
+        let mut app = cluster.instances[replica].client().await.unwrap();
+        assert_eq!(
+            app.query_first("SELECT COUNT(*) FROM m").await.unwrap(),
+            Some(0)
+        );
+        app.query_drop("CREATE TEMPORARY TABLE copy ENGINE=MEMORY SELECT * FROM t")
+            .await
+            .unwrap();
+        let no_ops = assert_all_no_ops(&cluster, replica, 1).await;
+        commit_empty(&cluster, 0, &no_ops).await;
+        cluster
+            .wait_for_server(0, "the empty transaction", |server| {
+                server.executed.contains(&no_ops)
+            })
+            .await;
+    }
+    let updates = ["UPDATE shop.m SET v=v+1; UPDATE shop.t SET v=v+1"; 100].join(";");
+    run_as_admin(&cluster, 0, &updates).await;
+    wait_until_applied(&cluster, 2, 0).await;
+
+    // The candidate meets the next conflicts during the failover.
+    cluster.execute(2, Command::Fence).await;
+    wait_until_applied(&cluster, 1, 0).await;
+    run_as_admin(&cluster, 1, "STOP REPLICA SQL_THREAD").await;
+    run_as_admin(&cluster, 0, &updates).await;
+    cluster.kill_mysqld(0).await;
+    cluster.increment_epoch();
+    cluster.promote(1, 1).await;
+    cluster.attach(2, 1).await;
+    cluster.enable_writes(1, 1).await;
+    wait_until_applied(&cluster, 2, 1).await;
+    for instance in &cluster.instances[1..] {
+        let mut admin = instance.admin_client().await.unwrap();
+        assert_eq!(
+            admin.query_first("SELECT v FROM shop.t").await.unwrap(),
+            Some(200)
+        );
+    }
+
+    // A conflict in an InnoDB table still stops the applier.
+    let diverge = "SET sql_log_bin=0; INSERT INTO shop.t VALUES (2, 0); SET sql_log_bin=1; \
+                   DELETE FROM shop.t; INSERT INTO shop.m VALUES (2, 0)";
+    run_as_admin(&cluster, 1, diverge).await;
+    let stopped = cluster
+        .wait_for_server(2, "the applier error", |server| {
+            server.replication.as_ref().unwrap().applier_error.is_some()
+        })
+        .await;
+    assert_eq!(
+        cluster
+            .query_server(1)
+            .await
+            .executed
+            .subtract(&stopped.executed)
+            .count(),
+        2
+    );
+}
