@@ -17,7 +17,7 @@ use crate::world::Simulation;
 const RETAINED_TRANSACTIONS: usize = 100;
 
 impl Simulation {
-    /// Runs for one seed in eight, with a separate RNG that leaves the seed's other faults unchanged.
+    /// Runs for one seed in eight, with a separate RNG that leaves its other faults unchanged.
     pub(crate) fn schedule_routine_use(&mut self, length: u64, seed: u64) {
         let mut rng = fastrand::Rng::with_seed(seed ^ 0xf1_0543);
         self.reports_lag = true;
