@@ -3,6 +3,7 @@
 
 mod jobs;
 mod mysqld_state;
+mod notices;
 mod persistence;
 mod volume_state;
 
@@ -78,6 +79,8 @@ impl Agent {
             archives: Vec::new(),
             autonomous: None,
             last_topology: None,
+            warnings: Vec::new(),
+            repairs: Vec::new(),
         };
         Self {
             options,

@@ -3,7 +3,7 @@
 //! Polls the peers and runs the step chosen by the core crate, under the persisted HA record
 //! version. Does nothing while an operator is connected or a command is running.
 
-mod peer_client;
+pub(crate) mod peer_client;
 mod peer_status;
 
 use std::{

@@ -40,7 +40,7 @@ fn stored_names() {
     let peers = ["shop-1.2", "a-cluster-with-a-very-long-name-0"];
     let current = json!({
         "lock-file": lock_file.file_name().to_str(),
-        "agent-account": accounts::AGENT_ACCOUNT,
+        "agent-account": format!("{}@localhost", accounts::AGENT_USER),
         "admin-user": accounts::ADMIN_USER,
         "replication-users": peers.map(accounts::replication_user_name),
         "incarnation-after-losses": incarnation::with_loss_count("boot:token", 2),

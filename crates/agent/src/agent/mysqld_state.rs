@@ -15,9 +15,11 @@ use super::Agent;
 use crate::commands::app_account::Credentials;
 use crate::commands::durability::{RelayLogSyncTracker, SyncSettings};
 use crate::lock;
+use crate::memory_tables::ApplierRecovery;
 use crate::mysqld::child::ChildProcess;
 use crate::semisync::strictness::WritablePrimary;
 use crate::semisync::unblock::NoopWriteTracker;
+use crate::sql::connection_reserve::ConnectionReserve;
 use crate::sql::observe::{PollStart, ServerObservation, SourceHeartbeat};
 use crate::sql::session::{Login, Session};
 use crate::volume::live_binlog::LiveBinlog;
@@ -31,6 +33,8 @@ pub(crate) struct RunningMysqld {
     pub(crate) initial_peers: Vec<String>,
     /// Persistent connection for commands, separate from the polling connection.
     pub(crate) command_session: tokio::sync::Mutex<Session>,
+    /// Connection for scheduled events, whose statements may wait for acknowledgements.
+    pub(crate) events_session: tokio::sync::Mutex<Session>,
     /// Triggers an immediate poll.
     pub(crate) poll_trigger: Notify,
     pub(crate) binlog: Mutex<LiveBinlog>,
@@ -48,6 +52,7 @@ impl RunningMysqld {
             child,
             initial_peers,
             command_session: tokio::sync::Mutex::new(Session::lazy(login.clone())),
+            events_session: tokio::sync::Mutex::new(Session::lazy(login.clone())),
             login,
             poll_trigger: Notify::new(),
             binlog: Mutex::default(),
@@ -78,10 +83,16 @@ pub(crate) struct MysqldRuntimeState {
     pub(crate) app: Option<Credentials>,
     /// Credentials that were rejected even after an account update, and when.
     pub(crate) rejected_app: Option<(Credentials, Instant)>,
+    /// The application's login stopped working although the Secret was unchanged.
+    pub(crate) app_login_lost: bool,
+    /// Digests of the password hashes that the agent set for itself and the administrator.
+    pub(crate) local_account_digests: Vec<String>,
+    pub(crate) connection_reserve: ConnectionReserve,
     pub(crate) drift: Vec<wire::SettingDrift>,
     /// Accounts locked because an external replica used them to acknowledge commits.
     pub(crate) locked_external_accounts: Vec<String>,
     pub(crate) relay: RelayLogSyncTracker,
+    pub(crate) applier_recovery: ApplierRecovery,
     no_tx: u64,
     published: u64,
     last_response: Option<Instant>,
@@ -174,6 +185,7 @@ impl Agent {
         server.unlocked_peers = server
             .unlocked_peers
             .filter(|open| runtime.peers.as_ref() == Some(open));
+        runtime.applier_recovery.hide_transient_stop(&mut server);
         server.drift.clone_from(&runtime.drift);
         server
             .external_replica_accounts

@@ -28,7 +28,7 @@ const MAX_RESPONSE_BYTES: usize = 16 * 1024 * 1024;
 
 /// A peer status request failed.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum PeerRequestError {
+pub(crate) enum PeerRequestError {
     #[error(transparent)]
     Tls(#[from] TlsError),
     #[error("{host} is not a valid TLS server name: {source}")]
@@ -57,6 +57,15 @@ pub(super) async fn fetch_peer_status(
     options: &Options,
     member: &TopologyMember,
 ) -> Result<PeerReport, PeerRequestError> {
+    request_peer_status(options, member)
+        .await
+        .map(peer_from_wire)
+}
+
+pub(crate) async fn request_peer_status(
+    options: &Options,
+    member: &TopologyMember,
+) -> Result<PeerStatus, PeerRequestError> {
     let exchange = timeout(REQUEST_TIMEOUT, send_status_request(options, member)).await;
     let status = exchange.unwrap_or(Err(PeerRequestError::Timeout))?;
     if status.instance != member.instance {
@@ -65,7 +74,7 @@ pub(super) async fn fetch_peer_status(
             status.instance
         )));
     }
-    Ok(peer_from_wire(status))
+    Ok(status)
 }
 
 async fn send_status_request(

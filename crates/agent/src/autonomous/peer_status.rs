@@ -21,7 +21,7 @@ pub(crate) fn local_peer_status(
         return Err(CommandError::refused(RejectionReason::NotMe, message));
     }
     let state = agent.state();
-    let (uuid, received, follows) = match (&state.mysqld, &state.volume) {
+    let (uuid, received, executed, follows) = match (&state.mysqld, &state.volume) {
         (MysqldState::Running { server }, _) => {
             let replication = server.replication.as_ref();
             let follows = replication.and_then(|replication| {
@@ -32,11 +32,16 @@ pub(crate) fn local_peer_status(
                     semi_sync_active: replication.semi_sync_active,
                 })
             });
-            (Some(server.uuid), Some(server.received()), follows)
+            (
+                Some(server.uuid),
+                Some(server.received()),
+                Some(&server.executed),
+                follows,
+            )
         }
         (MysqldState::Gated { .. }, VolumeState::Data { on_disk }) => {
             let received = on_disk.binlog.union(&on_disk.relay);
-            (on_disk.uuid, Some(received), None)
+            (on_disk.uuid, Some(received), Some(&on_disk.binlog), None)
         }
         (
             MysqldState::Gated { .. },
@@ -45,7 +50,7 @@ pub(crate) fn local_peer_status(
             | VolumeState::Partial { .. }
             | VolumeState::Unreadable { .. },
         )
-        | (MysqldState::Starting, _) => (None, None, None),
+        | (MysqldState::Starting, _) => (None, None, None, None),
     };
     let record = agent
         .record()
@@ -57,5 +62,7 @@ pub(crate) fn local_peer_status(
         uuid,
         received,
         replication: follows,
+        executed: executed.cloned(),
+        topology: record.last_topology.map(|stored| stored.topology),
     })
 }

@@ -11,9 +11,10 @@ use super::{
     promote::{reset_replication, set_semi_sync},
 };
 use crate::lock;
+use crate::maintenance::events;
 use crate::semisync::external_replicas;
 use crate::semisync::strictness::WritablePrimary;
-use crate::sql::accounts::{FROM_CLIENT_SESSIONS, kill_clients};
+use crate::sql::accounts::{from_client_sessions, kill_clients};
 use crate::sql::session::column_text;
 
 const LOCK_WAIT_TIMEOUT: u16 = 1205;
@@ -87,27 +88,7 @@ pub(crate) async fn enable_writes(
         .execute("SET GLOBAL offline_mode=OFF")
         .await?;
     context.observe().await?;
-    warn_about_disabled_events(context).await;
     Ok(CommandOutcome::Done)
-}
-
-/// Scheduled events created on another primary are disabled here. Their original status is not
-/// replicated (MySQL's `check_originator_id`), so the user must enable them.
-async fn warn_about_disabled_events(context: &mut CommandSession<'_>) {
-    let statement = "SELECT CONCAT(event_schema, '.', event_name) AS event \
-         FROM information_schema.events WHERE status LIKE '%SIDE_DISABLED' LIMIT 10";
-    let events = context.session.query(statement).await.unwrap_or_default();
-    let events: Vec<String> = events
-        .iter()
-        .filter_map(|row| column_text(row, "event"))
-        .collect();
-    if !events.is_empty() {
-        tracing::warn!(
-            events = events.join(", "),
-            "scheduled events from a former primary are disabled; enable them with ALTER EVENT \
-             … ENABLE"
-        );
-    }
 }
 
 /// Changes the required acknowledgements on the current primary.
@@ -148,6 +129,7 @@ pub(crate) async fn disable_writes(
 ) -> Result<CommandOutcome, CommandError> {
     let server = context.observe().await?;
     if !server.read_only {
+        events::record_before_switchover(context.agent).await;
         // Under load some commits are always waiting briefly. The timeout distinguishes them from
         // stalled ones (fact 23).
         set_super_read_only(context, bound).await?;
@@ -302,7 +284,8 @@ pub(crate) async fn disable_client_access(
         let rows = context
             .session
             .query(&format!(
-                "SELECT COUNT(*) AS clients {FROM_CLIENT_SESSIONS}"
+                "SELECT COUNT(*) AS clients {}",
+                from_client_sessions()
             ))
             .await?;
         let none = rows

@@ -1,7 +1,9 @@
 //! `EnsureApp`: creates the application account and database from the mounted Secret.
 //!
 //! The statements are binlogged, so they need a writable primary with connected semi-sync replicas.
-//! Nothing is written if the account already works.
+//! Nothing is written if the account already works and is marked as the application account.
+
+mod statements;
 
 use std::{
     fs,
@@ -14,7 +16,13 @@ use tokio::time::timeout;
 use wire::{CommandOutcome, ServerState};
 
 use super::{CommandError, CommandSession};
-use crate::{lock, options::Options, sql::session::column_text};
+use crate::{
+    agent::{Agent, RunningMysqld},
+    lock,
+    options::Options,
+    sql::session::column_text,
+};
+use statements::AppAccounts;
 
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(2);
 /// MySQL checks both per-user limits after accepting the password (`acl_authenticate`).
@@ -121,24 +129,6 @@ impl Credentials {
             }
         }
     }
-
-    fn create_account_statements(&self) -> [String; 4] {
-        let text = |value: &str| value.replace('\\', "\\\\").replace('\'', "''");
-        let account = format!("'{}'@'%'", text(&self.user));
-        let database = self.database.replace('`', "``");
-        [
-            format!("CREATE DATABASE IF NOT EXISTS `{database}`"),
-            format!("CREATE USER IF NOT EXISTS {account}"),
-            format!(
-                "ALTER USER {account} IDENTIFIED WITH caching_sha2_password BY '{}'",
-                text(&self.password)
-            ),
-            format!(
-                "GRANT ALL ON `{}`.* TO {account}",
-                database.replace('_', "\\_").replace('%', "\\%")
-            ),
-        ]
-    }
 }
 
 /// Quotes and escapes a value so that `#`, spaces and backslashes are preserved (MySQL manual,
@@ -198,7 +188,25 @@ fn login_check_error(reason: &dyn std::fmt::Display) -> CommandError {
     CommandError::Failed(format!("failed to check the application account: {reason}"))
 }
 
-/// Creates or updates the account and database if the login fails.
+/// Reports the account as not ready if its verified credentials no longer work. The operator then
+/// sends `EnsureApp`.
+pub(crate) async fn recheck_login(
+    agent: &Agent,
+    running: &RunningMysqld,
+    app: &Credentials,
+) -> Result<(), CommandError> {
+    if let LoginResult::Refused(_) = app.check_login(&agent.options).await?
+        && Credentials::read(&agent.options.app_dir)? == *app
+    {
+        let mut runtime = lock(&running.state);
+        runtime.app = None;
+        runtime.rejected_app = None;
+        runtime.app_login_lost = true;
+    }
+    Ok(())
+}
+
+/// Creates or updates the account and database if the login fails, then locks former accounts.
 pub(crate) async fn ensure(
     context: &mut CommandSession<'_>,
 ) -> Result<CommandOutcome, CommandError> {
@@ -210,27 +218,54 @@ pub(crate) async fn ensure(
         ));
     }
     let options = &context.agent.options;
-    if let LoginResult::Refused(reason) = app.check_login(options).await? {
+    let mut accounts = AppAccounts::read(&mut context.session, &app).await?;
+    let login = match accounts.is_missing() {
+        true => LoginResult::Refused("the account does not exist".to_owned()),
+        false => app.check_login(options).await?,
+    };
+    if let LoginResult::Refused(reason) = login {
         let before = lock(&context.running.state).rejected_app.clone();
         if before.is_some_and(|(other, at)| other == app && at.elapsed() < UPDATE_RETRY_INTERVAL) {
             return Err(login_rejected_error(&app, &reason));
         }
-        write_account(context, &app, &server).await?;
+        write_accounts(context, &accounts.update_statements(&app), &server).await?;
         if let LoginResult::Refused(reason) = app.check_login(options).await? {
             lock(&context.running.state).rejected_app = Some((app.clone(), Instant::now()));
             return Err(login_rejected_error(&app, &reason));
         }
+        if lock(&context.running.state).app_login_lost {
+            let message = format!(
+                "Restored the application account {} from its Secret after its login failed.",
+                app.user
+            );
+            context.agent.record_repair("AppAccountRestored", &message);
+        }
+        accounts = AppAccounts::read(&mut context.session, &app).await?;
     }
+    write_accounts(context, &accounts.retire_statements(&app), &server).await?;
+    for user in &accounts.former {
+        let message = format!(
+            "Locked the former application account {user}. Drop it once it is not the definer of \
+             any view, trigger, routine or event."
+        );
+        context
+            .agent
+            .record_repair("FormerAppAccountLocked", &message);
+    }
+    lock(&context.running.state).app_login_lost = false;
     lock(&context.running.state).app = Some(app);
     context.observe().await?;
     Ok(CommandOutcome::Done)
 }
 
-async fn write_account(
+async fn write_accounts(
     context: &mut CommandSession<'_>,
-    app: &Credentials,
+    statements: &[String],
     server: &ServerState,
 ) -> Result<(), CommandError> {
+    if statements.is_empty() {
+        return Ok(());
+    }
     let attached = context
         .session
         .query("SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_clients'")
@@ -246,10 +281,10 @@ async fn write_account(
             "not enough semi-sync replicas are connected",
         ));
     }
-    for statement in app.create_account_statements() {
+    for statement in statements {
         context
             .session
-            .execute_with_timeout(&statement, WRITE_TIMEOUT)
+            .execute_with_timeout(statement, WRITE_TIMEOUT)
             .await?;
     }
     Ok(())

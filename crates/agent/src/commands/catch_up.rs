@@ -5,20 +5,32 @@ use std::{sync::Arc, time::Duration};
 
 use gtid::GtidSet;
 use tokio::time::{Instant, sleep};
-use wire::{CommandOutcome, JobKind, ServerState};
+use wire::{CommandOutcome, JobKind, ReceiverState, ServerState};
 
-use super::{CommandError, CommandSession, require_running};
-use crate::{agent::Agent, sql::accounts::kill_clients};
+use super::{CommandError, CommandSession, replicate::start_thread, require_running};
+use crate::{
+    agent::Agent,
+    sql::{accounts::kill_clients, session::column_text},
+};
 
 /// How long to wait before replying and continuing in the background.
 const REPLY_TIMEOUT: Duration = Duration::from_millis(300);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// After this long without progress, a client is assumed to hold a lock.
 const STALL_TIMEOUT: Duration = Duration::from_secs(3);
+/// Every change of the job's stage causes a status update.
+const REPORT_INTERVAL: Duration = Duration::from_secs(5);
+const CHANGED_ROWS_QUERY: &str = "SELECT SUM(trx_rows_modified) AS changed \
+     FROM information_schema.innodb_trx \
+     JOIN performance_schema.threads ON processlist_id = trx_mysql_thread_id \
+     WHERE name IN ('thread/sql/replica_worker', 'thread/sql/replica_sql')";
 
 enum ApplierProgress {
     Applied,
-    Behind(GtidSet),
+    Behind {
+        missing: GtidSet,
+        receiver: ReceiverState,
+    },
 }
 
 /// Returns `Done` if the backlog is applied quickly, otherwise `Started`.
@@ -26,18 +38,20 @@ pub(crate) async fn catch_up(agent: &Arc<Agent>) -> Result<CommandOutcome, Comma
     let running = require_running(agent)?;
     let mut context = CommandSession::acquire(agent, &running).await?;
     let deadline = Instant::now() + REPLY_TIMEOUT;
-    loop {
+    let receiver = loop {
         match poll_applier(&mut context).await? {
             ApplierProgress::Applied => return Ok(CommandOutcome::Done),
-            ApplierProgress::Behind(_) if Instant::now() < deadline => sleep(POLL_INTERVAL).await,
-            ApplierProgress::Behind(_) => break,
+            ApplierProgress::Behind { .. } if Instant::now() < deadline => {
+                sleep(POLL_INTERVAL).await;
+            }
+            ApplierProgress::Behind { receiver, .. } => break receiver,
         }
-    }
+    };
     drop(context);
     agent.begin_job(JobKind::CatchUp, "applying relay logs");
     let agent = Arc::clone(agent);
     tokio::spawn(async move {
-        let failure = wait_until_applied(&agent)
+        let failure = wait_until_applied(&agent, receiver)
             .await
             .err()
             .map(|error| error.to_string());
@@ -47,7 +61,10 @@ pub(crate) async fn catch_up(agent: &Arc<Agent>) -> Result<CommandOutcome, Comma
 }
 
 async fn poll_applier(context: &mut CommandSession<'_>) -> Result<ApplierProgress, CommandError> {
-    let server = context.observe().await?;
+    let mut server = context.observe().await?;
+    crate::lock(&context.running.state)
+        .applier_recovery
+        .hide_transient_stop(&mut server);
     let ServerState {
         executed,
         replication,
@@ -66,12 +83,39 @@ async fn poll_applier(context: &mut CommandSession<'_>) -> Result<ApplierProgres
                 "the replication applier failed: {error}"
             )));
         }
-        context.session.execute("START REPLICA SQL_THREAD").await?;
+        start_thread(context, "SQL_THREAD").await?;
     }
-    Ok(ApplierProgress::Behind(missing))
+    Ok(ApplierProgress::Behind {
+        missing,
+        receiver: replication.receiver,
+    })
 }
 
-async fn wait_until_applied(agent: &Arc<Agent>) -> Result<(), CommandError> {
+/// Describes the backlog, including the progress within a large transaction.
+async fn describe_progress(context: &mut CommandSession<'_>, missing: &GtidSet) -> String {
+    let backlog = match missing.count() {
+        1 => "1 transaction to apply".to_owned(),
+        count => format!("{count} transactions to apply"),
+    };
+    // The row count is optional, so an error must not end the job.
+    let rows = context
+        .session
+        .query(CHANGED_ROWS_QUERY)
+        .await
+        .unwrap_or_default();
+    match rows.first().and_then(|row| column_text(row, "changed")) {
+        Some(changed) if changed != "0" => {
+            format!("{backlog}, {changed} rows changed in the current one")
+        }
+        Some(_) | None => backlog,
+    }
+}
+
+async fn wait_until_applied(
+    agent: &Arc<Agent>,
+    initial_receiver: ReceiverState,
+) -> Result<(), CommandError> {
+    let mut next_report = Instant::now();
     let mut before = GtidSet::default();
     let mut last_progress = Instant::now();
     loop {
@@ -79,10 +123,19 @@ async fn wait_until_applied(agent: &Arc<Agent>) -> Result<(), CommandError> {
         let mut context = CommandSession::acquire(agent, &running).await?;
         let missing = match poll_applier(&mut context).await? {
             ApplierProgress::Applied => return Ok(()),
-            ApplierProgress::Behind(missing) => missing,
+            // A restarted receiver means that the promotion was aborted.
+            ApplierProgress::Behind { receiver, .. }
+                if initial_receiver == ReceiverState::No && receiver != ReceiverState::No =>
+            {
+                return Ok(());
+            }
+            ApplierProgress::Behind { missing, .. } => missing,
         };
+        if Instant::now() >= next_report {
+            agent.set_job_stage(&describe_progress(&mut context, &missing).await, None);
+            next_report = Instant::now() + REPORT_INTERVAL;
+        }
         if missing != before {
-            agent.set_job_stage(&format!("{} transactions to apply", missing.count()), None);
             before = missing;
             last_progress = Instant::now();
         } else if last_progress.elapsed() > STALL_TIMEOUT {

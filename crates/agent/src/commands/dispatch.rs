@@ -12,9 +12,9 @@ use wire::{
 
 use crate::agent::Agent;
 use crate::commands::{
-    CommandError, CommandSession, access, app_account, catch_up, clone, delete_archive, discard,
-    durability, fence, initialize, peer_accounts, promote, replicate, require_running,
-    require_stopped, shutdown, truncate_binlog, variables,
+    CommandError, CommandSession, access, app_account, catch_up, clone, commit_empty,
+    delete_archive, discard, durability, fence, initialize, peer_accounts, promote, replicate,
+    require_running, require_stopped, shutdown, truncate_binlog, variables,
 };
 use crate::mysqld::supervisor;
 use crate::volume::durable;
@@ -119,6 +119,7 @@ async fn validate_and_execute(
         | Command::DiscardRelayLogs { .. }
         | Command::DropArchive { .. }
         | Command::EnsureApp
+        | Command::CommitEmpty { .. }
         | Command::PutBack { .. }
         | Command::Peers => {
             let Ok(_guard) = timeout(QUEUE_TIMEOUT, agent.command_lock.lock()).await else {
@@ -223,6 +224,7 @@ fn is_stopped_after(command: &Command, before: bool) -> bool {
         | Command::DiscardRelayLogs { .. }
         | Command::DropArchive { .. }
         | Command::EnsureApp
+        | Command::CommitEmpty { .. }
         | Command::PutBack { .. }
         | Command::Peers => before,
     }
@@ -264,6 +266,7 @@ async fn execute_command(
         | Command::Freeze { .. }
         | Command::DiscardRelayLogs { .. }
         | Command::EnsureApp
+        | Command::CommitEmpty { .. }
         | Command::PutBack { .. }
         | Command::Peers => execute_sql_command(agent, request).await,
     }
@@ -300,6 +303,7 @@ async fn execute_sql_command(
         Command::CloseReads => access::disable_client_access(context).await,
         Command::DiscardRelayLogs { kept } => discard::discard_relay_logs(context, kept).await,
         Command::EnsureApp => app_account::ensure(context).await,
+        Command::CommitEmpty { gtids } => commit_empty::commit_on_primary(context, gtids).await,
         Command::PutBack { settings } => variables::revert_variables(context, settings).await,
         Command::Peers => {
             context.observe().await?;
@@ -415,6 +419,7 @@ fn command_name(command: &Command) -> &'static str {
         Command::DiscardRelayLogs { .. } => "DiscardRelayLogs",
         Command::DropArchive { .. } => "DropArchive",
         Command::EnsureApp => "EnsureApp",
+        Command::CommitEmpty { .. } => "CommitEmpty",
         Command::Peers => "Peers",
         Command::PutBack { .. } => "PutBack",
     }

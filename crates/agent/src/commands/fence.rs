@@ -6,9 +6,9 @@
 use std::{sync::Arc, time::Duration};
 
 use tokio::time::{Instant, sleep};
-use wire::{CommandOutcome, ReceiverState, RecordRevision, RejectionReason};
+use wire::{CommandOutcome, RecordRevision, RejectionReason};
 
-use super::{CommandError, CommandSession};
+use super::{CommandError, CommandSession, promote::is_stopped_on_all_channels};
 use crate::{
     agent::{Agent, RunningMysqld},
     lock,
@@ -23,7 +23,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Setting `offline_mode` either takes about 1 ms or hangs (fact 10).
 const OFFLINE_MODE_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// Stops the receiver and waits for `Replica_IO_Running: No`.
+/// Stops the receivers of all channels and waits for `Replica_IO_Running: No`.
 pub(crate) async fn stop_receiver(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
     context
         .session
@@ -31,10 +31,9 @@ pub(crate) async fn stop_receiver(context: &mut CommandSession<'_>) -> Result<()
         .await?;
     let deadline = Instant::now() + STOP_TIMEOUT;
     loop {
-        let server = context.observe().await?;
-        match server.replication.map(|replication| replication.receiver) {
-            None | Some(ReceiverState::No) => return Ok(()),
-            Some(ReceiverState::Yes | ReceiverState::Connecting) => {}
+        if is_stopped_on_all_channels(context, "Replica_IO_Running").await? {
+            context.observe().await?;
+            return Ok(());
         }
         if Instant::now() >= deadline {
             return Err(CommandError::Failed(

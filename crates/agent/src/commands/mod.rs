@@ -5,6 +5,7 @@ pub(crate) mod access;
 pub(crate) mod app_account;
 pub(crate) mod catch_up;
 pub(crate) mod clone;
+pub(crate) mod commit_empty;
 pub(crate) mod delete_archive;
 pub(crate) mod discard;
 pub(crate) mod dispatch;

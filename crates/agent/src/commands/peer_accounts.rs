@@ -6,6 +6,10 @@ use wire::{instance_of_peer, peer_name};
 use super::{CommandError, CommandSession};
 use crate::{agent::Agent, lock, sql::accounts};
 
+/// A clone or a former primary has enabled events.
+const RUNNABLE_EVENTS_QUERY: &str = "SELECT 1 FROM information_schema.events \
+     WHERE status='ENABLED' AND @@global.event_scheduler='ON' LIMIT 1";
+
 /// Updates the replication accounts to match the persisted list.
 pub(crate) async fn apply(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
     // Stop reporting the unlocked accounts before reading the list, so that no state published
@@ -19,7 +23,35 @@ pub(crate) async fn apply(context: &mut CommandSession<'_>) -> Result<(), Comman
         lock(&context.running.state).peers = unlocked;
         return Ok(());
     }
-    let accounts = context.agent.replication_accounts(&record.peers);
+    write_accounts(context, &[], record.peers).await
+}
+
+/// Reloads grant tables that were changed directly, runs `local_accounts` and recreates the
+/// replication accounts.
+pub(crate) async fn restore(
+    context: &mut CommandSession<'_>,
+    local_accounts: &[String],
+) -> Result<(), CommandError> {
+    lock(&context.running.state).peers = None;
+    let record = context
+        .agent
+        .record()
+        .ok_or_else(CommandError::volume_unavailable)?;
+    let reload = accounts::reload_statements(&context.agent.replication_accounts(&record.peers));
+    write_accounts(
+        context,
+        &[&reload[..], local_accounts].concat(),
+        record.peers,
+    )
+    .await
+}
+
+async fn write_accounts(
+    context: &mut CommandSession<'_>,
+    preparation: &[String],
+    peers: Vec<String>,
+) -> Result<(), CommandError> {
+    let accounts = context.agent.replication_accounts(&peers);
     let server = context.observe().await?;
     let variable = context
         .session
@@ -29,11 +61,32 @@ pub(crate) async fn apply(context: &mut CommandSession<'_>) -> Result<(), Comman
         .first()
         .and_then(|row| crate::sql::session::column_text(row, "fenced"));
     if fenced.as_deref() == Some("0") {
-        update_accounts(context, &accounts).await?;
+        update_accounts(context, preparation, &accounts).await?;
     } else {
-        update_accounts_while_read_only(context, server.offline, &accounts).await?;
+        // Disabling `super_read_only` restarts the event scheduler, and `read_only` does not stop
+        // an event with a privileged definer from writing an errant transaction.
+        let has_events = !context
+            .session
+            .query(RUNNABLE_EVENTS_QUERY)
+            .await?
+            .is_empty();
+        if has_events {
+            context
+                .session
+                .execute("SET GLOBAL event_scheduler=OFF")
+                .await?;
+        }
+        let updated =
+            update_accounts_while_read_only(context, server.offline, preparation, &accounts).await;
+        if has_events {
+            context
+                .session
+                .execute("SET GLOBAL event_scheduler=ON")
+                .await?;
+        }
+        updated?;
     }
-    lock(&context.running.state).peers = Some(record.peers);
+    lock(&context.running.state).peers = Some(peers);
     Ok(())
 }
 
@@ -42,6 +95,7 @@ pub(crate) async fn apply(context: &mut CommandSession<'_>) -> Result<(), Comman
 async fn update_accounts_while_read_only(
     context: &mut CommandSession<'_>,
     offline: bool,
+    preparation: &[String],
     accounts: &[accounts::ReplicationAccount],
 ) -> Result<(), CommandError> {
     if !offline {
@@ -56,7 +110,7 @@ async fn update_accounts_while_read_only(
             .session
             .execute("SET GLOBAL super_read_only=OFF")
             .await?;
-        update_accounts(context, accounts).await
+        update_accounts(context, preparation, accounts).await
     };
     let done = update.await;
     let restored = context
@@ -80,11 +134,12 @@ async fn update_accounts_while_read_only(
 
 async fn update_accounts(
     context: &mut CommandSession<'_>,
+    preparation: &[String],
     peers: &[accounts::ReplicationAccount],
 ) -> Result<(), crate::sql::session::SqlError> {
     let agent = context.agent;
     let is_obsolete = |user: &str| is_obsolete_account(agent, user);
-    accounts::reconcile_accounts(&mut context.session, peers, is_obsolete).await
+    accounts::reconcile_accounts(&mut context.session, preparation, peers, is_obsolete).await
 }
 
 /// Upper bound on ordinals (`spec.replicas` is at most 9).

@@ -54,7 +54,8 @@ pub(super) async fn reset_replication(
     let stopped = server
         .replication
         .as_ref()
-        .is_none_or(|replication| replication.receiver == ReceiverState::No);
+        .is_none_or(|replication| replication.receiver == ReceiverState::No)
+        && is_stopped_on_all_channels(context, "Replica_IO_Running").await?;
     if !stopped {
         stop_receiver(context).await?;
         // Read again now that the receiver is stopped.
@@ -85,8 +86,22 @@ pub(super) async fn reset_replication(
 pub(super) async fn has_in_cluster_source(
     context: &mut CommandSession<'_>,
 ) -> Result<bool, CommandError> {
-    let accounts = channel_users(context).await?;
-    Ok(accounts.iter().any(|account| is_replication_user(account)))
+    let query = format!(
+        "SELECT 1 FROM performance_schema.replication_connection_configuration WHERE {}",
+        is_replication_user("user")
+    );
+    Ok(!context.session.query(&query).await?.is_empty())
+}
+
+/// The published state covers only the first channel, but a user may have added others.
+pub(super) async fn is_stopped_on_all_channels(
+    context: &mut CommandSession<'_>,
+    thread_column: &str,
+) -> Result<bool, CommandError> {
+    let channels = context.session.query("SHOW REPLICA STATUS").await?;
+    Ok(channels
+        .iter()
+        .all(|row| column_text(row, thread_column).as_deref() == Some("No")))
 }
 
 /// Returns the `Source_User` of each replication channel.
@@ -100,15 +115,12 @@ pub(super) async fn channel_users(
     Ok(accounts.collect())
 }
 
-/// Kills the coordinator thread until `Replica_SQL_Running` is `No`.
+/// Kills the coordinator threads until `Replica_SQL_Running` is `No`.
 pub(crate) async fn stop_applier(context: &mut CommandSession<'_>) -> Result<(), CommandError> {
     let deadline = Instant::now() + STOP_TIMEOUT;
     loop {
-        let server = context.observe().await?;
-        if !server
-            .replication
-            .is_some_and(|replication| replication.applier)
-        {
+        if is_stopped_on_all_channels(context, "Replica_SQL_Running").await? {
+            context.observe().await?;
             return Ok(());
         }
         if Instant::now() >= deadline {

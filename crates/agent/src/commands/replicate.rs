@@ -20,6 +20,7 @@ use super::{
     renew_incarnation,
 };
 use crate::options::Options;
+use crate::sql::{quote, session::column_text};
 
 /// How long to wait for the receiver to connect. A timeout is not an error: the published state
 /// shows the result.
@@ -46,7 +47,7 @@ pub(crate) async fn start_replication(
     if is_only_applier_stopped(&server, source) {
         // Only the applier is stopped. Starting it changes neither what is received nor whether
         // this replica acknowledges.
-        context.session.execute("START REPLICA SQL_THREAD").await?;
+        start_thread(context, "SQL_THREAD").await?;
         return Ok(CommandOutcome::Done);
     }
     require_no_errant_gtids(&server, within)?;
@@ -55,8 +56,7 @@ pub(crate) async fn start_replication(
         return Ok(CommandOutcome::Done);
     }
     if server.replication.is_some() && !has_in_cluster_source(context).await? {
-        // Reset external replication first. CHANGE would keep its options, such as a delay, and
-        // fails if a named channel exists.
+        // Reset external replication first. CHANGE would keep its options, such as a delay.
         reset_replication(context, server).await?;
         server = context.observe().await?;
         require_no_errant_gtids(&server, within)?;
@@ -75,8 +75,8 @@ pub(crate) async fn start_replication(
         if is_source_configured(&stopped, source)
             && channel_users(context).await?.contains(&own_user)
         {
-            context.session.execute("START REPLICA SQL_THREAD").await?;
-            context.session.execute("START REPLICA IO_THREAD").await?;
+            start_thread(context, "SQL_THREAD").await?;
+            start_thread(context, "IO_THREAD").await?;
         } else {
             change_source(context, source).await?;
         }
@@ -93,6 +93,21 @@ pub(crate) async fn start_replication(
         context.session.execute("START REPLICA").await?;
     }
     wait_for_receiver(context, source).await
+}
+
+/// Starts a thread of the channel in the published state. Any other channel would write errant
+/// transactions.
+pub(super) async fn start_thread(
+    context: &mut CommandSession<'_>,
+    thread: &'static str,
+) -> Result<(), CommandError> {
+    let channels = context.session.query("SHOW REPLICA STATUS").await?;
+    let channel = channels
+        .first()
+        .and_then(|row| column_text(row, "Channel_Name"));
+    let channel = quote::literal(&channel.unwrap_or_default());
+    let statement = format!("START REPLICA {thread} FOR CHANNEL {channel}");
+    Ok(context.session.execute(&statement).await?)
 }
 
 /// Becoming a replica disables source-side semi-sync, which would report success for any commit
@@ -160,7 +175,7 @@ async fn change_source(
     context: &mut CommandSession<'_>,
     source: &MysqlEndpoint,
 ) -> Result<(), CommandError> {
-    context.session.execute("START REPLICA SQL_THREAD").await?;
+    start_thread(context, "SQL_THREAD").await?;
     let server = context.observe().await?;
     let running = server
         .replication
@@ -181,10 +196,13 @@ async fn change_source(
         None => GtidSet::default(),
     };
     let change = change_source_statement(&context.agent.options, source);
-    let changed = context.session.execute(&change).await;
+    let changed = context
+        .session
+        .execute(&format!("{change} FOR CHANNEL ''"))
+        .await;
     verify_relay_logs_kept(context, &unapplied).await?;
     changed?;
-    context.session.execute("START REPLICA IO_THREAD").await?;
+    start_thread(context, "IO_THREAD").await?;
     Ok(())
 }
 
@@ -217,16 +235,15 @@ async fn verify_relay_logs_kept(
 }
 
 fn change_source_statement(options: &Options, source: &MysqlEndpoint) -> String {
-    let text = |value: &str| value.replace('\\', "\\\\").replace('\'', "''");
-    let path = |file| text(&options.tls_path(file).to_string_lossy());
+    let path = |file| quote::literal(&options.tls_path(file).to_string_lossy());
     format!(
-        "CHANGE REPLICATION SOURCE TO SOURCE_HOST='{}', SOURCE_PORT={}, SOURCE_USER='{}', \
-         SOURCE_PASSWORD='', SOURCE_SSL=1, SOURCE_SSL_CA='{}', SOURCE_SSL_CERT='{}', \
-         SOURCE_SSL_KEY='{}', SOURCE_SSL_VERIFY_SERVER_CERT=1, SOURCE_CONNECT_RETRY=1, \
+        "CHANGE REPLICATION SOURCE TO SOURCE_HOST={}, SOURCE_PORT={}, SOURCE_USER={}, \
+         SOURCE_PASSWORD='', SOURCE_SSL=1, SOURCE_SSL_CA={}, SOURCE_SSL_CERT={}, \
+         SOURCE_SSL_KEY={}, SOURCE_SSL_VERIFY_SERVER_CERT=1, SOURCE_CONNECT_RETRY=1, \
          SOURCE_RETRY_COUNT=0, SOURCE_HEARTBEAT_PERIOD=0.5",
-        text(&source.host),
+        quote::literal(&source.host),
         source.port,
-        text(&options.replication_user()),
+        quote::literal(&options.replication_user()),
         path(layout::TLS_CA),
         path(layout::TLS_CERT),
         path(layout::TLS_KEY),
@@ -298,7 +315,7 @@ pub(crate) async fn enable_acknowledgements(
         .execute("SET GLOBAL rpl_semi_sync_replica_enabled=ON")
         .await?;
     stop_receiver(context).await?;
-    context.session.execute("START REPLICA IO_THREAD").await?;
+    start_thread(context, "IO_THREAD").await?;
     let deadline = Instant::now() + CONNECT_TIMEOUT;
     loop {
         let server = context.observe().await?;

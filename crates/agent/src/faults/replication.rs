@@ -19,7 +19,7 @@ pub(super) async fn disconnect_replicas(
         return Err(CommandError::wrong_state(message));
     }
     let is_obsolete = |_: &str| false;
-    Ok(accounts::reconcile_accounts(&mut context.session, &[], is_obsolete).await?)
+    Ok(accounts::reconcile_accounts(&mut context.session, &[], &[], is_obsolete).await?)
 }
 
 /// Restores the accounts listed in the last command, even if the primary has changed.

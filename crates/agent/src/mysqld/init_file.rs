@@ -9,7 +9,11 @@ use std::{
 };
 
 use crate::sql::{
-    accounts::{ADMIN_USER, AGENT_ACCOUNT, IS_REPLICATION_ACCOUNT, ReplicationAccount},
+    accounts::{
+        ADMIN_USER, AGENT_USER, NO_PASSWORD_HISTORY, OWN_CONNECTION_LIMIT, ReplicationAccount,
+        reload_statements,
+    },
+    quote,
     session::SESSION_SETTINGS,
 };
 
@@ -19,31 +23,40 @@ pub(crate) fn account_statements(password: &str, peers: &[ReplicationAccount]) -
     let mut statements = vec![
         SESSION_SETTINGS.to_owned(),
         "SET SESSION sql_log_bin=0".to_owned(),
-        format!("CREATE USER IF NOT EXISTS {AGENT_ACCOUNT}"),
-        format!(
-            "ALTER USER {AGENT_ACCOUNT} IDENTIFIED WITH caching_sha2_password BY '{password}' \
-             REQUIRE NONE PASSWORD EXPIRE NEVER ACCOUNT UNLOCK"
-        ),
-        format!("GRANT ALL ON *.* TO {AGENT_ACCOUNT} WITH GRANT OPTION"),
-        // --initialize-insecure creates root without a password.
-        "ALTER USER IF EXISTS root@localhost ACCOUNT LOCK".to_owned(),
-        format!("UPDATE mysql.user SET account_locked='Y' WHERE {IS_REPLICATION_ACCOUNT}"),
-        "FLUSH PRIVILEGES".to_owned(),
     ];
+    statements.extend(agent_account_statements(password));
+    statements.extend(reload_statements(&[]));
     statements.extend(peers.iter().flat_map(ReplicationAccount::enable_statements));
+    statements
+}
+
+/// Returns the statements that set up the agent's account and lock `root`.
+pub(crate) fn agent_account_statements(password: &str) -> Vec<String> {
+    let mut statements = Vec::from(superuser_statements(AGENT_USER, password));
+    // --initialize-insecure creates root without a password.
+    statements.push("ALTER USER IF EXISTS root@localhost ACCOUNT LOCK".to_owned());
     statements
 }
 
 /// Returns the statements that set up the administrator account. This grants no new access: a user
 /// who can exec into the Pod can already read the data files and mysqld's memory.
 pub(crate) fn admin_account_statements(password: &str) -> [String; 3] {
-    let account = format!("{ADMIN_USER}@localhost");
+    superuser_statements(ADMIN_USER, password)
+}
+
+/// The account stays locked until it has its password.
+fn superuser_statements(user: &str, password: &str) -> [String; 3] {
+    let (account, password) = (quote::account(user, "localhost"), quote::literal(password));
     [
-        format!("CREATE USER IF NOT EXISTS {account}"),
         format!(
-            "ALTER USER {account} IDENTIFIED WITH caching_sha2_password BY '{password}' ACCOUNT UNLOCK"
+            "CREATE USER IF NOT EXISTS {account} \
+             IDENTIFIED WITH caching_sha2_password AS '' ACCOUNT LOCK"
         ),
         format!("GRANT ALL ON *.* TO {account} WITH GRANT OPTION"),
+        format!(
+            "ALTER USER {account} IDENTIFIED WITH caching_sha2_password BY {password} REQUIRE NONE \
+             {OWN_CONNECTION_LIMIT} {NO_PASSWORD_HISTORY} PASSWORD EXPIRE NEVER ACCOUNT UNLOCK"
+        ),
     ]
 }
 

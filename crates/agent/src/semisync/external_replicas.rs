@@ -10,24 +10,25 @@ use crate::agent::{Agent, RunningMysqld};
 use crate::commands::app_account::Credentials;
 use crate::lock;
 use crate::semisync::strictness::WritablePrimary;
-use crate::sql::accounts::{ignore_unknown_thread, kill_connection};
+use crate::sql::accounts::{ignore_unknown_thread, is_replication_user, kill_connection};
 use crate::sql::observe::{QueryTimeout, query_rows};
+use crate::sql::quote;
 use crate::sql::session::{Session, SqlError, column_text};
 
 /// The join starts from the few dump threads and looks up their user variables by key.
-const EXTERNAL_SEMI_SYNC_QUERY: &str = "SELECT STRAIGHT_JOIN processlist_id AS id, \
-     QUOTE(processlist_user) AS user FROM performance_schema.threads AS thread \
+const SEMI_SYNC_REPLICAS_QUERY: &str = "SELECT STRAIGHT_JOIN processlist_id AS id, \
+     processlist_user AS user FROM performance_schema.threads AS thread \
      JOIN performance_schema.user_variables_by_thread AS said \
      ON said.thread_id = thread.thread_id \
      AND said.variable_name IN ('rpl_semi_sync_replica', 'rpl_semi_sync_slave') \
-     WHERE processlist_command LIKE 'Binlog Dump%' AND LEFT(processlist_user, 3) <> 'kz_'";
+     WHERE processlist_command LIKE 'Binlog Dump%'";
 /// The attribute marks accounts that the agent locked.
 const LOCK_CLAUSE: &str = "ACCOUNT LOCK ATTRIBUTE '{\"katazuke\": \"it acknowledged commits\"}'";
-const LOCKED_ACCOUNTS_QUERY: &str = "SELECT CONCAT(QUOTE(user), '@', QUOTE(host)) AS account FROM mysql.user \
+const LOCKED_ACCOUNTS_QUERY: &str = "SELECT user AS user, host AS host FROM mysql.user \
      WHERE account_locked = 'Y' \
      AND JSON_CONTAINS_PATH(user_attributes, 'one', '$.metadata.katazuke')";
 
-/// The connection ID and SQL-quoted user of an external semi-sync replica.
+/// The connection ID and user of an external semi-sync replica.
 #[derive(Debug)]
 pub(crate) struct ExternalReplica {
     id: String,
@@ -38,7 +39,11 @@ async fn find_semi_sync_replicas(
     session: &mut Session,
     query_timeout: QueryTimeout,
 ) -> Result<Vec<ExternalReplica>, SqlError> {
-    let rows = query_rows(session, EXTERNAL_SEMI_SYNC_QUERY, query_timeout).await?;
+    let query = format!(
+        "{SEMI_SYNC_REPLICAS_QUERY} AND NOT {}",
+        is_replication_user("processlist_user")
+    );
+    let rows = query_rows(session, &query, query_timeout).await?;
     let parse_row = |row| {
         Some(ExternalReplica {
             id: column_text(row, "id")?,
@@ -129,15 +134,15 @@ async fn lock_and_disconnect(
     users.sort_unstable();
     users.dedup();
     let accounts = format!(
-        "SELECT CONCAT(QUOTE(user), '@', QUOTE(host)) AS account FROM mysql.user \
+        "SELECT user AS user, host AS host FROM mysql.user \
          WHERE user IN ({})",
-        users.join(",")
+        quote::literals(users)
     );
     let accounts = query_accounts(session, &accounts).await?;
     // A binlogged statement would block all logins while waiting for an acknowledgement.
     session.execute("SET SESSION sql_log_bin=0").await?;
     for account in &accounts {
-        let statement = match account.starts_with(&format!("'{application}'@")) {
+        let statement = match account.starts_with(&format!("{}@", quote::literal(application))) {
             true => format!("REVOKE REPLICATION SLAVE ON *.* FROM {account}"),
             false => format!("ALTER USER {account} {LOCK_CLAUSE}"),
         };
@@ -168,6 +173,11 @@ async fn query_accounts(session: &mut Session, statement: &str) -> Result<Vec<St
     let rows = session.query(statement).await?;
     Ok(rows
         .iter()
-        .filter_map(|row| column_text(row, "account"))
+        .filter_map(|row| {
+            Some(quote::account(
+                &column_text(row, "user")?,
+                &column_text(row, "host")?,
+            ))
+        })
         .collect())
 }

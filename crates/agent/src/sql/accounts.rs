@@ -5,24 +5,29 @@ use std::{collections::BTreeSet, fmt::Write, time::Duration};
 
 use sha2::{Digest, Sha256};
 
+use super::quote;
 use super::session::{Session, SqlError, column_text};
 use crate::api::certificate::SubjectPattern;
 
 /// The agent's own account.
-pub(crate) const AGENT_ACCOUNT: &str = "katazuke_agent@localhost";
 pub(crate) const AGENT_USER: &str = "katazuke_agent";
 /// The account for interactive administration.
 pub(crate) const ADMIN_USER: &str = "katazuke_admin";
-/// SQL condition that selects replication accounts in `mysql.user`.
-pub(crate) const IS_REPLICATION_ACCOUNT: &str = "LEFT(user, 3) = 'kz_'";
+/// Matches the results of [`replication_user_name`].
+const REPLICATION_USER_PATTERN: &str =
+    "^kz_([a-z0-9-]+-[0-9]+([.][0-9]+)?|[a-z0-9-]{16}_[0-9a-f]{12})$";
+/// Exempts a system account from the global `max_user_connections`.
+pub(crate) const OWN_CONNECTION_LIMIT: &str = "WITH MAX_USER_CONNECTIONS 100000";
+/// Lets the agent restore a password regardless of the server's reuse policy.
+pub(crate) const NO_PASSWORD_HISTORY: &str = "PASSWORD HISTORY 0 PASSWORD REUSE INTERVAL 0 DAY";
 /// MySQL's limit on user name length.
 const USER_LENGTH_MAX: usize = 32;
 
 /// The replication account of one instance.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ReplicationAccount {
-    user: String,
-    subject: String,
+    pub(crate) user: String,
+    pub(crate) subject: String,
 }
 
 impl ReplicationAccount {
@@ -38,18 +43,17 @@ impl ReplicationAccount {
     /// (fact 10). The empty password is given as a hash, which `validate_password` does not check.
     pub(crate) fn enable_statements(&self) -> [String; 3] {
         let Self { user, subject } = self;
-        let subject = subject.replace('\\', "\\\\").replace('\'', "''");
+        let (account, subject) = (quote::account(user, "%"), quote::literal(subject));
         [
             format!(
-                "CREATE USER IF NOT EXISTS '{user}'@'%' \
+                "CREATE USER IF NOT EXISTS {account} \
                  IDENTIFIED WITH caching_sha2_password AS '' ACCOUNT LOCK"
             ),
+            format!("GRANT REPLICATION SLAVE, BACKUP_ADMIN, CONNECTION_ADMIN ON *.* TO {account}"),
             format!(
-                "GRANT REPLICATION SLAVE, BACKUP_ADMIN, CONNECTION_ADMIN ON *.* TO '{user}'@'%'"
-            ),
-            format!(
-                "ALTER USER '{user}'@'%' IDENTIFIED WITH caching_sha2_password AS '' \
-                 REQUIRE SUBJECT '{subject}' PASSWORD EXPIRE NEVER ACCOUNT UNLOCK"
+                "ALTER USER {account} IDENTIFIED WITH caching_sha2_password AS '' \
+                 REQUIRE SUBJECT {subject} {OWN_CONNECTION_LIMIT} \
+                 PASSWORD EXPIRE NEVER ACCOUNT UNLOCK"
             ),
         ]
     }
@@ -77,20 +81,41 @@ pub(crate) fn replication_user_name(peer: &str) -> String {
     short
 }
 
-/// Whether `user` has the prefix of operator-managed replication accounts.
-pub(crate) fn is_replication_user(user: &str) -> bool {
-    user.starts_with("kz_")
+/// SQL condition that `column` holds the user name of an instance. Other names with the same
+/// prefix, such as `kz_report`, belong to users.
+pub(crate) fn is_replication_user(column: &str) -> String {
+    format!("(LEFT({column}, 3) = 'kz_' AND {column} REGEXP '{REPLICATION_USER_PATTERN}')")
+}
+
+/// SQL condition that selects replication accounts in `mysql.user`.
+pub(crate) fn is_replication_account() -> String {
+    format!("host='%' AND {}", is_replication_user("user"))
+}
+
+/// Returns statements that load the grant tables without unlocking any instance except `peers`.
+pub(crate) fn reload_statements(peers: &[ReplicationAccount]) -> [String; 2] {
+    // The list must not be empty.
+    let users = quote::literals(peers.iter().map(|peer| peer.user.as_str()).chain([""]));
+    [
+        format!(
+            "UPDATE mysql.user SET account_locked='Y' WHERE {} AND user NOT IN ({users})",
+            is_replication_account()
+        ),
+        "FLUSH LOCAL PRIVILEGES".to_owned(),
+    ]
 }
 
 /// Unlocks the accounts of `peers`. Other replication accounts are locked, or dropped if obsolete,
-/// and disconnected. The session must be able to write. Nothing is binlogged.
+/// and disconnected. The session must be able to write. `preparation` runs first. Nothing is
+/// binlogged.
 pub(crate) async fn reconcile_accounts(
     session: &mut Session,
+    preparation: &[String],
     peers: &[ReplicationAccount],
     is_obsolete: impl Fn(&str) -> bool,
 ) -> Result<(), SqlError> {
     session.execute("SET SESSION sql_log_bin=0").await?;
-    let done = apply_account_changes(session, peers, is_obsolete).await;
+    let done = apply_account_changes(session, preparation, peers, is_obsolete).await;
     session.execute("SET SESSION sql_log_bin=1").await?;
     done
 }
@@ -102,7 +127,8 @@ pub(crate) async fn unlocked_accounts_match(
 ) -> Result<bool, SqlError> {
     let unlocked = session
         .query(&format!(
-            "SELECT user AS user FROM mysql.user WHERE {IS_REPLICATION_ACCOUNT} AND account_locked='N'"
+            "SELECT user AS user FROM mysql.user WHERE {} AND account_locked='N'",
+            is_replication_account()
         ))
         .await?;
     let unlocked: BTreeSet<String> = unlocked
@@ -115,15 +141,20 @@ pub(crate) async fn unlocked_accounts_match(
 
 async fn apply_account_changes(
     session: &mut Session,
+    preparation: &[String],
     peers: &[ReplicationAccount],
     is_obsolete: impl Fn(&str) -> bool,
 ) -> Result<(), SqlError> {
+    for statement in preparation {
+        session.execute(statement).await?;
+    }
     for statement in peers.iter().flat_map(ReplicationAccount::enable_statements) {
         session.execute(&statement).await?;
     }
     let users = session
         .query(&format!(
-            "SELECT user AS user FROM mysql.user WHERE {IS_REPLICATION_ACCOUNT}"
+            "SELECT user AS user FROM mysql.user WHERE {}",
+            is_replication_account()
         ))
         .await?;
     let others: Vec<String> = users
@@ -132,9 +163,10 @@ async fn apply_account_changes(
         .filter(|user| peers.iter().all(|peer| peer.user != *user))
         .collect();
     for user in &others {
+        let account = quote::account(user, "%");
         let statement = match is_obsolete(user) {
-            true => format!("DROP USER IF EXISTS '{user}'@'%'"),
-            false => format!("ALTER USER '{user}'@'%' ACCOUNT LOCK"),
+            true => format!("DROP USER IF EXISTS {account}"),
+            false => format!("ALTER USER {account} ACCOUNT LOCK"),
         };
         session.execute(&statement).await?;
     }
@@ -182,7 +214,7 @@ async fn disconnect_users(session: &mut Session, users: &[String]) -> Result<(),
         return Ok(());
     }
     require_all_threads_visible(session).await?;
-    let list = format!("'{}'", users.join("','"));
+    let list = quote::literals(users);
     let query = format!(
         "SELECT processlist_id AS id FROM performance_schema.threads \
          WHERE processlist_user IN ({list})"
@@ -239,7 +271,8 @@ pub(crate) async fn kill_clients(session: &mut Session) -> Result<(), SqlError> 
     require_all_threads_visible(session).await?;
     let clients = session
         .query(&format!(
-            "SELECT processlist_id AS id {FROM_CLIENT_SESSIONS}"
+            "SELECT processlist_id AS id {}",
+            from_client_sessions()
         ))
         .await?;
     for id in clients.iter().filter_map(|row| column_text(row, "id")) {
@@ -249,10 +282,14 @@ pub(crate) async fn kill_clients(session: &mut Session) -> Result<(), SqlError> 
 }
 
 /// FROM and WHERE clauses that select client sessions.
-pub(crate) const FROM_CLIENT_SESSIONS: &str = "FROM performance_schema.threads WHERE type='FOREGROUND' \
-     AND processlist_id IS NOT NULL AND processlist_user IS NOT NULL \
-     AND processlist_user NOT IN ('katazuke_agent','event_scheduler','system user') \
-     AND LEFT(processlist_user, 3) <> 'kz_'";
+pub(crate) fn from_client_sessions() -> String {
+    format!(
+        "FROM performance_schema.threads WHERE type='FOREGROUND' \
+         AND processlist_id IS NOT NULL AND processlist_user IS NOT NULL \
+         AND processlist_user NOT IN ('{AGENT_USER}','event_scheduler','system user') AND NOT {}",
+        is_replication_user("processlist_user")
+    )
+}
 
 #[cfg(test)]
 mod tests {
@@ -267,6 +304,5 @@ mod tests {
             replication_user_name(long),
             replication_user_name("a-very-long-cluster-name-of-a-team-2")
         );
-        assert!(is_replication_user(&replication_user_name(long)) && !is_replication_user("repl"));
     }
 }

@@ -1,5 +1,7 @@
 //! SQL access to the local mysqld: sessions, state queries and account management.
 
 pub(crate) mod accounts;
+pub(crate) mod connection_reserve;
 pub(crate) mod observe;
+pub(crate) mod quote;
 pub(crate) mod session;

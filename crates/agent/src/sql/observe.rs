@@ -11,7 +11,7 @@ use wire::{
 };
 
 use super::{
-    accounts::FROM_CLIENT_SESSIONS,
+    accounts::from_client_sessions,
     session::{Session, SqlError, column_text},
 };
 use crate::{mysqld::settings::is_dynamic, volume::live_binlog::LiveBinlog};
@@ -25,6 +25,7 @@ const VARIABLES_QUERY: &str = "SELECT @@global.server_uuid AS server_uuid, @@glo
      @@global.sync_relay_log AS sync_relay_log, @@global.sync_binlog AS sync_binlog, \
      @@global.innodb_flush_log_at_trx_commit AS flush_log";
 const STATUS_QUERY: &str = "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync%'";
+/// Rows are sorted by channel name, so the default channel is first if it is configured.
 const REPLICA_QUERY: &str = "SHOW REPLICA STATUS";
 const HEARTBEATS_QUERY: &str = "SELECT count_received_heartbeats AS heartbeats \
      FROM performance_schema.replication_connection_status WHERE channel_name=''";
@@ -182,11 +183,14 @@ pub(crate) async fn observe(
         });
         replication = Some(replica_status);
     }
+    let uuid = variables.parse_column("server_uuid")?;
+    let executed = variables.gtids("gtid_executed")?;
     let server = ServerState {
         as_of: poll_start.as_of,
-        uuid: variables.parse_column("server_uuid")?,
+        uuid,
         version: variables.required_column("version")?,
-        executed: variables.gtids("gtid_executed")?,
+        no_op_gtids: crate::lock(binlog).no_op_gtids(uuid).intersect(&executed),
+        executed,
         read_only: variables.bool_column("super_read_only")?,
         offline: variables.bool_column("offline_mode")?,
         binlog_end,
@@ -219,7 +223,7 @@ async fn count_clients(
     session: &mut Session,
     query_timeout: QueryTimeout,
 ) -> Result<u32, SqlError> {
-    let query = format!("SELECT COUNT(*) AS clients {FROM_CLIENT_SESSIONS}");
+    let query = format!("SELECT COUNT(*) AS clients {}", from_client_sessions());
     let rows = query_rows(session, &query, query_timeout).await?;
     Ok(rows
         .first()
@@ -302,6 +306,9 @@ fn parse_replica_status(
             .optional_column("Seconds_Behind_Source")
             .and_then(|seconds| seconds.parse().ok()),
         applier_waits: None,
+        relay_log_full: row
+            .optional_column("Replica_IO_State")
+            .is_some_and(|state| state.contains("relay log space")),
         receiver_error: error("Last_IO_Errno", "Last_IO_Error").map(strip_attempt_count),
         applier_error: error("Last_SQL_Errno", "Last_SQL_Error"),
     })

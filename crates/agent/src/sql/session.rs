@@ -15,13 +15,19 @@ pub(crate) const STATEMENT_TIMEOUT: Duration = Duration::from_secs(5);
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(2);
 /// Overrides user-configurable defaults that would break the agent's statements. For example,
 /// NO_BACKSLASH_ESCAPES changes patterns, disabled autocommit would block `super_read_only`, and a
-/// select limit would hide accounts that must be locked.
+/// select limit would hide accounts that must be locked. `terminology_use_previous` renames the
+/// replication threads.
 pub(crate) const SESSION_SETTINGS: &str = "SET SESSION \
      sql_mode='ONLY_FULL_GROUP_BY,STRICT_TRANS_TABLES,NO_ENGINE_SUBSTITUTION', \
      SESSION autocommit=1, SESSION completion_type=0, SESSION transaction_read_only=0, \
      SESSION transaction_isolation='REPEATABLE-READ', SESSION sql_safe_updates=0, \
      SESSION sql_select_limit=18446744073709551615, SESSION sql_big_selects=1, \
-     SESSION max_execution_time=0, SESSION sql_require_primary_key=0";
+     SESSION max_execution_time=0, SESSION sql_require_primary_key=0, \
+     SESSION terminology_use_previous='NONE', SESSION time_zone='+00:00', \
+     SESSION lc_messages='en_US', SESSION sql_auto_is_null=0, SESSION max_sort_length=1024, \
+     SESSION sql_generate_invisible_primary_key=0, \
+     SESSION show_gipk_in_create_table_and_information_schema=1, \
+     NAMES utf8mb4 COLLATE utf8mb4_general_ci";
 /// Effectively unlimited.
 const NO_TIMEOUT: Duration = Duration::from_hours(8760);
 
@@ -204,7 +210,8 @@ impl Session {
 
 /// Removes the password from a statement for use in error messages.
 fn redact_password(statement: &str) -> String {
-    let upper = statement.to_uppercase();
+    // Unicode case mapping would change byte offsets.
+    let upper = statement.to_ascii_uppercase();
     match upper.find(" BY '") {
         Some(at) => format!("{} BY …", &statement[..at]),
         None => statement.to_owned(),
@@ -216,4 +223,21 @@ pub(crate) fn column_text(row: &Row, column: &str) -> Option<String> {
     row.get_opt::<Option<String>, _>(column)
         .and_then(Result::ok)
         .flatten()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn redacts_password_after_non_ascii_text() {
+        // In upper case, these characters take more or fewer bytes.
+        for user in ["app", "ΐΐΐ", "ııé", "ΐΐΐΐΐΐΐΐ"] {
+            let statement = format!("ALTER USER '{user}' IDENTIFIED by 'sécret'");
+            assert_eq!(
+                redact_password(&statement),
+                format!("ALTER USER '{user}' IDENTIFIED BY …")
+            );
+        }
+    }
 }

@@ -220,6 +220,8 @@ async fn peer_and_operator_routes_require_matching_certificates() {
             uuid: Some(server.uuid),
             received: Some(GtidSet::default()),
             replication: None,
+            executed: Some(GtidSet::default()),
+            topology: None,
         }
     );
     let (status, body) = instance

@@ -6,7 +6,7 @@ use mysql_async::prelude::Queryable;
 use wire::Command;
 
 /// Each is the default of every new session.
-const UNUSUAL_SETTINGS: [&str; 10] = [
+const UNUSUAL_SETTINGS: [&str; 16] = [
     "sql_mode=ANSI_QUOTES,PIPES_AS_CONCAT,NO_BACKSLASH_ESCAPES",
     "autocommit=OFF",
     "completion_type=CHAIN",
@@ -17,6 +17,12 @@ const UNUSUAL_SETTINGS: [&str; 10] = [
     "default_password_lifetime=1",
     "password_history=5",
     "partial_revokes=ON",
+    "terminology_use_previous=BEFORE_8_0_26",
+    "character_set_server=latin1",
+    "default_time_zone=+09:00",
+    "lc_messages=de_DE",
+    "max_sort_length=4",
+    "sql_generate_invisible_primary_key=ON",
 ];
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,0 +1,242 @@
+//! Restores the system accounts after the grant tables were replaced, for example by an
+//! `--all-databases` dump. Sessions keep their static privileges when their account disappears, so
+//! this works over connections that are already established.
+
+use std::{fs, sync::Arc};
+
+use mysql_async::Row;
+use tokio::time::sleep;
+
+use super::{CHECK_INTERVAL, RETRY_INTERVAL, is_serving_writes, last_server_state};
+use crate::agent::{Agent, RunningMysqld};
+use crate::commands::{CommandError, CommandSession, app_account, peer_accounts};
+use crate::lock;
+use crate::mysqld::init_file;
+use crate::options::ADMIN_PASSWORD_FILE;
+use crate::sql::accounts::{ADMIN_USER, AGENT_USER, ReplicationAccount, is_replication_account};
+use crate::sql::quote;
+use crate::sql::session::{Session, SqlError, column_text};
+
+const WARNING: &str = "SystemAccountsDamaged";
+/// Consecutive unsuccessful checks before the warning. An import causes a few.
+const CHECKS_BEFORE_WARNING: u32 = 5;
+/// Re-enabling `super_read_only` waits for the applier's current statement.
+const LAG_MAX_SECONDS: u64 = 1;
+const CHECKSUM_QUERY: &str = "CHECKSUM TABLE mysql.user, mysql.global_grants";
+/// Holds for every intact system account.
+const HAS_PRIVILEGES: &str = "repl_slave_priv='Y' AND password_expired='N' AND 2 = \
+     (SELECT COUNT(*) FROM mysql.global_grants AS g WHERE g.user=u.user AND g.host=u.host \
+     AND priv IN ('BACKUP_ADMIN', 'CONNECTION_ADMIN'))";
+
+/// Remembers the password hashes of the agent and the administrator, just after they were set.
+pub(crate) async fn record_baseline(
+    running: &RunningMysqld,
+    session: &mut Session,
+) -> Result<(), SqlError> {
+    let digests = digests(&session.query(&local_accounts_query()).await?);
+    lock(&running.state).local_account_digests = digests;
+    Ok(())
+}
+
+fn local_accounts_query() -> String {
+    format!(
+        "SELECT SHA2(authentication_string, 256) AS digest FROM mysql.user AS u \
+         WHERE host='localhost' AND user IN ({}) AND account_locked='N' AND super_priv='Y' \
+         AND {HAS_PRIVILEGES} ORDER BY user",
+        quote::literals([ADMIN_USER, AGENT_USER])
+    )
+}
+
+fn digests(rows: &[Row]) -> Vec<String> {
+    rows.iter()
+        .filter_map(|row| column_text(row, "digest"))
+        .collect()
+}
+
+pub(super) async fn run(agent: &Arc<Agent>, running: &RunningMysqld) {
+    let mut monitor = AccountMonitor {
+        agent,
+        running,
+        session: Session::lazy(running.login.clone()),
+        checksums: Vec::new(),
+        app_digests: Vec::new(),
+    };
+    let mut failures = 0_u32;
+    loop {
+        match monitor.check().await {
+            Ok(()) => {
+                failures = 0;
+                agent.set_warning(WARNING, None);
+            }
+            Err(error) if failures < CHECKS_BEFORE_WARNING => {
+                failures += 1;
+                tracing::debug!(%error, "failed to verify the system accounts; retrying");
+            }
+            Err(error) => {
+                let message = format!(
+                    "The system accounts could not be verified or restored. Administrator logins \
+                     and replication may fail. If no import is running, delete the Pod to \
+                     recreate them. Cause: {error}"
+                );
+                agent.set_warning(WARNING, Some(message));
+                // A failed repair disconnects a replica's clients, whereas waiting costs nothing.
+                if !matches!(error, CommandError::Refused { .. }) {
+                    sleep(RETRY_INTERVAL).await;
+                }
+            }
+        }
+        sleep(CHECK_INTERVAL).await;
+    }
+}
+
+struct AccountMonitor<'a> {
+    agent: &'a Arc<Agent>,
+    running: &'a RunningMysqld,
+    /// Its queries have no timeout, which would drop a connection that may be irreplaceable.
+    session: Session,
+    /// Checksums of the grant tables at the previous check, if it found damage.
+    checksums: Vec<String>,
+    /// The application account when its login was last checked.
+    app_digests: Vec<String>,
+}
+
+impl AccountMonitor<'_> {
+    async fn check(&mut self) -> Result<(), CommandError> {
+        let peers_intact = self.check_peer_accounts().await?;
+        let local = digests(
+            &self
+                .session
+                .query_without_timeout(&local_accounts_query())
+                .await?,
+        );
+        let local_intact =
+            local.len() == 2 && local == lock(&self.running.state).local_account_digests;
+        if !(peers_intact && local_intact) {
+            self.require_settled_tables().await?;
+            self.restore().await?;
+            self.app_digests.clear();
+        }
+        self.checksums.clear();
+        if is_serving_writes(self.agent, self.running)
+            && let Err(error) = self.check_app_account().await
+        {
+            tracing::debug!(%error, "failed to check the application account; retrying");
+        }
+        Ok(())
+    }
+
+    /// Whether the permitted peers have intact accounts and all others are locked. A game day may
+    /// lock a permitted peer on purpose.
+    async fn check_peer_accounts(&mut self) -> Result<bool, SqlError> {
+        let query = format!(
+            "SELECT user AS user, x509_subject AS subject, account_locked AS locked, \
+             authentication_string='' AND {HAS_PRIVILEGES} AS intact \
+             FROM mysql.user AS u WHERE {}",
+            is_replication_account()
+        );
+        let applied = lock(&self.running.state).peers.clone();
+        let rows = self.session.query_without_timeout(&query).await?;
+        let is_changing = applied.is_none() && self.running.command_session.try_lock().is_err();
+        if is_changing || applied != lock(&self.running.state).peers {
+            return Ok(true);
+        }
+        let peers = applied.or_else(|| Some(self.agent.record()?.peers));
+        let expected = self.agent.replication_accounts(&peers.unwrap_or_default());
+        let fenced: Vec<String> = rows
+            .iter()
+            .filter(|row| column_text(row, "locked").as_deref() == Some("N"))
+            .filter_map(|row| column_text(row, "user"))
+            .filter(|user| expected.iter().all(|peer| peer.user != *user))
+            .collect();
+        if !fenced.is_empty() {
+            self.report_broken_fence(&fenced).await?;
+            return Ok(false);
+        }
+        Ok(expected
+            .iter()
+            .all(|peer| rows.iter().any(|row| is_intact(row, peer))))
+    }
+
+    /// Stops reporting `users` as fenced. One that has reconnected may have acknowledged commits.
+    async fn report_broken_fence(&mut self, users: &[String]) -> Result<(), SqlError> {
+        lock(&self.running.state).peers = None;
+        let query = format!(
+            "SELECT 1 FROM performance_schema.threads WHERE processlist_user IN ({}) \
+             AND processlist_command LIKE 'Binlog Dump%'",
+            quote::literals(users)
+        );
+        let is_connected = !self.session.query_without_timeout(&query).await?.is_empty();
+        let serving = lock(&self.running.state).serving;
+        if let Some(serving) = serving.filter(|_| is_connected) {
+            self.agent.record_ack_violation(serving);
+        }
+        Ok(())
+    }
+
+    /// An account created while a table is being loaded could collide with a row of the dump, which
+    /// would stop the import or the applier.
+    async fn require_settled_tables(&mut self) -> Result<(), CommandError> {
+        let rows = self.session.query_without_timeout(CHECKSUM_QUERY).await?;
+        let checksums = rows.iter().filter_map(|row| column_text(row, "Checksum"));
+        // The checksum of an empty table is 0.
+        let checksums = checksums.filter(|checksum| checksum != "0").collect();
+        let previous = std::mem::replace(&mut self.checksums, checksums);
+        if previous.len() != rows.len() || previous != self.checksums {
+            return Err(CommandError::wrong_state(
+                "the grant tables are empty or still changing",
+            ));
+        }
+        let replica = last_server_state(self.agent).filter(|server| server.is_replica());
+        let lag = replica.and_then(|server| server.replication?.lag_seconds);
+        if lag.is_some_and(|lag| lag > LAG_MAX_SECONDS) {
+            return Err(CommandError::wrong_state("the replica must catch up first"));
+        }
+        Ok(())
+    }
+
+    async fn restore(&mut self) -> Result<(), CommandError> {
+        let file = self.agent.options.run_dir.join(ADMIN_PASSWORD_FILE);
+        let admin_password = fs::read_to_string(file).map_err(|source| CommandError::Io {
+            operation: "read the administrator's password",
+            source,
+        })?;
+        let mut statements = init_file::agent_account_statements(&self.running.login.password);
+        statements.extend(init_file::admin_account_statements(&admin_password));
+        let mut context = CommandSession::acquire(self.agent, self.running).await?;
+        if context.session.execute("DO 1").await.is_err() {
+            std::mem::swap(&mut *context.session, &mut self.session);
+        }
+        peer_accounts::restore(&mut context, &statements).await?;
+        record_baseline(self.running, &mut context.session).await?;
+        self.agent.record_repair(
+            "SystemAccountsRestored",
+            "Restored the agent, administrator and replication accounts after a change to the \
+             grant tables. Leave the mysql schema out of imported dumps.",
+        );
+        Ok(())
+    }
+
+    /// Checks the application's login when its password or database grants have changed. A missing
+    /// account is checked every time, because it works until the next `FLUSH PRIVILEGES`.
+    async fn check_app_account(&mut self) -> Result<(), CommandError> {
+        let Some(app) = lock(&self.running.state).app.clone() else {
+            return Ok(());
+        };
+        let query = format!(
+            "SELECT SHA2(CONCAT(HEX(authentication_string), db), 256) AS digest \
+             FROM mysql.user JOIN mysql.db USING (user, host) WHERE host='%' AND user={} ORDER BY db",
+            quote::literal(&app.user)
+        );
+        let current = digests(&self.session.query_without_timeout(&query).await?);
+        if current.is_empty() || current != self.app_digests {
+            app_account::recheck_login(self.agent, self.running, &app).await?;
+            self.app_digests = current;
+        }
+        Ok(())
+    }
+}
+
+fn is_intact(row: &Row, peer: &ReplicationAccount) -> bool {
+    let has = |column, value: &str| column_text(row, column).as_deref() == Some(value);
+    has("user", &peer.user) && has("subject", &peer.subject) && has("intact", "1")
+}

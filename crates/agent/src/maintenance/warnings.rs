@@ -1,0 +1,79 @@
+//! Warns about tables and replication channels that affect a failover.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::{NAMES_MAX, list_names};
+use crate::agent::{Agent, RunningMysqld};
+use crate::sql::session::{Session, SqlError, column_text};
+
+const SCAN_INTERVAL_MIN: Duration = Duration::from_secs(10);
+/// With many tables, the interval grows so that scans take at most 1% of the time.
+const INTERVAL_PER_SCAN_DURATION: u32 = 100;
+const SCAN_INTERVAL_MAX: Duration = Duration::from_hours(1);
+const LIMIT_EXECUTION_TIME: &str = "SET SESSION max_execution_time=30000";
+
+/// These columns come from the data dictionary. Statistics such as `table_rows` would open each
+/// table, and opening a MEMORY table after a restart writes to the binlog.
+const USER_TABLES_QUERY: &str = "SELECT CONCAT(table_schema, '.', table_name) AS name \
+     FROM information_schema.tables WHERE table_type='BASE TABLE' \
+     AND table_schema NOT IN ('mysql', 'sys', 'performance_schema')";
+/// `PRI` also marks a unique key on NOT NULL columns, which serves the applier equally well.
+const HAS_NO_KEY: &str = "(table_schema, table_name) NOT IN (SELECT table_schema, table_name \
+     FROM information_schema.columns WHERE column_key='PRI')";
+/// A writable primary may replicate from an external source.
+const EXTRA_CHANNELS_QUERY: &str = "SELECT channel_name AS name \
+     FROM performance_schema.replication_connection_configuration \
+     WHERE channel_name <> '' AND @@global.read_only";
+
+pub(super) async fn run(agent: &Agent, running: &RunningMysqld) {
+    let mut session = Session::lazy(running.login.clone());
+    let mut interval = SCAN_INTERVAL_MIN;
+    loop {
+        sleep(interval).await;
+        let started = Instant::now();
+        if let Err(error) = scan(agent, &mut session).await {
+            tracing::warn!(%error, "failed to check tables and replication channels");
+        }
+        interval = (started.elapsed() * INTERVAL_PER_SCAN_DURATION)
+            .clamp(SCAN_INTERVAL_MIN, SCAN_INTERVAL_MAX);
+    }
+}
+
+async fn scan(agent: &Agent, session: &mut Session) -> Result<(), SqlError> {
+    session.query_without_timeout(LIMIT_EXECUTION_TIME).await?;
+    for (reason, query, problem, advice) in [
+        (
+            "ExtraReplicationChannels",
+            EXTRA_CHANNELS_QUERY.to_owned(),
+            "The replica has additional replication channels",
+            "Their transactions are errant, and Katazuke stops them whenever it reconfigures \
+             replication. Remove them with RESET REPLICA ALL FOR CHANNEL.",
+        ),
+        (
+            "MemoryTables",
+            format!("{USER_TABLES_QUERY} AND engine='MEMORY'"),
+            "Tables use the MEMORY engine",
+            "Their rows are lost when an instance restarts, and can differ between instances. \
+             Copy the rows into new InnoDB tables; ALTER TABLE would preserve the differences.",
+        ),
+        (
+            "TablesWithoutPrimaryKey",
+            format!("{USER_TABLES_QUERY} AND {HAS_NO_KEY}"),
+            "Tables have no primary key",
+            "Replicas apply large changes to them slowly, which delays failover. Add a primary \
+             key, or a unique key on NOT NULL columns.",
+        ),
+    ] {
+        let query = format!("{query} ORDER BY name LIMIT {}", NAMES_MAX + 1);
+        let rows = session.query_without_timeout(&query).await?;
+        let names: Vec<String> = rows
+            .iter()
+            .filter_map(|row| column_text(row, "name"))
+            .collect();
+        let message = list_names(&names).map(|names| format!("{problem}: {names}. {advice}"));
+        agent.set_warning(reason, message);
+    }
+    Ok(())
+}

@@ -1,0 +1,134 @@
+//! Keeps connections available for the administrator, the agent and replicas.
+//!
+//! mysqld reserves a single connection for all of them. While every connection is in use, the agent
+//! therefore raises `max_connections`, and sets `max_user_connections` to 1 so that accounts that
+//! are already connected cannot take the additional ones. System accounts have their own limit,
+//! which overrides the global one. No session is disconnected.
+
+use std::time::{Duration, Instant};
+
+use super::session::{Session, SqlError, column_text};
+use crate::agent::{Agent, RunningMysqld};
+use crate::lock;
+
+const WARNING: &str = "ConnectionsExhausted";
+/// Keeps a load near the limit from toggling the warning.
+const WARNING_DURATION: Duration = Duration::from_mins(1);
+const EXTRA_CONNECTIONS: u64 = 16;
+const USAGE_QUERY: &str = "SELECT @@global.max_connections AS total, \
+     @@global.max_user_connections AS per_account, COUNT(*) AS connected \
+     FROM performance_schema.threads \
+     WHERE name='thread/sql/one_connection' AND processlist_id IS NOT NULL";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Limits {
+    total: u64,
+    per_account: u64,
+}
+
+impl Limits {
+    const fn with_reserve(self) -> Self {
+        Self {
+            total: self.total + EXTRA_CONNECTIONS,
+            per_account: 1,
+        }
+    }
+
+    /// Adopts the values that a user or a configuration change set while the reserve was open.
+    fn updated_from(self, live: Self) -> Self {
+        let own = self.with_reserve();
+        let pick = |saved, own, live| if live == own { saved } else { live };
+        Self {
+            total: pick(self.total, own.total, live.total),
+            per_account: pick(self.per_account, own.per_account, live.per_account),
+        }
+    }
+}
+
+/// The state of the reserve for one mysqld process.
+#[derive(Debug, Default)]
+pub(crate) struct ConnectionReserve {
+    /// The limits to restore, while the reserve may be open.
+    configured: Option<Limits>,
+    last_exhausted: Option<Instant>,
+}
+
+impl ConnectionReserve {
+    fn desired_limits(&mut self, live: Limits, connected: u64, now: Instant) -> Limits {
+        let configured = self
+            .configured
+            .map_or(live, |saved| saved.updated_from(live));
+        if connected < configured.total {
+            self.configured = (live != configured).then_some(configured);
+            return configured;
+        }
+        self.configured = Some(configured);
+        self.last_exhausted = Some(now);
+        configured.with_reserve()
+    }
+}
+
+/// Opens or closes the reserve. Runs in every poll, on a connection that is already established.
+pub(crate) async fn maintain(
+    agent: &Agent,
+    running: &RunningMysqld,
+    session: &mut Session,
+) -> Result<(), SqlError> {
+    let rows = session.query_without_timeout(USAGE_QUERY).await?;
+    let number = |column| column_text(rows.first()?, column)?.parse().ok();
+    let (Some(total), Some(per_account), Some(connected)) =
+        (number("total"), number("per_account"), number("connected"))
+    else {
+        return Ok(());
+    };
+    let live = Limits { total, per_account };
+    let (desired, last_exhausted) = {
+        let reserve = &mut lock(&running.state).connection_reserve;
+        (
+            reserve.desired_limits(live, connected, Instant::now()),
+            reserve.last_exhausted,
+        )
+    };
+    if desired != live {
+        let total = format!("GLOBAL max_connections={}", desired.total);
+        let per_account = format!("GLOBAL max_user_connections={}", desired.per_account);
+        // Apply the restriction first, so that applications never see the additional connections.
+        let statement = match desired.total > live.total {
+            true => format!("SET {per_account}, {total}"),
+            false => format!("SET {total}, {per_account}"),
+        };
+        session.query_without_timeout(&statement).await?;
+    }
+    let is_recent = last_exhausted.is_some_and(|at| at.elapsed() < WARNING_DURATION);
+    let message = "All connections were in use within the last minute. New application \
+         connections fail with error 1040 or 1203. Reduce the connection pools, or increase \
+         max_connections.";
+    agent.set_warning(WARNING, is_recent.then(|| message.to_owned()));
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn restores_limits_and_keeps_concurrent_changes() {
+        let limits = |(total, per_account)| Limits { total, per_account };
+        let mut reserve = ConnectionReserve::default();
+        for (live, connected, desired) in [
+            ((100, 84), 99, (100, 84)),
+            ((100, 84), 100, (116, 1)),
+            ((116, 1), 117, (116, 1)),
+            ((116, 1), 99, (100, 84)),
+            // The previous SET failed.
+            ((116, 1), 99, (100, 84)),
+            ((100, 84), 101, (116, 1)),
+            ((300, 1), 101, (300, 84)),
+            ((300, 84), 101, (300, 84)),
+            ((300, 1), 101, (300, 1)),
+        ] {
+            let actual = reserve.desired_limits(limits(live), connected, Instant::now());
+            assert_eq!(actual, limits(desired), "{live:?}, {connected} connected");
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! Quotes names and values for the agent's SQL. Requires the `sql_mode` and character set of
+//! [`super::session::SESSION_SETTINGS`].
+
+/// Quotes the name of a schema, table, event or variable.
+pub(crate) fn identifier(name: &str) -> String {
+    format!("`{}`", name.replace('`', "``"))
+}
+
+/// Quotes a string. The result has no line breaks, so it is also valid in an init file.
+pub(crate) fn literal(text: &str) -> String {
+    let escaped = text
+        .replace('\\', "\\\\")
+        .replace('\'', "''")
+        .replace('\0', "\\0")
+        .replace('\n', "\\n")
+        .replace('\r', "\\r");
+    format!("'{escaped}'")
+}
+
+/// Quotes strings for an `IN` list.
+pub(crate) fn literals(texts: impl IntoIterator<Item = impl AsRef<str>>) -> String {
+    let quoted: Vec<String> = texts
+        .into_iter()
+        .map(|text| literal(text.as_ref()))
+        .collect();
+    quoted.join(",")
+}
+
+/// Quotes an account name.
+pub(crate) fn account(user: &str, host: &str) -> String {
+    format!("{}@{}", literal(user), literal(host))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn escapes_delimiters() {
+        assert_eq!(identifier("a`b\\'é"), "`a``b\\'é`");
+        assert_eq!(literal("a\\'\n\0é`"), r"'a\\''\n\0é`'");
+        assert_eq!(account("o'neil", "10.%"), "'o''neil'@'10.%'");
+    }
+}

@@ -1,0 +1,163 @@
+//! System, application and user accounts after changes by an administrator.
+
+use mysql_async::prelude::Queryable;
+use wire::{AgentState, Command};
+
+use super::{admin, login, run, switch_over, wait_for_replica, wait_for_rows};
+use crate::fence_at_source::is_locked_out;
+use crate::tier::Cluster;
+
+const GRANT_TABLES: [&str; 3] = ["db", "global_grants", "user"];
+
+fn has_repair(state: &AgentState, reason: &str) -> bool {
+    state.repairs.iter().any(|repair| repair.reason == reason)
+}
+
+/// The imported tables lack the agent, the administrator, the application and one replica. They
+/// contain the unlocked account of a fenced replica.
+async fn restores_accounts_after_import(last_statement: &str) {
+    let cluster = Cluster::start_writable(3).await;
+    let mut session = admin(&cluster, 0).await;
+    run(&mut session, "CREATE USER imported; USE mysql").await;
+    let mut dump = Vec::new();
+    for table in GRANT_TABLES {
+        let copy = format!(
+            "CREATE TABLE shop.{table} AS SELECT * FROM {table} \
+             WHERE user LIKE 'mysql.%' OR user IN ('imported', 'kz_shop-2')"
+        );
+        run(&mut session, &copy).await;
+        let show = format!("SHOW CREATE TABLE {table}");
+        let (_, create): (String, String) = session.query_first(show).await.unwrap().unwrap();
+        dump.push(format!(
+            "DROP TABLE {table}; {create}; INSERT INTO {table} SELECT * FROM shop.{table}"
+        ));
+    }
+    cluster.execute_with_peers(0, &[1], Command::Peers).await;
+    cluster.wait_for_server(2, "the fence", is_locked_out).await;
+    assert!(!has_repair(
+        &cluster.state(0).await,
+        "SystemAccountsRestored"
+    ));
+    run(&mut session, &dump.join(";")).await;
+    run(&mut session, last_statement).await;
+
+    let is_restored = |state: &AgentState| has_repair(state, "SystemAccountsRestored");
+    cluster
+        .wait_for_server(0, "a failed login", |server| !server.app_ready)
+        .await;
+    let state = cluster
+        .execute_with_peers(0, &[1], Command::EnsureApp)
+        .await;
+    assert!(is_restored(&state) && has_repair(&state, "AppAccountRestored"));
+    let unlocked = "SELECT user FROM mysql.user WHERE account_locked='N' ORDER BY user";
+    let expected = [
+        "app",
+        "imported",
+        "katazuke_admin",
+        "katazuke_agent",
+        "kz_shop-1",
+    ];
+    wait_for_rows(&mut admin(&cluster, 0).await, unlocked, &expected).await;
+    cluster.wait_for_server(2, "the fence", is_locked_out).await;
+
+    cluster.execute(0, Command::Peers).await;
+    for replica in [1, 2] {
+        wait_for_replica(&cluster, replica, 0).await;
+        cluster
+            .wait_for_state(replica, "the repair", is_restored)
+            .await;
+        admin(&cluster, replica).await;
+        cluster.execute(replica, Command::ServeReads).await;
+        cluster.instances[replica].client().await.unwrap();
+        wait_for_replica(&cluster, replica, 0).await;
+    }
+    switch_over(&cluster, 0, 1).await;
+    let mut app = cluster.instances[1].client().await.unwrap();
+    run(&mut app, "CREATE TABLE t (id INT PRIMARY KEY)").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restores_accounts_after_import_without_flush() {
+    restores_accounts_after_import("DO 1").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restores_accounts_after_import_with_flush() {
+    restores_accounts_after_import("FLUSH PRIVILEGES").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ignores_user_accounts_with_the_replication_prefix() {
+    let cluster = Cluster::start_writable(2).await;
+    let create = "CREATE USER kz_report@'10.%', kz_report@'%', `kz_o'neil`@'%', kz_etl@'10.%'";
+    run(&mut admin(&cluster, 0).await, create).await;
+    let mut client = login(&cluster.instances[0], "kz_report", "").await.unwrap();
+    cluster.execute_without_peers(0, Command::Peers).await;
+    client.ping().await.unwrap();
+    cluster.execute(0, Command::Peers).await;
+    wait_for_replica(&cluster, 1, 0).await;
+    cluster.kill_mysqld(1).await;
+    cluster.boot(1).await;
+    cluster.attach(1, 0).await;
+    switch_over(&cluster, 0, 1).await;
+    let locked = "SELECT user FROM mysql.user WHERE account_locked='Y' AND user LIKE 'kz%'";
+    wait_for_rows(&mut admin(&cluster, 1).await, locked, &["kz_shop-1"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn renamed_app_account_is_locked_and_remains_a_definer() {
+    let cluster = Cluster::start_writable(2).await;
+    let mut app = cluster.instances[0].client().await.unwrap();
+    run(
+        &mut app,
+        "CREATE TABLE t (id SERIAL); CREATE VIEW v AS SELECT * FROM t",
+    )
+    .await;
+    // Older agents did not mark the account.
+    let unmark = r#"ALTER USER app ATTRIBUTE '{"katazuke_app": null}'"#;
+    run(&mut admin(&cluster, 0).await, unmark).await;
+    cluster.execute(0, Command::EnsureApp).await;
+    switch_over(&cluster, 0, 1).await;
+    let instance = &cluster.instances[1];
+    let password = std::fs::read_to_string(instance.path("app/password")).unwrap();
+    for (old, new) in [("app", "o'web"), ("o'web", "app")] {
+        std::fs::write(instance.path("app/user"), new).unwrap();
+        let state = cluster.execute(1, Command::EnsureApp).await;
+        assert!(has_repair(&state, "FormerAppAccountLocked"));
+        wait_for_replica(&cluster, 0, 1).await;
+        cluster.execute(0, Command::ServeReads).await;
+        for instance in &cluster.instances {
+            let error = login(instance, old, &password).await.unwrap_err();
+            assert!(error.to_string().contains("locked"), "{error}");
+            let mut app = login(instance, new, &password).await.unwrap();
+            run(&mut app, "SELECT * FROM shop.v").await;
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restores_passwords_under_account_policies() {
+    let settings = [
+        "partial_revokes=ON",
+        "password_history=5",
+        "password_require_current=ON",
+    ];
+    let cluster = Cluster::start_writable_with(1, &settings).await;
+    std::fs::write(cluster.instances[0].path("app/database"), "my_shop").unwrap();
+    cluster.execute(0, Command::EnsureApp).await;
+    let mut session = cluster.instances[0].admin_client().await.unwrap();
+    run(&mut session, "ALTER USER app IDENTIFIED BY 'other'").await;
+    cluster
+        .wait_for_server(0, "a failed login", |server| !server.app_ready)
+        .await;
+    cluster.execute(0, Command::EnsureApp).await;
+    cluster.instances[0].client().await.unwrap();
+    run(
+        &mut session,
+        "ALTER USER katazuke_admin@localhost IDENTIFIED BY 'other'",
+    )
+    .await;
+    let is_restored = |state: &AgentState| has_repair(state, "SystemAccountsRestored");
+    cluster.wait_for_state(0, "the repair", is_restored).await;
+    admin(&cluster, 0).await;
+}

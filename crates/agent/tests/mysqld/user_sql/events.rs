@@ -1,0 +1,82 @@
+//! Scheduled events follow the primary.
+
+use mysql_async::prelude::Queryable;
+use wire::Command;
+
+use super::{admin, run, switch_over, wait_for_replica, wait_for_rows, wait_for_warning};
+use crate::tier::Cluster;
+
+const ENABLED_EVENTS: &str = "SELECT CONCAT_WS(' ', event_name, definer, character_set_client) \
+     FROM information_schema.events WHERE status='ENABLED' ORDER BY event_name";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn enabled_events_follow_switchover_and_failover() {
+    let cluster = Cluster::start_writable_with(2, &["terminology_use_previous=BEFORE_8_2_0"]).await;
+    let mut app = cluster.instances[0].client().await.unwrap();
+    let events = "CREATE TABLE runs (id SERIAL, server CHAR(36)); \
+         CREATE EVENT `it's ``é` ON SCHEDULE EVERY 1 SECOND \
+         DO INSERT INTO runs (server) VALUES (@@server_uuid); \
+         CREATE EVENT paused ON SCHEDULE EVERY 1 SECOND DISABLE DO DROP TABLE runs; \
+         SET NAMES latin1; CREATE EVENT legacy ON SCHEDULE EVERY 1 DAY DO DO 1";
+    run(&mut app, events).await;
+    let expected = ["it's `é app@% utf8mb4", "legacy app@% latin1"];
+    let has_run = "SELECT EXISTS(SELECT 1 FROM shop.runs WHERE server=@@server_uuid)";
+
+    switch_over(&cluster, 0, 1).await;
+    let mut session = admin(&cluster, 1).await;
+    wait_for_rows(&mut session, ENABLED_EVENTS, &expected).await;
+    wait_for_rows(&mut session, has_run, &["1"]).await;
+    run(
+        &mut session,
+        "DELETE FROM shop.runs; ALTER EVENT shop.legacy DISABLE",
+    )
+    .await;
+    let recorded = "SELECT enabled FROM mysql.katazuke_events WHERE event_name='legacy'";
+    wait_for_rows(&mut session, recorded, &["0"]).await;
+    // The lock keeps the agent from recording the last event.
+    let mut blocker = admin(&cluster, 1).await;
+    run(&mut blocker, "LOCK TABLES mysql.katazuke_events READ").await;
+    run(
+        &mut session,
+        "CREATE EVENT shop.late ON SCHEDULE EVERY 1 DAY DO DO 1",
+    )
+    .await;
+    wait_for_replica(&cluster, 0, 1).await;
+
+    cluster.kill_mysqld(1).await;
+    cluster.increment_epoch();
+    cluster.promote(0, 0).await;
+    cluster.enable_writes(0, 0).await;
+    let warning = wait_for_warning(&cluster, 0, "ScheduledEventsNotEnabled").await;
+    assert!(warning.contains(": shop.late. "), "{warning}");
+    let mut session = admin(&cluster, 0).await;
+    wait_for_rows(&mut session, ENABLED_EVENTS, &expected[..1]).await;
+    wait_for_rows(&mut session, has_run, &["1"]).await;
+}
+
+/// Account changes briefly disable `super_read_only`.
+#[tokio::test(flavor = "multi_thread")]
+async fn events_do_not_run_on_a_read_only_instance() {
+    let cluster = Cluster::start_empty(2).await;
+    cluster.bootstrap().await;
+    cluster.enable_writes(0, 0).await;
+    let event = "CREATE DATABASE d; CREATE TABLE d.runs (id SERIAL); \
+         CREATE EVENT d.e ON SCHEDULE EVERY 1 SECOND DO INSERT INTO d.runs VALUES ()";
+    run(&mut admin(&cluster, 0).await, event).await;
+    let freeze = Command::Freeze {
+        id: "s1".to_owned(),
+        wait_milliseconds: 3000,
+    };
+    cluster.execute(0, freeze).await;
+    let frozen = cluster.query_server(0).await.executed;
+    let started = std::time::Instant::now();
+    while started.elapsed().as_secs() < 3 {
+        cluster.execute_without_peers(0, Command::Peers).await;
+        assert_eq!(cluster.query_server(0).await.executed, frozen);
+    }
+    let mut session = admin(&cluster, 0).await;
+    let count = "SELECT COUNT(*) FROM d.runs";
+    let runs: u64 = session.query_first(count).await.unwrap().unwrap();
+    cluster.enable_writes(0, 0).await;
+    wait_for_rows(&mut session, &format!("SELECT ({count}) > {runs}"), &["1"]).await;
+}
