@@ -205,7 +205,16 @@ pub enum Command {
         /// Variable names.
         settings: Vec<String>,
     },
+    /// Commit an empty transaction for each GTID that is not executed yet, so that a replica's
+    /// transactions that changed no data are no longer errant. Only for the primary.
+    CommitEmpty {
+        /// At most [`EMPTY_TRANSACTIONS_MAX`] GTIDs.
+        gtids: GtidSet,
+    },
 }
+
+/// The most GTIDs in one [`Command::CommitEmpty`].
+pub const EMPTY_TRANSACTIONS_MAX: u64 = 1000;
 
 /// The response to a command.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -16,3 +16,14 @@ pub struct ConfigValidationResponse {
     #[serde(default, rename = "refused")]
     pub error: Option<String>,
 }
+
+/// The termination message of `katazuke agent check-image`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ImageCheckResult {
+    /// The version of mysqld; `None` if it cannot run.
+    #[serde(default)]
+    pub version: Option<String>,
+    /// Why mysqld cannot start with the my.cnf.
+    #[serde(default)]
+    pub error: Option<String>,
+}

@@ -11,29 +11,34 @@ mod config_validation;
 mod display;
 mod fault;
 pub mod layout;
+mod notice;
 pub mod operator_fault;
 mod peer;
+mod rollback_archive;
 mod state;
+pub mod variables;
 
 pub use command::{
-    Command, CommandOutcome, CommandRequest, CommandResponse, DurabilityLevel, MysqlEndpoint,
-    RecordRevision, RejectionReason, instance_of_peer, peer_name,
+    Command, CommandOutcome, CommandRequest, CommandResponse, DurabilityLevel,
+    EMPTY_TRANSACTIONS_MAX, MysqlEndpoint, RecordRevision, RejectionReason, instance_of_peer,
+    peer_name,
 };
 pub use fault::{
     AgentFault, FAULT_SECONDS_MAX, FaultInjection, FaultReply, FaultRequest, FaultStatus,
     PATH_FAULTS,
 };
+pub use notice::{AgentRepair, AgentWarning, MESSAGE_BYTES_MAX, REPAIRS_MAX, WARNINGS_MAX};
 pub use operator_fault::OperatorFault;
 pub use peer::{PeerReplicaStatus, PeerStatus, PeerStatusRequest, Topology, TopologyMember};
+pub use rollback_archive::{RollbackArchive, RollbackArchiveListing, RollbackArchiveReason};
 pub use state::{
     AgentState, AutonomousStatus, BinlogFileSummary, BinlogPosition, DataDirState, DiskUsage,
     FsyncLatency, JobKind, JobProgress, MysqldExit, MysqldState, PersistedTopology, ReceiverState,
-    RelayLogDurability, ReplicationStatus, RollbackArchive, RollbackArchiveListing,
-    RollbackArchiveReason, RollbackMarker, RollbackMethod, SemiSyncSource, ServerState,
-    SettingDrift, VolumeState, WatchFrame,
+    RelayLogDurability, ReplicationStatus, RollbackMarker, RollbackMethod, SemiSyncSource,
+    ServerState, SettingDrift, VolumeState, WatchFrame,
 };
 
-pub use config_validation::{ConfigValidationRequest, ConfigValidationResponse};
+pub use config_validation::{ConfigValidationRequest, ConfigValidationResponse, ImageCheckResult};
 
 /// `GET` a stream with one JSON [`WatchFrame`] per line: the initial state, every change, and a
 /// heartbeat at least every [`HEARTBEAT_MILLISECONDS`].

@@ -66,6 +66,12 @@ pub struct PeerStatus {
     /// Replication status, if mysqld is running as a replica.
     #[serde(default, rename = "follows")]
     pub replication: Option<PeerReplicaStatus>,
+    /// The applied GTIDs; `None` if unknown or the agent is older.
+    #[serde(default)]
+    pub executed: Option<GtidSet>,
+    /// The persisted topology, which is current only on the primary.
+    #[serde(default)]
+    pub topology: Option<Topology>,
 }
 
 /// The replication status of a peer.

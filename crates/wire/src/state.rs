@@ -4,7 +4,9 @@ use gtid::{GtidSet, Uuid};
 use serde::{Deserialize, Serialize};
 
 use crate::command::{DurabilityLevel, RecordRevision};
+use crate::notice::{AgentRepair, AgentWarning};
 use crate::peer::Topology;
+use crate::rollback_archive::RollbackArchive;
 
 /// One line of the watch stream.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -73,6 +75,12 @@ pub struct AgentState {
     /// Topology at the highest revision; `None` if none was received or the agent is older.
     #[serde(default, rename = "told")]
     pub last_topology: Option<Box<PersistedTopology>>,
+    /// Current warnings, one per reason.
+    #[serde(default)]
+    pub warnings: Vec<AgentWarning>,
+    /// The latest automatic repairs by this agent process, oldest first.
+    #[serde(default)]
+    pub repairs: Vec<AgentRepair>,
 }
 
 /// The last topology received from the operator. It includes the cluster UID, because a volume may
@@ -142,6 +150,9 @@ pub struct DataDirState {
     /// An unfinished rollback.
     #[serde(default, rename = "undo")]
     pub rollback: Option<RollbackMarker>,
+    /// As in [`ServerState::no_op_gtids`].
+    #[serde(default)]
+    pub no_op_gtids: GtidSet,
 }
 
 /// One of the last binlog files.
@@ -277,6 +288,9 @@ pub struct ServerState {
     /// for the entire poll. `None` if unknown or changing.
     #[serde(default, rename = "open_to")]
     pub unlocked_peers: Option<Vec<String>>,
+    /// Executed GTIDs that this server originated and that provably change no data.
+    #[serde(default)]
+    pub no_op_gtids: GtidSet,
 }
 
 impl ServerState {
@@ -347,6 +361,7 @@ pub enum ReceiverState {
 
 /// The status of the replication channel.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent server flags")]
 pub struct ReplicationStatus {
     /// The source's server_uuid, once connected.
     #[serde(default)]
@@ -371,6 +386,9 @@ pub struct ReplicationStatus {
     /// The lock that a lagging applier is waiting for, as reported by the server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub applier_waits: Option<String>,
+    /// The receiver is waiting because the relay logs reached `relay_log_space_limit`.
+    #[serde(default)]
+    pub relay_log_full: bool,
     /// Last receiver error.
     #[serde(default)]
     pub receiver_error: Option<String>,
@@ -435,53 +453,4 @@ pub struct FsyncLatency {
     pub milliseconds: u64,
     /// Unix time since which this value has applied.
     pub since_seconds: u64,
-}
-
-/// The manifest of a saved set of rolled-back transactions.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RollbackArchive {
-    /// File or directory name, below the agent's archive directory.
-    pub name: String,
-    /// The server that wrote it.
-    pub uuid: Uuid,
-    /// Epoch of the former primary record.
-    pub epoch: u64,
-    /// The rolled-back GTIDs.
-    pub gtids: GtidSet,
-    /// Size.
-    pub bytes: u64,
-    /// Unix time of creation, by the agent's clock. For older archives, the manifest's modification
-    /// time.
-    #[serde(default)]
-    pub at_seconds: Option<u64>,
-    /// GTIDs that were kept. Older agents leave it empty.
-    #[serde(default)]
-    pub kept: GtidSet,
-    /// How the transactions were removed.
-    #[serde(default)]
-    pub reason: RollbackArchiveReason,
-}
-
-/// How the transactions in a rollback archive were removed.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum RollbackArchiveReason {
-    /// The last binlog was truncated, and all other data was kept.
-    Trim,
-    /// The data was deleted and the instance re-cloned.
-    Reclone,
-    /// They existed only in the relay logs, which were reset.
-    Discard,
-    /// The manifest has no reason or an unrecognized one.
-    #[default]
-    #[serde(other)]
-    Unknown,
-}
-
-/// An entry in the output of `katazuke agent archive list`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RollbackArchiveListing {
-    /// The manifest.
-    pub archive: RollbackArchive,
-    /// Binlog and relay log files, sorted by name.
-    pub files: Vec<String>,
 }
