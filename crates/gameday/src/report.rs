@@ -1,24 +1,28 @@
 //! Renders a run's status as a Markdown report. Times in the drill table are relative to each
 //! drill's first fault, so that runs can be compared. The timeline uses absolute times.
 
+mod markdown;
+
 use std::fmt::Write;
 
 use api::{DrillRecord, Finding, GameDayRunSpec, GameDayRunStatus, Invariant, WriteStatistics};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
+use markdown::{code_span, escape};
+
 /// Renders the report of one run.
 pub fn render_markdown(name: &str, spec: &GameDayRunSpec, status: &GameDayRunStatus) -> String {
     let verdict = status.verdict.map(|verdict| verdict.to_string());
     let verdict = verdict.unwrap_or_else(|| status.phase.to_string());
-    let mut report = format!("# {name}: {verdict}\n\n");
+    let mut report = format!("# {}: {verdict}\n\n", escape(name));
     if let Some(message) = &status.why {
-        let _ = writeln!(report, "{}.\n", message.trim_end_matches('.'));
+        let _ = writeln!(report, "{}.\n", escape(message.trim_end_matches('.')));
     }
     let _ = writeln!(
         report,
         "Cluster {}, seed {}, from {} to {}.",
-        spec.run.cluster,
+        escape(&spec.run.cluster),
         spec.seed,
         format_timestamp(status.started_at.as_ref()),
         format_timestamp(status.finished_at.as_ref())
@@ -36,8 +40,10 @@ pub fn render_markdown(name: &str, spec: &GameDayRunSpec, status: &GameDayRunSta
         for (at, drill, event) in timeline(&status.drills) {
             let _ = writeln!(
                 report,
-                "| {} | {drill} | {event} |",
-                at.strftime("%H:%M:%S")
+                "| {} | {} | {} |",
+                at.strftime("%H:%M:%S"),
+                escape(drill),
+                escape(&event)
             );
         }
     }
@@ -56,7 +62,12 @@ pub fn render_markdown(name: &str, spec: &GameDayRunSpec, status: &GameDayRunSta
             Some(false) => "**no**",
             None => "unknown",
         };
-        let _ = writeln!(report, "| {name} | {holds} | {message} |");
+        let _ = writeln!(
+            report,
+            "| {} | {holds} | {} |",
+            escape(name),
+            escape(message)
+        );
     }
     if !status.findings.is_empty() {
         report.push_str("\nFindings:\n\n");
@@ -104,9 +115,9 @@ fn render_drill_row(drill: &DrillRecord) -> String {
     let verdict = drill.verdict.map(|verdict| verdict.to_string());
     format!(
         "| {} | {} | {} | {} | {} | {writes} |\n",
-        drill.name,
+        escape(&drill.name),
         drill.scenario,
-        targets.join(", "),
+        escape(&targets.join(", ")),
         verdict.as_deref().unwrap_or("–"),
         times.map(after).join(" | ")
     )
@@ -174,11 +185,11 @@ fn render_finding(finding: &Finding) -> String {
         drill,
         repeat,
     } = finding;
-    let drill = drill.as_ref().map(|drill| format!("{drill}: "));
+    let drill = drill.as_ref().map(|drill| format!("{}: ", escape(drill)));
     let repeat = repeat
         .as_ref()
-        .map(|repeat| format!(" To reproduce: `{repeat}`."));
-    let text = text.trim_end_matches('.');
+        .map(|repeat| format!(" To reproduce: {}.", code_span(repeat)));
+    let text = escape(text.trim_end_matches('.'));
     format!(
         "- {}{text}.{}\n",
         drill.unwrap_or_default(),

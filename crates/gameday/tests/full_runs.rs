@@ -31,6 +31,27 @@ fn assert_run(
 }
 
 #[test]
+fn report_renders_user_text_literally() {
+    const TEXT: &str = "1. a|b\n# <i> [c](d) `e` *f*\\";
+    let mut world = ClusterModel::with_drills(KILL);
+    world.run_to_completion();
+    let mut status = world.status();
+    status.why = Some(TEXT.into());
+    status.drills[0].name = TEXT.into();
+    status.invariants[0].why = TEXT.into();
+    status.findings = vec![api::Finding {
+        text: TEXT.into(),
+        drill: Some(TEXT.into()),
+        repeat: Some("run `x`\nnow".into()),
+    }];
+    let report = gameday::report::render_markdown(TEXT, &world.spec, &status)
+        .replace(r"1\. a\|b \# \<i\> \[c\](d) \`e\` \*f\*\\", "TEXT");
+    assert!(!report.contains("(d)"), "{report}");
+    let finding = "- TEXT: TEXT. To reproduce: `` run `x` now ``.";
+    assert_eq!(report.lines().last(), Some(finding));
+}
+
+#[test]
 fn restarts_replicas_first() {
     let drills = r#"[{"name": "restart", "scenario": "RestartEveryServer"}]"#;
     let world = assert_run(
