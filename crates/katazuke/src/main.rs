@@ -30,6 +30,8 @@ enum Agent {
     Archive(agent::ArchiveCommand),
     /// Start the mysql client, by default as the application user (run in an instance Pod).
     Mysql(agent::MysqlClientCommand),
+    /// Check that this image can run mysqld with the configuration (used before an image change).
+    CheckImage(Box<agent::CheckImageOptions>),
     /// Copy this binary to a shared volume (used by the init container).
     Install {
         /// Destination directory or file.
@@ -51,6 +53,7 @@ fn main() -> ExitCode {
         Command::Agent(Agent::Run(options)) => agent::main(*options),
         Command::Agent(Agent::Archive(command)) => agent::run_archive_command(&command),
         Command::Agent(Agent::Mysql(command)) => agent::run_mysql_client(&command),
+        Command::Agent(Agent::CheckImage(options)) => agent::check_image(&options),
         Command::Agent(Agent::Install { destination }) => agent::install(&destination),
     }
 }

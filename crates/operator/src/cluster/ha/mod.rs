@@ -10,6 +10,7 @@ mod config_validation;
 mod error;
 mod events;
 mod metrics;
+mod notices;
 mod observe;
 mod reconcile;
 mod requeue;
@@ -97,6 +98,7 @@ struct HaReconciler {
     previous_instances: BTreeMap<Ordinal, events::InstanceEventState>,
     /// Rollback archive changes that have an event but are not in the status yet.
     reported_archive_changes: BTreeSet<events::rollback_archives::RollbackArchiveChange>,
+    published_notices: notices::PublishedNotices,
     write_gap: WriteGapTimer,
     step_timer: TransitionStepTimer,
     waits: WaitClock,
@@ -118,6 +120,8 @@ struct PassDecision {
     plan: Plan,
     /// The rollback archives of reachable instances with a readable volume.
     archives: BTreeMap<Ordinal, Vec<wire::RollbackArchive>>,
+    /// The warnings and repairs of reachable agents.
+    notices: BTreeMap<Ordinal, notices::AgentNotices>,
 }
 
 impl HaReconciler {
@@ -152,6 +156,7 @@ impl HaReconciler {
             last_decision: (String::new(), Instant::now()),
             previous_instances: BTreeMap::new(),
             reported_archive_changes: BTreeSet::new(),
+            published_notices: notices::PublishedNotices::default(),
             write_gap: WriteGapTimer::default(),
             step_timer: TransitionStepTimer::default(),
             waits: WaitClock::new(Instant::now()),

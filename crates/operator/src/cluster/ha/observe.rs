@@ -3,7 +3,6 @@
 //! Anything that could not be observed is `Seen::Unknown` rather than absent.
 
 mod agent;
-pub(crate) mod pod_diagnosis;
 pub(crate) mod role_labels;
 mod route;
 mod stored_topology;
@@ -34,6 +33,7 @@ use super::events::FENCED;
 use super::observe::role_labels::RoleLabelCache;
 use crate::agents::AgentSnapshot;
 use crate::cluster::ordinal::parse_ordinal;
+use crate::cluster::pod_diagnosis;
 use crate::cluster::pvc_usage::{has_retention_annotation, is_cluster_pvc, own_and_adopted_uids};
 use crate::cluster::record::durability_from_api;
 use crate::cluster::resources::EventMessages;
@@ -57,8 +57,8 @@ pub(super) struct SnapshotInputs<'a> {
     pub slices: BTreeMap<String, Arc<EndpointSlice>>,
     /// Nodes by name.
     pub node: &'a dyn Fn(&str) -> Option<Arc<Node>>,
-    /// The spec hash of an up-to-date Pod, if the spec is valid.
-    pub spec_hash: &'a dyn Fn(Ordinal) -> Option<String>,
+    /// Whether a Pod must be replaced for the spec to take effect.
+    pub is_outdated: &'a dyn Fn(Ordinal, &KubePod) -> bool,
     /// Kubernetes event messages about pending Pods and PVCs.
     pub event_messages: &'a EventMessages,
     /// Written role labels that may not be in the cache yet.
@@ -127,6 +127,7 @@ fn convert_spec(cluster: &MySQLCluster, replicas: u32) -> Spec {
             api::ReadPolicy::Available => ReadPolicy::Available,
             api::ReadPolicy::Strict => ReadPolicy::Strict,
         },
+        max_replica_lag_seconds: u64::try_from(spec.max_replica_lag_seconds).unwrap_or(0),
         silence_milliseconds: u64::try_from(spec.failover.silence_seconds).unwrap_or(5) * 1000,
         rebuild: match spec.rebuild.policy {
             api::RebuildPolicy::Auto => RebuildPolicy::Auto,
@@ -299,7 +300,6 @@ fn observe_pvc(pvc: &PersistentVolumeClaim, generation: u32) -> Seen<Pvc> {
 }
 
 fn observe_pod(inputs: &SnapshotInputs<'_>, ordinal: Ordinal, pod: &KubePod) -> Seen<Pod> {
-    let desired_hash = (inputs.spec_hash)(ordinal);
     if let Some(reason) = foreign_pod_reason(inputs.cluster, pod) {
         return Seen::Unknown(ObservationFailure {
             milliseconds: 0,
@@ -308,16 +308,12 @@ fn observe_pod(inputs: &SnapshotInputs<'_>, ordinal: Ordinal, pod: &KubePod) -> 
     }
     let pvcs = inputs.pvcs.iter().flat_map(BTreeMap::values);
     let diagnosis = pod_diagnosis::diagnose_pod(pod, pvcs.map(Arc::as_ref), inputs.event_messages);
-    // A Pod without a spec hash is not considered outdated, to avoid a needless restart.
-    let outdated = manifests::spec_hash(pod)
-        .zip(desired_hash)
-        .is_some_and(|(actual_hash, desired_hash)| actual_hash != desired_hash);
     Seen::Present(Pod {
         uid: pod.uid().unwrap_or_default(),
         deleting: pod.metadata.deletion_timestamp.is_some(),
         terminated: is_pod_terminated(pod) || is_node_out_of_service(inputs, pod),
         role: inputs.role_labels.current_role(ordinal, pod),
-        outdated,
+        outdated: (inputs.is_outdated)(ordinal, pod),
         problem_reason: diagnosis.as_ref().map(|diagnosis| diagnosis.reason.clone()),
         problem: diagnosis.map(|diagnosis| diagnosis.message),
     })

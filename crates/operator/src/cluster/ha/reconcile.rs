@@ -20,7 +20,7 @@ use super::addresses::agent_addresses;
 use super::error::PassError;
 use super::observe::{SnapshotInputs, observe};
 use super::requeue::{API_ERROR_BACKOFF, Requeue, needs_fast_requeue};
-use super::{HaReconciler, PassDecision, events, now_seconds};
+use super::{HaReconciler, PassDecision, events, notices, now_seconds};
 use crate::agents::AgentSnapshot;
 use crate::cluster::record::read_ha_record;
 use crate::context::ResourceReport;
@@ -34,6 +34,7 @@ impl HaReconciler {
         self.sync_agent_links(&cached)?;
         self.spawn_config_validation(&cached);
         let agent_snapshots = self.agents.snapshot(Instant::now());
+        self.share_mysqld_states(&agent_snapshots);
         let findings = self.shared.resource_report();
         let mut base = cached;
         let mut decision = self.observe_and_plan(&base, &agent_snapshots, &findings)?;
@@ -170,9 +171,10 @@ impl HaReconciler {
                 .then(|| caches.pvcs.for_cluster(&self.key)),
             slices: caches.endpoint_slices.for_cluster(&self.key),
             node: &|name| caches.node(name),
-            spec_hash: &|ordinal| {
-                let valid = findings.valid_spec.as_ref()?;
-                valid.spec_hash(ordinal, generations.generation(ordinal))
+            is_outdated: &|ordinal, pod| {
+                let spec = findings.valid_spec.as_ref();
+                let generation = generations.generation(ordinal);
+                spec.is_some_and(|spec| spec.is_outdated(ordinal, generation, pod))
             },
             event_messages: &findings.event_messages,
             role_labels: &self.role_labels,
@@ -188,6 +190,7 @@ impl HaReconciler {
             judgement,
             plan,
             archives: events::rollback_archives::archives_by_instance(agent_snapshots),
+            notices: notices::notices_by_instance(agent_snapshots),
         })
     }
 
@@ -198,6 +201,7 @@ impl HaReconciler {
             judgement,
             plan,
             archives: _,
+            notices: _,
         } = decision;
         let Record { epoch, version, .. } = observed.record;
         crate::pass::record_span_fields(judgement.situation.as_str(), epoch, version);

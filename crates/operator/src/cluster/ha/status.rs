@@ -21,6 +21,7 @@ use serde_json::json;
 
 use super::error::PassError;
 use super::events::rollback_archives;
+use super::notices::PublishedNotices;
 use crate::cluster::record::RecordParseError;
 use crate::context::ResourceReport;
 use crate::k8s::merge::merge_patch;
@@ -38,6 +39,8 @@ pub(super) struct StatusInputs<'a> {
     pub archives: &'a BTreeMap<Ordinal, Vec<wire::RollbackArchive>>,
     /// The results of the resources task.
     pub findings: &'a ResourceReport,
+    /// The current warnings and the latest repairs.
+    pub notices: &'a PublishedNotices,
     /// The switchover completed in this pass, if any.
     pub switchover: Option<PrimaryChangeStatus>,
     /// The failover completed in this pass, if any.
@@ -55,8 +58,9 @@ pub(super) fn build_status(
     let StatusInputs {
         observed,
         judgement,
-        archives,
+        archives: _,
         findings,
+        notices,
         switchover,
         failover,
         plan: _,
@@ -85,22 +89,11 @@ pub(super) fn build_status(
         replicas: i32::try_from(count_pods(observed)).ok(),
         selector: Some(manifests::labels::pod_selector_string(&observed.cluster)),
         ready_instances: i32::try_from(serving).ok(),
+        warnings: notices.warnings.clone(),
         ha: previous.ha.clone(),
         instances: instances
             .iter()
-            .map(|instance| {
-                let current_archives = archives.get(&instance.ordinal).map(Vec::as_slice);
-                let status = instance_status(observed, instance);
-                let previous_archives =
-                    rollback_archives::archives_in_status(&previous.instances, &status.name);
-                InstanceStatus {
-                    archives: rollback_archives::build_archive_status(
-                        previous_archives,
-                        current_archives,
-                    ),
-                    ..status
-                }
-            })
+            .map(|instance| instance_status(inputs, previous, instance))
             .collect(),
         last_switchover: switchover
             .clone()
@@ -311,7 +304,12 @@ fn count_pods(observed: &Observed) -> usize {
         .count()
 }
 
-fn instance_status(observed: &Observed, instance: &InstanceReport) -> InstanceStatus {
+fn instance_status(
+    inputs: &StatusInputs<'_>,
+    previous: &MySQLClusterStatus,
+    instance: &InstanceReport,
+) -> InstanceStatus {
+    let observed = inputs.observed;
     let InstanceReport {
         ordinal,
         role,
@@ -332,7 +330,11 @@ fn instance_status(observed: &Observed, instance: &InstanceReport) -> InstanceSt
             observed.record.generation(*ordinal)
         )),
         errant_gtids: errant.map(ToString::to_string),
-        archives: None,
+        archives: rollback_archives::build_archive_status(
+            rollback_archives::archives_in_status(&previous.instances, &name),
+            inputs.archives.get(ordinal).map(Vec::as_slice),
+        ),
+        last_repair_id: inputs.notices.last_repair_ids.get(&name).copied(),
         message: Some(message.clone()).filter(|message| !message.is_empty()),
         name,
     }

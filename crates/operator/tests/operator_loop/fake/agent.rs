@@ -151,6 +151,7 @@ impl FakeAgent {
             | Command::DiscardRelayLogs { .. }
             | Command::PutBack { .. }
             | Command::DropArchive { .. }
+            | Command::CommitEmpty { .. }
             | Command::Peers) => {
                 outcome = CommandOutcome::Failed {
                     message: format!("{act:?} is not modelled"),

@@ -32,8 +32,8 @@ pub(crate) fn state(speaker: StateSource, agent: &Agent) -> AgentState {
         },
         self_fenced: agent.self_fenced.map(record_version),
         not_strict: agent.not_strict.iter().copied().collect(),
-        volume: volume(&agent.volume),
-        mysqld: mysqld(&agent.mysqld, &cluster),
+        volume: volume(agent),
+        mysqld: mysqld(agent, &cluster),
         terminating: agent.terminating,
         job: agent.job.as_deref().map(job),
         job_failure: agent.job_failure.clone(),
@@ -43,6 +43,8 @@ pub(crate) fn state(speaker: StateSource, agent: &Agent) -> AgentState {
         // Of a resumption without an operator only the words are modelled.
         autonomous: None,
         last_topology,
+        warnings: Vec::new(),
+        repairs: Vec::new(),
     }
 }
 
@@ -106,8 +108,8 @@ fn job(name: &str) -> wire::JobProgress {
     }
 }
 
-fn volume(volume: &Volume) -> wire::VolumeState {
-    match volume {
+fn volume(agent: &Agent) -> wire::VolumeState {
+    match &agent.volume {
         Volume::Locked => wire::VolumeState::Locked,
         Volume::Empty => wire::VolumeState::Empty,
         Volume::PartialInitialize => wire::VolumeState::Partial {
@@ -123,6 +125,7 @@ fn volume(volume: &Volume) -> wire::VolumeState {
                 relay: on_disk.relay.clone(),
                 last_binlogs: on_disk.last_binlogs.iter().map(binlog_summary).collect(),
                 rollback: on_disk.rollback.as_ref().map(rollback),
+                no_op_gtids: agent.no_op_gtids.clone(),
             },
         },
         Volume::Unreadable(message) => wire::VolumeState::Unreadable {
@@ -155,8 +158,8 @@ fn binlog_summary(tail: &katazuke_core::observed::BinlogSummary) -> wire::Binlog
     }
 }
 
-fn mysqld(mysqld: &Mysqld, cluster: &str) -> wire::MysqldState {
-    match mysqld {
+fn mysqld(agent: &Agent, cluster: &str) -> wire::MysqldState {
+    match &agent.mysqld {
         Mysqld::Stopped {
             failed_starts,
             message,
@@ -170,12 +173,12 @@ fn mysqld(mysqld: &Mysqld, cluster: &str) -> wire::MysqldState {
         },
         Mysqld::Starting => wire::MysqldState::Starting,
         Mysqld::Running(server) => wire::MysqldState::Running {
-            server: Box::new(self::server(server, cluster)),
+            server: Box::new(self::server(agent, server, cluster)),
         },
     }
 }
 
-fn server(server: &Server, cluster: &str) -> wire::ServerState {
+fn server(agent: &Agent, server: &Server, cluster: &str) -> wire::ServerState {
     let name = |ordinal: &Ordinal| format!("{cluster}-{ordinal}");
     let (major, minor, patch) = server.version;
     wire::ServerState {
@@ -208,6 +211,7 @@ fn server(server: &Server, cluster: &str) -> wire::ServerState {
             RelayLogDurability::Fsynced => wire::RelayLogDurability::Fsynced,
         },
         clients: 0,
+        no_op_gtids: agent.no_op_gtids.clone(),
         app_ready: server.app_ready,
     }
 }
@@ -228,6 +232,7 @@ fn replication(replication: &Replication) -> wire::ReplicationStatus {
         semi_sync_active: replication.semi_sync_active,
         lag_seconds: replication.lag_seconds,
         applier_waits: replication.applier_lock_wait.clone(),
+        relay_log_full: replication.relay_log_full,
         receiver_error: replication.receiver_error.clone(),
         applier_error: replication.applier_error.clone(),
     }
@@ -302,6 +307,9 @@ pub(crate) fn agent_command(act: &Command) -> AgentCommand {
         Command::CloseReads => AgentCommand::CloseReads,
         Command::OpenReads => AgentCommand::OpenReads,
         Command::Peers => AgentCommand::Enforce,
+        Command::CommitEmpty { gtids } => AgentCommand::CommitEmpty {
+            gtids: gtids.clone(),
+        },
         Command::PutBack { settings } => AgentCommand::PutBack {
             settings: settings.clone(),
         },

@@ -77,6 +77,7 @@ pub(crate) fn command_timeout(command: &AgentCommand) -> Duration {
         | AgentCommand::DropArchive { .. }
         | AgentCommand::EnsureApp
         | AgentCommand::PutBack { .. }
+        | AgentCommand::CommitEmpty { .. }
         | AgentCommand::Enforce => COMMAND_TIMEOUT,
     }
 }
@@ -195,6 +196,9 @@ fn to_wire_command(cluster: &ClusterIdentity<'_>, command: &AgentCommand) -> Com
         },
         AgentCommand::EnsureApp => Command::EnsureApp,
         AgentCommand::Enforce => Command::Peers,
+        AgentCommand::CommitEmpty { gtids } => Command::CommitEmpty {
+            gtids: gtids.clone(),
+        },
         AgentCommand::PutBack { settings } => Command::PutBack {
             settings: settings.clone(),
         },

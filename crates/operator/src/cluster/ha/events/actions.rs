@@ -188,6 +188,10 @@ fn command_event(
             EventReason::TailDropped,
             rollback_archives::archive_expired_message(name, gtids, *older_than_seconds),
         )),
+        AgentCommand::CommitEmpty { gtids } => Some((
+            EventReason::ErrantReconciled,
+            format!("Committed empty transactions for errant GTIDs that changed no data: {gtids}"),
+        )),
         AgentCommand::Initialize
         | AgentCommand::Boot
         | AgentCommand::Resume

@@ -1,4 +1,4 @@
-//! Tests the event for reverted MySQL variables.
+//! Tests the events for manual changes that the operator corrects.
 
 use tokio::time::Instant;
 
@@ -6,6 +6,30 @@ use katazuke_core::{judge, notation, plan};
 
 use super::*;
 use crate::cluster::ha::act::{ActionOutcome, ExecutedAction};
+
+#[test]
+fn reconciliation_event_names_the_gtids() {
+    let observed = notation::parse_snapshot(
+        "record: v=7 e=2 primary=0/a k=1 ackers=1/b
+shop-0: running=a executed=a:1-10 writes k=1 end=2:500 role=primary
+shop-1: running=b executed=a:1-10,b:1 no-op=b:1 reads from=a acks pos=2:500 role=replica",
+    )
+    .unwrap();
+    let katazuke_core::Plan::Do(actions) = plan(&observed, &judge(&observed)) else {
+        panic!("nothing is planned")
+    };
+    let done = ExecutedAction {
+        action: &actions[0],
+        result: Ok(ActionOutcome::Done),
+        finished_at: Instant::now(),
+    };
+    let gtids = &observed.agent(Ordinal(1)).unwrap().no_op_gtids;
+    let message = format!(
+        "shop-0: Committed empty transactions for errant GTIDs that changed no data: {gtids}"
+    );
+    let expected = instance_event(Ordinal(0), EventReason::ErrantReconciled, message);
+    assert_eq!(action_event(&observed, &done), Some(expected));
+}
 
 #[test]
 fn revert_event_names_the_spec_field() {

@@ -34,6 +34,7 @@ pub(super) fn convert_agent_state(
         not_strict: state.not_strict.iter().copied().collect(),
         volume: convert_volume(&state.volume),
         mysqld: convert_mysqld(cluster, &state.mysqld),
+        no_op_gtids: no_op_gtids(state),
         terminating: state.terminating,
         // Progress changes constantly, so it is only exposed in the agent's metrics.
         job: state
@@ -56,6 +57,14 @@ pub(super) fn convert_agent_state(
             .as_ref()
             .and_then(describe_autonomous_resume),
         stored_record: stored_topology::observe_stored_topology(cluster, uids, state),
+    }
+}
+
+fn no_op_gtids(state: &wire::AgentState) -> GtidSet {
+    match (&state.mysqld, &state.volume) {
+        (wire::MysqldState::Running { server }, _) => server.no_op_gtids.clone(),
+        (_, wire::VolumeState::Data { on_disk }) => on_disk.no_op_gtids.clone(),
+        (_, _) => GtidSet::default(),
     }
 }
 
@@ -209,6 +218,7 @@ fn convert_replication(replication: &wire::ReplicationStatus) -> Replication {
         semi_sync_active: replication.semi_sync_active,
         lag_seconds: replication.lag_seconds,
         applier_lock_wait: replication.applier_waits.clone(),
+        relay_log_full: replication.relay_log_full,
         receiver_error: replication.receiver_error.clone(),
         applier_error: replication.applier_error.clone(),
     }

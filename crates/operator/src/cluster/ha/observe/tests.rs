@@ -87,13 +87,27 @@ fn snapshot_with_pvcs(
         pvcs: Some(pvcs.into_iter().map(named).collect()),
         slices: BTreeMap::new(),
         node: &|_| None,
-        spec_hash: &|_| Some("h1".into()),
+        is_outdated: &|_, pod| manifests::spec_hash(pod).is_some_and(|hash| hash != "h1"),
         event_messages: &BTreeMap::new(),
         role_labels: &RoleLabelCache::default(),
         waits: katazuke_core::observed::WaitDurations::default(),
         refusals: &BTreeMap::new(),
         now_seconds: 1000,
     })
+}
+
+#[test]
+fn converts_no_op_gtids_of_running_and_stopped_servers() {
+    let mut running = running_mysqld(true, false);
+    running["server"]["no_op_gtids"] = json!(format!("{A}:5"));
+    for (mysqld, expected) in [(running, 5), (json!({"kind": "Gated"}), 4)] {
+        let mut state = state(&mysqld);
+        if let wire::VolumeState::Data { on_disk } = &mut state.volume {
+            on_disk.no_op_gtids = format!("{A}:4").parse().unwrap();
+        }
+        let seen = convert_agent_state("shop", UIDS, &reachable_agent(state), 0);
+        assert_eq!(seen.no_op_gtids.to_string(), format!("{A}:{expected}"));
+    }
 }
 
 #[test]

@@ -14,6 +14,7 @@ use tokio::time::Instant;
 use crate::cluster::explain::PassExplanation;
 use crate::cluster::ha::act::results::{ActionResults, PendingReport};
 use crate::cluster::ha::error::PassError;
+use crate::cluster::ha::notices::PublishedNotices;
 use crate::cluster::ha::status;
 use crate::cluster::ha::{HaReconciler, PassDecision, events, now_seconds};
 use crate::cluster::record::RecordParseError;
@@ -41,6 +42,7 @@ impl HaReconciler {
             judgement,
             plan,
             archives,
+            notices: _,
         } = decision;
         if self.is_starting_up() && pending.is_empty() && !record_written {
             return Ok(());
@@ -48,7 +50,7 @@ impl HaReconciler {
         // The last agent may have connected during this pass, after metrics were skipped. Update
         // them so that they match the status.
         self.update_cluster_metrics(observed, judgement, findings);
-        self.add_change_events(decision, &base, &mut pending.events);
+        self.add_change_events(decision, findings, &base, &mut pending.events);
         self.publish_events(&base, observed, &pending.events);
         // After an HA record update, the next pass runs immediately and writes the status.
         if record_written && pending.switchover.is_none() && pending.failover.is_none() {
@@ -63,6 +65,7 @@ impl HaReconciler {
             plan,
             archives,
             findings,
+            notices: &self.published_notices,
             switchover: pending.switchover,
             failover: pending.failover,
             failure_message: pending.failure_message,
@@ -87,6 +90,7 @@ impl HaReconciler {
     fn add_change_events(
         &mut self,
         decision: &PassDecision,
+        findings: &ResourceReport,
         base: &MySQLCluster,
         events: &mut Vec<events::HaEvent>,
     ) {
@@ -95,6 +99,7 @@ impl HaReconciler {
             judgement,
             plan: _,
             archives,
+            notices,
         } = decision;
         let reports = conditions::instance_reports(observed);
         let stored = |base: &MySQLCluster| base.status.as_ref()?.situation.clone();
@@ -112,6 +117,9 @@ impl HaReconciler {
         if self.situation.is_none() {
             self.previous_instances =
                 events::fenced_instances_from_status(&self.key.name, instances);
+            self.published_notices = before
+                .map(PublishedNotices::from_status)
+                .unwrap_or_default();
         }
         events.extend(events::instance_change_events(
             observed,
@@ -131,6 +139,9 @@ impl HaReconciler {
             &mut self.reported_archive_changes,
         );
         events.extend(changes);
+        let published = &mut self.published_notices;
+        events.extend(published.update_warnings(observed, notices, findings));
+        events.extend(published.update_repairs(observed, notices));
         self.situation = Some(judgement.situation);
         self.update_instance_metrics(observed, &reports);
     }

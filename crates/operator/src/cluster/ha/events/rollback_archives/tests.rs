@@ -36,6 +36,7 @@ fn run_pass(
         situation: "Acker".to_owned(),
         volume: Some("data-shop-0-0".to_owned()),
         errant_gtids: None,
+        last_repair_id: None,
         archives: previous.cloned(),
         message: None,
     }];

@@ -1,0 +1,316 @@
+//! The reasons and types of Kubernetes events.
+
+use kube::runtime::events::EventType;
+
+/// The `reason` of a Kubernetes event.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::VariantArray)]
+pub enum EventReason {
+    /// The first primary was recorded.
+    ClusterBootstrapped,
+    /// The cluster became healthy.
+    ClusterHealthy,
+    /// The primary is available, but the cluster is not fully healthy.
+    ClusterDegraded,
+    /// The primary is unreachable or missing.
+    PrimarySuspected,
+    /// A failover was recorded (fo-1).
+    FailoverStarted,
+    /// Enough semi-sync replicas are fenced that the old primary cannot confirm commits (fo-2).
+    AckersFenced,
+    /// A new primary was recorded (fo-5, so-4).
+    PrimaryElected,
+    /// The new primary was configured as the replication source (fo-6).
+    PrimaryPromoted,
+    /// The primary accepts writes.
+    PrimaryOpened,
+    /// The operator created a fallback EndpointSlice because Kubernetes was slow to update its own.
+    WritersLed,
+    /// The old primary's mysqld was killed and stays stopped.
+    PrimaryFenced,
+    /// A failover completed.
+    FailoverCompleted,
+    /// The recorded primary is being restarted in place (re-1).
+    ResumeStarted,
+    /// A switchover was recorded (so-2).
+    SwitchoverStarted,
+    /// A switchover completed (so-5).
+    SwitchoverCompleted,
+    /// A switchover request was rejected.
+    SwitchoverRefused,
+    /// A failover or switchover was aborted.
+    TransitionAborted,
+    /// An instance became a semi-sync replica.
+    InstanceRejoined,
+    /// An instance was removed from the semi-sync replicas.
+    AckerRemoved,
+    /// A Pod was created.
+    InstanceCreated,
+    /// A Pod was deleted.
+    InstanceDeleted,
+    /// An instance will be removed by a scale-down.
+    InstanceLeaves,
+    /// A manual fence took effect.
+    InstanceFenced,
+    /// A manual fence was removed.
+    InstanceUnfenced,
+    /// The requested instance cannot be fenced or does not exist.
+    FenceRefused,
+    /// An annotation with the operator's prefix is not recognized.
+    AnnotationUnknown,
+    /// An unused PVC was retained.
+    VolumeKept,
+    /// The protection label prevents a PVC from being deleted with its cluster.
+    VolumeStillProtected,
+    /// A retained PVC is in use again.
+    VolumeUsedAgain,
+    /// A PVC was marked for deletion in the HA record.
+    VolumeGivenUp,
+    /// A PVC marked for deletion was deleted.
+    VolumeDeleted,
+    /// An instance's PVC is terminating. Its data will be lost when the Pod is deleted.
+    VolumeBeingDeleted,
+    /// Cloning started.
+    InstanceCloning,
+    /// Cloning completed.
+    InstanceCloned,
+    /// An agent's background job failed.
+    JobFailed,
+    /// Unacknowledged transactions were saved and rolled back by a re-clone or relay log reset.
+    TailArchived,
+    /// Unacknowledged transactions were saved and rolled back by binlog truncation.
+    TailTrimmed,
+    /// An instance has a new archive of rolled-back transactions.
+    TailKept,
+    /// An archive of rolled-back transactions was removed.
+    TailDropped,
+    /// An instance has errant transactions that may have been acknowledged.
+    ErrantUnproven,
+    /// The primary committed empty transactions for errant GTIDs that changed no data.
+    ErrantReconciled,
+    /// Too few semi-sync replicas can be fenced for a safe failover (fo-2).
+    Blocked,
+    /// No failover candidate has all the transactions of the others (fo-3).
+    Diverged,
+    /// The failover candidates lack acknowledged transactions (fo-3).
+    AckedDataMissing,
+    /// Acknowledged transactions may have been lost (docs/clustering.md, section 11).
+    AckedDataUncertain,
+    /// An approval annotation was applied.
+    ConsentHandled,
+    /// An approval annotation does not match the cluster's state.
+    ConsentRefused,
+    /// The failover candidate cannot apply its relay log (fo-4).
+    ApplierBroken,
+    /// The HA record is older than one that an agent has seen (R4).
+    StatusBehind,
+    /// `status.ha` cannot be parsed.
+    RecordUnreadable,
+    /// Commits are waiting for semi-sync replicas or the primary's disk.
+    WritesWaiting,
+    /// The primary's volume is full.
+    DiskFull,
+    /// Commits continue without enough semi-sync replicas, as the spec allows.
+    Unprotected,
+    /// The durability level changed.
+    DurabilityChanged,
+    /// The primary serves reads while writes are still disabled.
+    ReadsLetThrough,
+    /// An agent rejected a command.
+    OrderRefused,
+    /// An agent command or API request failed.
+    ActionFailed,
+    /// Another field manager owns a field that the operator needs to set.
+    FieldConflict,
+    /// The operator forced ownership of a safety-critical field.
+    FieldTaken,
+    /// The operator reverted a change to a field that no other manager owns.
+    FieldPutBack,
+    /// An object is being updated in a loop.
+    ReconcileUnstable,
+    /// The operator reverted a change to an enforced MySQL variable.
+    SettingPutBack,
+    /// The spec is invalid.
+    SpecRefused,
+    /// A configuration change is being applied without validation by mysqld.
+    SettingsNotTried,
+    /// The spec refers to an object that does not exist.
+    ReferenceMissing,
+    /// Reconciling the owned objects failed.
+    ReconcileFailed,
+    /// A certificate was renewed.
+    CertificateRenewed,
+    /// A missing owned object was recreated.
+    ObjectCreated,
+    /// An owned object that is no longer needed was deleted.
+    ObjectDeleted,
+    /// A Pod cannot start.
+    InstanceTrouble,
+    /// An agent resumed the primary without an operator (docs/clustering.md, section 12).
+    PrimaryResumedAlone,
+    /// An entry was added to `status.warnings`. Normally published under the warning's own reason.
+    ClusterWarning,
+    /// An agent corrected a problem. Normally published under the repair's own reason.
+    InstanceRepaired,
+}
+
+impl EventReason {
+    /// The `type` field of the Event.
+    #[expect(clippy::too_many_lines, reason = "one line for each reason")]
+    pub fn event_type(self) -> EventType {
+        match self {
+            Self::ClusterBootstrapped
+            | Self::ClusterHealthy
+            | Self::AckersFenced
+            | Self::PrimaryElected
+            | Self::PrimaryPromoted
+            | Self::PrimaryOpened
+            | Self::FailoverCompleted
+            | Self::SwitchoverStarted
+            | Self::SwitchoverCompleted
+            | Self::InstanceRejoined
+            | Self::AckerRemoved
+            | Self::InstanceCreated
+            | Self::InstanceDeleted
+            | Self::InstanceLeaves
+            | Self::InstanceFenced
+            | Self::InstanceUnfenced
+            | Self::VolumeKept
+            | Self::VolumeUsedAgain
+            | Self::VolumeGivenUp
+            | Self::VolumeDeleted
+            | Self::InstanceCloning
+            | Self::InstanceCloned
+            | Self::CertificateRenewed
+            | Self::DurabilityChanged
+            | Self::ErrantReconciled
+            | Self::TailKept
+            | Self::TailDropped
+            | Self::ObjectCreated
+            | Self::ObjectDeleted => EventType::Normal,
+            Self::PrimarySuspected
+            | Self::WritersLed
+            | Self::VolumeBeingDeleted
+            | Self::VolumeStillProtected
+            | Self::ClusterDegraded
+            | Self::FailoverStarted
+            | Self::ResumeStarted
+            | Self::PrimaryFenced
+            | Self::SwitchoverRefused
+            | Self::TransitionAborted
+            | Self::JobFailed
+            | Self::TailArchived
+            | Self::TailTrimmed
+            | Self::ErrantUnproven
+            | Self::Blocked
+            | Self::Diverged
+            | Self::AckedDataMissing
+            | Self::AckedDataUncertain
+            | Self::ConsentHandled
+            | Self::ConsentRefused
+            | Self::FenceRefused
+            | Self::AnnotationUnknown
+            | Self::ApplierBroken
+            | Self::StatusBehind
+            | Self::RecordUnreadable
+            | Self::WritesWaiting
+            | Self::DiskFull
+            | Self::Unprotected
+            | Self::ReadsLetThrough
+            | Self::OrderRefused
+            | Self::ActionFailed
+            | Self::FieldConflict
+            | Self::FieldTaken
+            | Self::FieldPutBack
+            | Self::ReconcileUnstable
+            | Self::SettingPutBack
+            | Self::SpecRefused
+            | Self::SettingsNotTried
+            | Self::ReferenceMissing
+            | Self::ReconcileFailed
+            | Self::InstanceTrouble
+            | Self::ClusterWarning
+            | Self::InstanceRepaired
+            | Self::PrimaryResumedAlone => EventType::Warning,
+        }
+    }
+
+    /// The `reason` field of the Event.
+    #[expect(clippy::too_many_lines, reason = "one line for each reason")]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::ClusterBootstrapped => "ClusterBootstrapped",
+            Self::ClusterHealthy => "ClusterHealthy",
+            Self::ClusterDegraded => "ClusterDegraded",
+            Self::PrimarySuspected => "PrimarySuspected",
+            Self::FailoverStarted => "FailoverStarted",
+            Self::AckersFenced => "AckersFenced",
+            Self::PrimaryElected => "PrimaryElected",
+            Self::PrimaryPromoted => "PrimaryPromoted",
+            Self::PrimaryOpened => "PrimaryOpened",
+            Self::WritersLed => "WritersLed",
+            Self::PrimaryFenced => "PrimaryFenced",
+            Self::FailoverCompleted => "FailoverCompleted",
+            Self::ResumeStarted => "ResumeStarted",
+            Self::SwitchoverStarted => "SwitchoverStarted",
+            Self::SwitchoverCompleted => "SwitchoverCompleted",
+            Self::SwitchoverRefused => "SwitchoverRefused",
+            Self::TransitionAborted => "TransitionAborted",
+            Self::InstanceRejoined => "InstanceRejoined",
+            Self::AckerRemoved => "AckerRemoved",
+            Self::InstanceCreated => "InstanceCreated",
+            Self::InstanceDeleted => "InstanceDeleted",
+            Self::InstanceLeaves => "InstanceLeaves",
+            Self::InstanceFenced => "InstanceFenced",
+            Self::InstanceUnfenced => "InstanceUnfenced",
+            Self::FenceRefused => "FenceRefused",
+            Self::AnnotationUnknown => "AnnotationUnknown",
+            Self::VolumeKept => "VolumeKept",
+            Self::VolumeStillProtected => "VolumeStillProtected",
+            Self::VolumeUsedAgain => "VolumeUsedAgain",
+            Self::VolumeGivenUp => "VolumeGivenUp",
+            Self::VolumeDeleted => "VolumeDeleted",
+            Self::VolumeBeingDeleted => "VolumeBeingDeleted",
+            Self::InstanceCloning => "InstanceCloning",
+            Self::InstanceCloned => "InstanceCloned",
+            Self::JobFailed => "JobFailed",
+            Self::TailArchived => "TailArchived",
+            Self::TailTrimmed => "TailTrimmed",
+            Self::TailKept => "TailKept",
+            Self::TailDropped => "TailDropped",
+            Self::ErrantUnproven => "ErrantUnproven",
+            Self::ErrantReconciled => "ErrantReconciled",
+            Self::Blocked => "Blocked",
+            Self::Diverged => "Diverged",
+            Self::AckedDataMissing => "AckedDataMissing",
+            Self::AckedDataUncertain => "AckedDataUncertain",
+            Self::ConsentHandled => "ConsentHandled",
+            Self::ConsentRefused => "ConsentRefused",
+            Self::ApplierBroken => "ApplierBroken",
+            Self::StatusBehind => "StatusBehind",
+            Self::RecordUnreadable => "RecordUnreadable",
+            Self::WritesWaiting => "WritesWaiting",
+            Self::DiskFull => "DiskFull",
+            Self::Unprotected => "Unprotected",
+            Self::DurabilityChanged => "DurabilityChanged",
+            Self::ReadsLetThrough => "ReadsLetThrough",
+            Self::OrderRefused => "OrderRefused",
+            Self::ActionFailed => "ActionFailed",
+            Self::FieldConflict => "FieldConflict",
+            Self::FieldTaken => "FieldTaken",
+            Self::FieldPutBack => "FieldPutBack",
+            Self::ReconcileUnstable => "ReconcileUnstable",
+            Self::SettingPutBack => "SettingPutBack",
+            Self::SpecRefused => "SpecRefused",
+            Self::SettingsNotTried => "SettingsNotTried",
+            Self::ReferenceMissing => "ReferenceMissing",
+            Self::ReconcileFailed => "ReconcileFailed",
+            Self::CertificateRenewed => "CertificateRenewed",
+            Self::ObjectCreated => "ObjectCreated",
+            Self::ObjectDeleted => "ObjectDeleted",
+            Self::InstanceTrouble => "InstanceTrouble",
+            Self::PrimaryResumedAlone => "PrimaryResumedAlone",
+            Self::ClusterWarning => "ClusterWarning",
+            Self::InstanceRepaired => "InstanceRepaired",
+        }
+    }
+}
