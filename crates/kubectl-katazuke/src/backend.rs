@@ -51,12 +51,13 @@ impl<'a> ContainerRef<'a> {
 }
 
 /// The standard input of a command run in a container.
-#[derive(Debug, Clone, Copy)]
 pub enum ExecInput<'a> {
     /// Standard input is not attached.
     Closed,
     /// The given bytes.
     Bytes(&'a [u8]),
+    /// Bytes that are produced as the command consumes them.
+    Chunks(&'a mut dyn Iterator<Item = Vec<u8>>),
     /// The plugin's own standard input, until end of file.
     Inherit,
 }

@@ -87,6 +87,8 @@ pub enum Command {
     Logs(LogsArgs),
     /// Run the MySQL client on an instance, by default as the application user
     Mysql(MysqlArgs),
+    /// Check a mysqldump file for obstacles, then load it into the primary
+    Import(ImportArgs),
     /// Print the application's connection details, including its password
     Credential {
         /// Name of the MySQLCluster
@@ -293,4 +295,22 @@ pub struct ArchiveSelector {
     pub instance: Option<String>,
     /// Archive ID, as shown by rolled-back list
     pub id: Option<String>,
+}
+
+/// Arguments of `import`.
+#[derive(Debug, Args)]
+pub struct ImportArgs {
+    /// Name of the MySQLCluster
+    pub cluster: String,
+    /// Output of mysqldump, plain or gzipped
+    pub file: String,
+    /// Destination for a dump without USE statements (default: the application's database)
+    #[arg(long)]
+    pub database: Option<String>,
+    /// Only list the changes and obstacles
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Allow the dump to drop existing tables, which permanently deletes their data
+    #[arg(long)]
+    pub yes: bool,
 }

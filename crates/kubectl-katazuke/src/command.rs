@@ -11,8 +11,8 @@ use crate::error::PluginError;
 use crate::exit::ExitStatus;
 use crate::text::ColorMode;
 use crate::{
-    credential, delete, explain, fence, game_day, logs, mysql, pause, rebuild, report, rolled_back,
-    status, switchover, timeline, topology,
+    credential, delete, explain, fence, game_day, import, logs, mysql, pause, rebuild, report,
+    rolled_back, status, switchover, timeline, topology,
 };
 
 /// A parsed command line with the settings resolved from the environment.
@@ -68,6 +68,7 @@ pub async fn run(
         } => topology::run(invocation, backend, out, (cluster, operator_namespace)).await,
         Command::Logs(args) => logs::run(invocation, backend, out, args).await,
         Command::Mysql(args) => mysql::run(invocation, backend, out, args).await,
+        Command::Import(args) => import::run(invocation, backend, out, args).await,
         Command::Credential { cluster, format } => {
             credential::run(invocation, backend, out, (cluster, *format)).await
         }

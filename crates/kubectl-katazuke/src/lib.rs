@@ -17,6 +17,7 @@ pub mod exit;
 mod explain;
 mod fence;
 mod game_day;
+mod import;
 mod instance;
 mod kubernetes;
 mod logs;

@@ -4,7 +4,8 @@
 //! leading operator. If it is unreachable, only these two are reported as unavailable.
 
 use api::{
-    HaRecord, InstanceStatus, MySQLCluster, MySQLClusterStatus, PrimaryChangeStatus, RetainedVolume,
+    ClusterWarning, HaRecord, InstanceStatus, MySQLCluster, MySQLClusterStatus,
+    PrimaryChangeStatus, RetainedVolume,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
@@ -108,8 +109,21 @@ fn format_status(
     )));
     text.push_str(&format_instance_messages(&status.instances));
     text.push_str(&format_abnormal_conditions(&status.conditions));
+    text.push_str(&format_warnings(&status.warnings));
     text.push_str(&format_retained_pvcs(&status.retained_volumes));
     text
+}
+
+fn format_warnings(warnings: &[ClusterWarning]) -> String {
+    let paragraphs = warnings.iter().map(|warning| {
+        // Messages contain names that any database user can choose.
+        let message = warning.message.replace(char::is_control, " ");
+        match warning.instances.join(", ").as_str() {
+            "" => format!("\nWarning {}: {message}\n", warning.reason),
+            instances => format!("\nWarning {} ({instances}): {message}\n", warning.reason),
+        }
+    });
+    paragraphs.collect()
 }
 
 /// Lists retained PVCs, which cost money and appear nowhere else in the output.

@@ -5,6 +5,7 @@
 
 mod baseline;
 mod fake_backend;
+mod import;
 
 use std::fmt::Write as _;
 use std::io::Read as _;

@@ -43,6 +43,7 @@ pub(super) async fn run(
             let _write_result = match stdin {
                 ExecInput::Closed => Ok(()),
                 ExecInput::Bytes(bytes) => input.write_all(bytes).await,
+                ExecInput::Chunks(chunks) => write_chunks(chunks, &mut input).await,
                 ExecInput::Inherit => tokio::io::copy(&mut tokio::io::stdin(), &mut input)
                     .await
                     .map(drop),
@@ -51,12 +52,13 @@ pub(super) async fn run(
         }
     };
     let read_output = async {
-        let mut stderr_text = String::new();
+        let mut stderr_bytes = Vec::new();
         let (_, _) = tokio::try_join!(
             tokio::io::copy(&mut out, stdout),
-            err.read_to_string(&mut stderr_text)
+            err.read_to_end(&mut stderr_bytes)
         )?;
-        Ok::<String, std::io::Error>(stderr_text)
+        // Errors of the mysql client can quote binary data.
+        Ok::<String, std::io::Error>(String::from_utf8_lossy(&stderr_bytes).into_owned())
     };
     tokio::pin!(write_input, read_output);
     let mut input_done = false;
@@ -75,6 +77,16 @@ pub(super) async fn run(
         code,
         stderr: stderr.trim().to_owned(),
     })
+}
+
+async fn write_chunks(
+    chunks: &mut dyn Iterator<Item = Vec<u8>>,
+    input: &mut (impl AsyncWrite + Unpin),
+) -> std::io::Result<()> {
+    for chunk in chunks {
+        input.write_all(&chunk).await?;
+    }
+    Ok(())
 }
 
 /// The API server reports a non-zero exit code as a cause in a failure status.

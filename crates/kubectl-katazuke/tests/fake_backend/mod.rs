@@ -151,7 +151,14 @@ impl Backend for FakeBackend {
                 assert_eq!(container.name, "mysqld");
                 self.fake_archive_command(container.pod, args)
             }
-            other => panic!("unexpected exec: {other:?}"),
+            ([AGENT_BINARY, "agent", "mysql", ..], ExecInput::Chunks(chunks)) => {
+                let script = String::from_utf8(chunks.flatten().collect()).unwrap();
+                self.statements
+                    .borrow_mut()
+                    .push((container.pod.to_owned(), script));
+                exec_success("application\tapp@%\tapp\npacket\t1024\ntable\tapp\tt\ncompleted\n")
+            }
+            _ => panic!("unexpected exec: {command:?}"),
         };
         stdout.write_all(&rows).await.unwrap();
         Ok(ended)

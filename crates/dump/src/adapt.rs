@@ -1,0 +1,396 @@
+//! Decides for each statement whether it is kept, changed, skipped or an obstacle.
+
+use std::collections::BTreeSet;
+use std::io::{self, BufRead};
+
+use crate::reader::{Statement, StatementReader};
+use crate::sql::{Backslash, Sql, quote_identifier};
+use crate::table::TableDefinition;
+use crate::trial::{TRIAL_TABLE, Trial, TrialMode};
+use crate::{ExistingTables, Report, Target};
+
+const SYSTEM_DATABASES: [&str; 4] = ["information_schema", "mysql", "performance_schema", "sys"];
+const STORED_OBJECTS: &str = "VIEW|TRIGGER|PROCEDURE|FUNCTION|EVENT";
+/// In these, a byte of a multibyte character can equal a backslash or a backtick.
+const AMBIGUOUS_CHARACTER_SETS: &str = "big5|cp932|gb18030|gbk|sjis";
+
+/// The database and name of an object.
+type ObjectName = (String, String);
+
+/// Why a statement is not imported.
+enum Omission {
+    /// Names what is skipped, in the plural.
+    Skipped(&'static str),
+    Obstacle(String),
+}
+
+const SYSTEM_DATA: Omission = Omission::Skipped("System databases, accounts and grants");
+const SERVER_STATE: Omission =
+    Omission::Skipped("GTID, binary log, replication and global settings");
+
+pub(crate) struct Adapter<'a, R> {
+    target: &'a Target,
+    reader: StatementReader<R>,
+    /// Where the current statement starts, or 0 before the first one.
+    line: usize,
+    /// From the dump's last `USE`.
+    selected_database: Option<String>,
+    /// The tables and views that exist at this point of the import.
+    tables: BTreeSet<ObjectName>,
+    pub report: Report,
+    pub trial: Trial,
+}
+
+impl<'a, R: BufRead> Adapter<'a, R> {
+    pub(crate) fn new(target: &'a Target, dump: R) -> Self {
+        Self {
+            target,
+            reader: StatementReader::new(dump),
+            line: 0,
+            selected_database: None,
+            tables: target.tables.clone(),
+            report: Report::default(),
+            trial: Trial::default(),
+        }
+    }
+
+    /// Returns the next statement to import.
+    pub(crate) fn next_statement(&mut self) -> io::Result<Option<Statement>> {
+        while let Some(mut statement) = self.reader.next_statement()? {
+            self.line = statement.line;
+            let mut sql = Sql::parse(&statement.text, self.reader.backslash);
+            match self.adapt(&mut sql) {
+                Ok(()) => {
+                    statement.text = sql.render();
+                    self.check_size(statement.text.len());
+                    return Ok(Some(statement));
+                }
+                Err(Omission::Skipped(what)) => {
+                    self.report.add_change(&format!("{what} are skipped."));
+                }
+                Err(Omission::Obstacle(message)) => self.obstacle(&message),
+            }
+        }
+        if self.reader.is_incomplete || self.line == 0 {
+            let message = "The dump is empty or truncated. Create it again.";
+            self.report.add_obstacle(self.reader.line, message);
+        }
+        Ok(None)
+    }
+
+    fn obstacle(&mut self, message: &str) {
+        self.report.add_obstacle(self.line, message);
+    }
+
+    fn check_size(&mut self, bytes: usize) {
+        const COMMAND_HEADER_BYTES: usize = 3;
+        let limit = self.target.max_allowed_packet;
+        if bytes + COMMAND_HEADER_BYTES >= limit {
+            self.obstacle(&format!(
+                "A statement of {bytes} bytes exceeds max_allowed_packet ({limit}). Increase it in \
+                 spec.config."
+            ));
+        }
+    }
+
+    fn adapt(&mut self, sql: &mut Sql<'_>) -> Result<(), Omission> {
+        let keyword = |index| sql.value(index).to_ascii_uppercase();
+        match (keyword(0).as_str(), keyword(1).as_str()) {
+            ("GRANT" | "REVOKE", _)
+            | ("CREATE" | "ALTER" | "DROP", "USER" | "ROLE")
+            | ("SET", "PASSWORD" | "DEFAULT")
+            | ("FLUSH", "PRIVILEGES") => Err(SYSTEM_DATA),
+            ("CHANGE" | "FLUSH", _) | ("START" | "STOP", "REPLICA" | "SLAVE") => Err(SERVER_STATE),
+            ("SET", _) => self.set_variables(sql),
+            ("USE", _) => self.select_database(sql),
+            ("CREATE" | "ALTER" | "DROP", "DATABASE" | "SCHEMA") => self.change_database(sql),
+            ("CREATE", "TABLE") => self.create_table(sql),
+            ("CREATE", _) => self.create_stored_object(sql),
+            ("DROP", "TABLE" | "VIEW") if sql.find(",").is_none() => {
+                let (table, _) = self.object_name(sql, 2)?;
+                self.drop_table(&table);
+                Ok(())
+            }
+            ("DROP", _) if sql.is(1, STORED_OBJECTS) => self.object_name(sql, 2).map(drop),
+            ("INSERT" | "REPLACE", _) => {
+                let (table, _) = self.object_name(sql, sql.skip(1, "DELAYED|IGNORE|INTO"))?;
+                self.require_table(&table);
+                Ok(())
+            }
+            ("ALTER" | "ANALYZE", "TABLE") | ("LOCK", "TABLES") => {
+                self.object_name(sql, 2).map(drop)
+            }
+            ("UNLOCK" | "BEGIN" | "COMMIT", _) | ("START", "TRANSACTION") => Ok(()),
+            _ => Err(unsupported(sql)),
+        }
+    }
+
+    fn current_database(&self) -> String {
+        self.selected_database
+            .clone()
+            .unwrap_or_else(|| self.target.default_database())
+    }
+
+    /// Parses `[IF [NOT] EXISTS] [database.]name`, and also returns the index of the next token.
+    fn object_name(&self, sql: &Sql<'_>, start: usize) -> Result<(ObjectName, usize), Omission> {
+        let start = sql.skip(start, "IF|NOT|EXISTS");
+        let name = |index| self.target.stored_name(&sql.value(index));
+        let (database, last) = match sql.is(start + 1, ".") {
+            true => (name(start), start + 2),
+            false => (self.current_database(), start),
+        };
+        skip_system_database(&database)?;
+        Ok(((database, name(last)), last + 1))
+    }
+
+    fn set_variables(&mut self, sql: &mut Sql<'_>) -> Result<(), Omission> {
+        if sql
+            .find("GLOBAL|PERSIST|PERSIST_ONLY|SQL_LOG_BIN|GTID_NEXT")
+            .is_some()
+        {
+            return Err(sql.find(",").map_or(SERVER_STATE, |_| unsupported(sql)));
+        }
+        // The trial executes this statement, and a function call could write.
+        if sql.find("(").is_some() {
+            return Err(unsupported(sql));
+        }
+        if let Some(index) = sql.find(AMBIGUOUS_CHARACTER_SETS) {
+            return Err(Omission::Obstacle(format!(
+                "Statements in character set {} are not supported. Dump with \
+                 --default-character-set=utf8mb4.",
+                sql.value(index)
+            )));
+        }
+        if let Some(value) =
+            (2..sql.len()).find(|index| sql.is(index - 2, "sql_mode") && sql.is(index - 1, "="))
+        {
+            let text = sql.value(value).to_ascii_uppercase();
+            self.reader.backslash = match text.contains("NO_BACKSLASH_ESCAPES") {
+                true => Backslash::Literal,
+                false => Backslash::Escapes,
+            };
+            // A default of MySQL 5.7 that later versions reject.
+            let (removed, kept): (Vec<_>, Vec<_>) = text
+                .split(',')
+                .partition(|mode| *mode == "NO_AUTO_CREATE_USER");
+            if !removed.is_empty() {
+                sql.replace(
+                    value..value + 1,
+                    &format!("'{}'", kept.join(",").replace('\'', "''")),
+                );
+                self.report
+                    .add_change("NO_AUTO_CREATE_USER is removed from sql_mode.");
+            }
+        }
+        self.trial.add(
+            self.line,
+            "a SET statement",
+            TrialMode::Execute,
+            &sql.render(),
+        );
+        Ok(())
+    }
+
+    fn select_database(&mut self, sql: &Sql<'_>) -> Result<(), Omission> {
+        // The client also accepts USE without a delimiter, which would hide the next statement.
+        if sql.len() != 2 {
+            return Err(unsupported(sql));
+        }
+        let database = self.target.stored_name(&sql.value(1));
+        self.selected_database = Some(database.clone());
+        skip_system_database(&database)?;
+        if self.target.requested_database.is_some() && database != self.target.default_database() {
+            self.obstacle(&format!(
+                "The dump selects database {database}. Omit --database, or dump without --databases."
+            ));
+        }
+        Ok(())
+    }
+
+    fn change_database(&mut self, sql: &mut Sql<'_>) -> Result<(), Omission> {
+        let index = sql.skip(2, "IF|NOT|EXISTS");
+        let mut database = self.target.stored_name(&sql.value(index));
+        // Even a dump without USE names its source database to set a stored program's collation.
+        if sql.is(0, "ALTER") && self.selected_database.is_none() {
+            database = self.current_database();
+            sql.replace(index..index + 1, &quote_identifier(&database));
+        }
+        skip_system_database(&database)?;
+        if sql.is(0, "DROP") {
+            let tables = self.tables.iter().filter(|table| table.0 == database);
+            for table in tables.cloned().collect::<Vec<_>>() {
+                self.drop_table(&table);
+            }
+        }
+        self.trial.add(
+            self.line,
+            &format!("database {database}"),
+            TrialMode::Parse,
+            &sql.render(),
+        );
+        Ok(())
+    }
+
+    fn drop_table(&mut self, table: &ObjectName) {
+        if !self.tables.remove(table) || !self.target.tables.contains(table) {
+            return;
+        }
+        let (database, name) = table;
+        match self.target.existing_tables {
+            ExistingTables::Keep => self.obstacle(&format!(
+                "The dump drops the existing {database}.{name}, whose data would be lost. Confirm \
+                 with --yes."
+            )),
+            ExistingTables::Replace => self
+                .report
+                .add_change(&format!("The existing {database}.{name} is dropped.")),
+        }
+    }
+
+    fn require_table(&mut self, table: &ObjectName) {
+        if !self.tables.contains(table) && skip_system_database(&table.0).is_ok() {
+            let (database, name) = table;
+            self.obstacle(&format!(
+                "Table {database}.{name} is used but does not exist. Import it first."
+            ));
+        }
+    }
+
+    fn create_table(&mut self, sql: &mut Sql<'_>) -> Result<(), Omission> {
+        let (table, open) = self.object_name(sql, 2)?;
+        let name = format!("{}.{}", table.0, table.1);
+        if !self.tables.insert(table) && !sql.is(2, "IF") {
+            self.obstacle(&format!("Table {name} already exists. Drop it first."));
+        }
+        let definition = TableDefinition::parse(sql, open).ok_or_else(|| unsupported(sql))?;
+        let changes = definition.convert(sql).map_err(|engine| {
+            Omission::Obstacle(format!(
+                "Table {name} uses engine {engine}, which cannot be converted to InnoDB. Exclude \
+                 it with mysqldump --ignore-table."
+            ))
+        })?;
+        for change in changes {
+            self.report.add_change(&format!("Table {name} {change}."));
+        }
+        let temporary = definition.as_temporary(sql, TRIAL_TABLE);
+        self.trial.add(
+            self.line,
+            &format!("table {name}"),
+            TrialMode::Execute,
+            &temporary,
+        );
+        Ok(())
+    }
+
+    fn create_stored_object(&mut self, sql: &mut Sql<'_>) -> Result<(), Omission> {
+        let clause = sql.skip(1, "OR|REPLACE|ALGORITHM|=|UNDEFINED|MERGE|TEMPTABLE");
+        let has_definer = sql.is(clause, "DEFINER") && sql.is(clause + 3, "@");
+        let after_clause = if has_definer { clause + 5 } else { clause };
+        let kind = sql.skip(after_clause, "SQL|SECURITY|DEFINER|INVOKER");
+        if !sql.is(kind, STORED_OBJECTS) {
+            return Err(unsupported(sql));
+        }
+        let (object, body) = self.object_name(sql, kind + 1)?;
+        let subject = format!(
+            "{} {}.{}",
+            sql.value(kind).to_lowercase(),
+            object.0,
+            object.1
+        );
+        let mut databases = BTreeSet::from([object.0.clone()]);
+        if sql.is(kind, "VIEW") {
+            self.tables.insert(object);
+            databases.extend(self.require_view_tables(sql, body));
+        }
+        let account = self.app_account();
+        let definer = (sql.value(clause + 2), sql.value(clause + 4));
+        if !has_definer {
+            // The default would be the administrator, who runs the import.
+            sql.replace(
+                clause..clause + 1,
+                &format!("DEFINER={account} {}", sql.value(clause)),
+            );
+            // mysqldump's placeholder views have no definer and read no table.
+            if !sql.is(kind, "VIEW") || sql.find("FROM").is_some() {
+                self.require_grants(&databases);
+            }
+        } else if !self.target.definers.contains(&definer) {
+            sql.replace(clause + 2..after_clause, &account);
+            let (user, host) = definer;
+            self.report.add_change(&format!(
+                "Definer `{user}`@`{host}` is replaced by {account}."
+            ));
+            self.require_grants(&databases);
+        }
+        if sql.is(kind, "FUNCTION")
+            && !self.target.trusts_function_creators
+            && !is_safe_for_binlog(sql)
+        {
+            self.obstacle(&format!(
+                "The {subject} is not declared DETERMINISTIC, NO SQL or READS SQL DATA. Enable \
+                 log_bin_trust_function_creators in spec.config."
+            ));
+        }
+        self.trial
+            .add(self.line, &subject, TrialMode::Parse, &sql.render());
+        Ok(())
+    }
+
+    /// Checks the `database.table.column` references of a view and returns their databases.
+    fn require_view_tables(&mut self, sql: &Sql<'_>, body: usize) -> BTreeSet<String> {
+        let mut databases = BTreeSet::new();
+        for index in body..sql.len() {
+            if sql.is(index + 1, ".")
+                && sql.is(index + 3, ".")
+                && let Ok((table, _)) = self.object_name(sql, index)
+            {
+                // The middle part may be an alias, so only a missing database is certain.
+                if !self.tables.iter().any(|known| known.0 == table.0) {
+                    self.require_table(&table);
+                }
+                databases.insert(table.0);
+            }
+        }
+        databases
+    }
+
+    fn app_account(&self) -> String {
+        [&self.target.app_user, &self.target.app_host]
+            .map(|part| quote_identifier(part))
+            .join("@")
+    }
+
+    /// An object whose definer lacks privileges is created, but fails whenever it is used.
+    fn require_grants(&mut self, databases: &BTreeSet<String>) {
+        for database in databases.difference(&self.target.granted_databases) {
+            self.obstacle(&format!(
+                "Views or stored programs need a definer with access to database {database}. As \
+                 the administrator, run: GRANT ALL ON {}.* TO {}",
+                quote_identifier(database),
+                self.app_account()
+            ));
+        }
+    }
+}
+
+fn skip_system_database(database: &str) -> Result<(), Omission> {
+    match SYSTEM_DATABASES.contains(&database) {
+        true => Err(SYSTEM_DATA),
+        false => Ok(()),
+    }
+}
+
+fn is_safe_for_binlog(function: &Sql<'_>) -> bool {
+    (1..function.len()).any(|index| {
+        (function.is(index, "DETERMINISTIC") && !function.is(index - 1, "NOT"))
+            || (function.is(index, "SQL") && function.is(index - 1, "NO|READS"))
+    })
+}
+
+/// Quotes only the first word, because the rest may contain row data or a password.
+fn unsupported(sql: &Sql<'_>) -> Omission {
+    Omission::Obstacle(format!(
+        "This {:.20} statement is not supported. Remove it and run it separately.",
+        sql.value(0)
+    ))
+}

@@ -1,0 +1,146 @@
+//! Splits a dump into statements by the rules of the mysql client.
+
+use std::io::{self, BufRead, Read};
+
+use crate::sql::{Backslash, starts_line_comment};
+
+/// The highest possible `max_allowed_packet`.
+const STATEMENT_BYTES_MAX: usize = 1 << 30;
+
+/// A statement without its delimiter and the comments before it.
+pub(crate) struct Statement {
+    pub line: usize,
+    pub text: Vec<u8>,
+    pub delimiter: Vec<u8>,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Context {
+    Code,
+    Quoted(u8),
+    Comment,
+}
+
+pub(crate) struct StatementReader<R> {
+    input: R,
+    buffer: Vec<u8>,
+    position: usize,
+    delimiter: Vec<u8>,
+    pub line: usize,
+    pub backslash: Backslash,
+    /// At the end of the input: whether a statement or mysqldump's closing comment is cut off.
+    pub is_incomplete: bool,
+}
+
+impl<R: BufRead> StatementReader<R> {
+    pub(crate) fn new(input: R) -> Self {
+        Self {
+            input,
+            buffer: Vec::new(),
+            position: 0,
+            delimiter: b";".to_vec(),
+            line: 0,
+            backslash: Backslash::Escapes,
+            is_incomplete: false,
+        }
+    }
+
+    pub(crate) fn next_statement(&mut self) -> io::Result<Option<Statement>> {
+        let (mut text, mut line, mut context) = (Vec::new(), 0, Context::Code);
+        loop {
+            if self.position == self.buffer.len() {
+                if !self.read_line(STATEMENT_BYTES_MAX - text.len())? {
+                    self.is_incomplete |= !text.is_empty() || context != Context::Code;
+                    return Ok(None);
+                }
+                if text.is_empty() && context == Context::Code {
+                    self.handle_line_between_statements();
+                }
+                continue;
+            }
+            let rest = &self.buffer[self.position..];
+            if context == Context::Code && rest.starts_with(&self.delimiter) {
+                self.position += self.delimiter.len();
+                if text.is_empty() {
+                    continue;
+                }
+                let delimiter = self.delimiter.clone();
+                return Ok(Some(Statement {
+                    line,
+                    text,
+                    delimiter,
+                }));
+            }
+            let (length, next) = advance(rest, context, self.backslash);
+            let is_blank = || {
+                [context, next].contains(&Context::Comment)
+                    || rest[0].is_ascii_whitespace()
+                    || starts_line_comment(rest)
+            };
+            if text.is_empty() {
+                line = self.line;
+            }
+            if !text.is_empty() || !is_blank() {
+                text.extend_from_slice(&rest[..length]);
+            }
+            self.position += length;
+            context = next;
+        }
+    }
+
+    /// Returns false at the end of the input.
+    fn read_line(&mut self, bytes_max: usize) -> io::Result<bool> {
+        self.buffer.clear();
+        self.position = 0;
+        let mut limited = (&mut self.input).take(bytes_max as u64 + 1);
+        let length = limited.read_until(b'\n', &mut self.buffer)?;
+        self.line += usize::from(length > 0);
+        if length > bytes_max {
+            let message = format!("the statement at line {} exceeds 1 GiB", self.line);
+            return Err(io::Error::other(message));
+        }
+        Ok(length > 0)
+    }
+
+    /// Handles a byte order mark, `DELIMITER`, and mysqldump's opening and closing comments.
+    fn handle_line_between_statements(&mut self) {
+        const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
+        if self.buffer.starts_with(BYTE_ORDER_MARK) {
+            self.position = BYTE_ORDER_MARK.len();
+        }
+        let line = self.buffer[self.position..].trim_ascii();
+        if line.starts_with(b"-- MySQL dump ") {
+            self.is_incomplete = true;
+        } else if line.starts_with(b"-- Dump completed") {
+            self.is_incomplete = false;
+        }
+        let mut words = line
+            .split(u8::is_ascii_whitespace)
+            .filter(|word| !word.is_empty());
+        if words
+            .next()
+            .is_some_and(|word| word.eq_ignore_ascii_case(b"DELIMITER"))
+            && let Some(delimiter) = words.next()
+        {
+            self.delimiter = delimiter.to_vec();
+            self.position = self.buffer.len();
+        }
+    }
+}
+
+/// Returns how many bytes of the rest of a line to consume, and the context after them.
+fn advance(rest: &[u8], context: Context, backslash: Backslash) -> (usize, Context) {
+    match (context, rest) {
+        (Context::Quoted(quote), _) => match backslash.find_end(rest, quote) {
+            Some(end) => (end, Context::Code),
+            None => (rest.len(), context),
+        },
+        // The server executes the content of a version comment.
+        (Context::Code, [b'/', b'*', b'!', ..]) => (3, context),
+        (Context::Code, [b'/', b'*', ..]) => (2, Context::Comment),
+        (Context::Code, [quote @ (b'\'' | b'"' | b'`'), ..]) => (1, Context::Quoted(*quote)),
+        (Context::Code, _) if starts_line_comment(rest) => (rest.len(), context),
+        (Context::Code | Context::Comment, [b'*', b'/', ..]) => (2, Context::Code),
+        (Context::Code | Context::Comment, _) => (1, context),
+    }
+}

@@ -1,0 +1,129 @@
+//! The state of the primary that determines whether a dump can be imported.
+
+use std::collections::BTreeSet;
+use std::io;
+
+use crate::{Account, Client, run_statements};
+
+// Each row is a label and up to two values. `SHOW GRANTS` would need parsing, so the grant tables
+// are read directly. Accounts with SYSTEM_USER are unsuitable as definers: the application could
+// not alter or drop their objects.
+const APPLICATION_QUERY: &str = "SELECT 'application', CURRENT_USER(), DATABASE();\n";
+const ADMINISTRATOR_QUERY: &str = "SET sql_select_limit = 18446744073709551615;
+    SELECT 'packet', @@max_allowed_packet;
+    SELECT 'trust', @@log_bin_trust_function_creators;
+    SELECT 'case', @@lower_case_table_names;
+    SELECT 'table', table_schema, table_name FROM information_schema.tables;
+    SELECT 'grant', CONCAT(user, '@', host), db FROM mysql.db WHERE trigger_priv = 'Y';
+    SELECT 'definer', user, host FROM mysql.user WHERE (user, host) NOT IN
+        (SELECT user, host FROM mysql.global_grants WHERE priv = 'SYSTEM_USER');\n";
+
+/// Whether the dump may drop tables that exist on the primary.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum ExistingTables {
+    /// Dropping one is an obstacle.
+    #[default]
+    Keep,
+    /// The user confirmed the loss of their rows.
+    Replace,
+}
+
+/// The destination of an import.
+#[derive(Debug, Default)]
+pub struct Target {
+    pub(crate) requested_database: Option<String>,
+    pub(crate) existing_tables: ExistingTables,
+    pub(crate) app_user: String,
+    pub(crate) app_host: String,
+    app_database: String,
+    /// The databases in which the application account can be a definer.
+    pub(crate) granted_databases: BTreeSet<String>,
+    /// User and host of the accounts that remain definers.
+    pub(crate) definers: BTreeSet<(String, String)>,
+    /// Database and name of all tables and views.
+    pub(crate) tables: BTreeSet<(String, String)>,
+    pub(crate) max_allowed_packet: usize,
+    pub(crate) trusts_function_creators: bool,
+    has_lower_case_names: bool,
+}
+
+impl Target {
+    /// Queries the primary. `database` defaults to that of the application.
+    pub async fn query(
+        client: &impl Client,
+        database: Option<&str>,
+        existing_tables: ExistingTables,
+    ) -> io::Result<Self> {
+        let mut target = Self {
+            requested_database: database.map(str::to_owned),
+            existing_tables,
+            ..Self::default()
+        };
+        for (account, query) in [
+            (Account::Application, APPLICATION_QUERY),
+            (Account::Administrator, ADMINISTRATOR_QUERY),
+        ] {
+            for row in run_statements(client, account, &[], query)
+                .await?
+                .stdout
+                .lines()
+            {
+                target.add_row(row);
+            }
+        }
+        Ok(target)
+    }
+
+    fn add_row(&mut self, row: &str) {
+        let mut fields = row.split('\t').map(unescape);
+        let [label, first, second] = std::array::from_fn(|_| fields.next().unwrap_or_default());
+        match label.as_str() {
+            "application" => {
+                let (user, host) = first.rsplit_once('@').unwrap_or_default();
+                (self.app_user, self.app_host) = (user.to_owned(), host.to_owned());
+                self.app_database = second;
+            }
+            "packet" => self.max_allowed_packet = first.parse().unwrap_or_default(),
+            "trust" => self.trusts_function_creators = first == "1",
+            "case" => self.has_lower_case_names = first != "0",
+            "table" => self.tables.extend([(first, second)]),
+            "definer" => self.definers.extend([(first, second)]),
+            // Grants escape the wildcards in database names.
+            "grant" if first == format!("{}@{}", self.app_user, self.app_host) => {
+                self.granted_databases.insert(unescape(&second));
+            }
+            _ => {}
+        }
+    }
+
+    /// The database for statements that precede any `USE`.
+    pub(crate) fn default_database(&self) -> String {
+        self.stored_name(
+            self.requested_database
+                .as_ref()
+                .unwrap_or(&self.app_database),
+        )
+    }
+
+    /// Returns a database or table name as the server stores it.
+    pub(crate) fn stored_name(&self, name: &str) -> String {
+        match self.has_lower_case_names {
+            true => name.to_lowercase(),
+            false => name.to_owned(),
+        }
+    }
+}
+
+/// Decodes a field of the client's batch output.
+fn unescape(field: &str) -> String {
+    let mut characters = field.chars();
+    let decoded = std::iter::from_fn(|| match characters.next()? {
+        '\\' => match characters.next()? {
+            'n' => Some('\n'),
+            't' => Some('\t'),
+            other => Some(other),
+        },
+        other => Some(other),
+    });
+    decoded.collect()
+}

@@ -1,0 +1,137 @@
+//! `import`: checks a mysqldump file, then streams it to the mysql client in the primary's Pod.
+
+use std::fs::File;
+use std::io::{self, BufRead, BufReader};
+
+use dump::{Account, ClientOutput, ExistingTables, Target};
+use flate2::bufread::MultiGzDecoder;
+use serde_json::json;
+use tokio::io::AsyncWrite;
+use wire::layout;
+
+use crate::PluginError;
+use crate::backend::{Backend, ContainerRef, ExecInput};
+use crate::cli::ImportArgs;
+use crate::command::{Invocation, print_json, print_text};
+use crate::exit::ExitStatus;
+use crate::rolled_back::mysqld_container;
+
+const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
+
+pub(crate) async fn run(
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
+    out: &mut (dyn AsyncWrite + Unpin),
+    args: &ImportArgs,
+) -> Result<ExitStatus, PluginError> {
+    let ImportArgs {
+        cluster,
+        file,
+        database,
+        dry_run,
+        yes,
+    } = args;
+    let open = || {
+        open_dump(file)
+            .map_err(|error| PluginError::failed(format!("failed to read {file}: {error}")))
+    };
+    let input = open()?;
+    let resource = backend.get_cluster(invocation.object_ref(cluster)).await?;
+    let status = resource.status.unwrap_or_default();
+    let primary = status.primary.ok_or_else(|| {
+        let reason = status.why.unwrap_or_default();
+        PluginError::not_found(format!("{cluster} has no primary: {reason}"))
+    })?;
+    let container = mysqld_container(invocation, &primary);
+    let client = PodClient { backend, container };
+    let existing_tables = match yes {
+        true => ExistingTables::Replace,
+        false => ExistingTables::Keep,
+    };
+    let failed = |error| {
+        PluginError::failed(format!(
+            "failed to check {file}; nothing was imported: {error}"
+        ))
+    };
+    let target = Target::query(&client, database.as_deref(), existing_tables)
+        .await
+        .map_err(failed)?;
+    let report = dump::check(&client, &target, input).await.map_err(failed)?;
+    let obstacles = report.obstacles();
+    if invocation.is_json() {
+        print_json(
+            out,
+            &json!({"changes": report.changes, "obstacles": obstacles}),
+        )
+        .await?;
+    } else {
+        for change in &report.changes {
+            print_text(out, &format!("{change}\n")).await?;
+        }
+    }
+    if !obstacles.is_empty() {
+        return Err(PluginError::refused(format!(
+            "Nothing was imported. Resolve these obstacles in {file}:\n  {}",
+            obstacles.join("\n  ")
+        )));
+    }
+    if *dry_run {
+        backend.warn("No obstacles found. Nothing was imported (dry run).");
+        return Ok(ExitStatus::Success);
+    }
+    dump::import(&client, &target, open()?).await.map_err(|error| {
+        PluginError::failed(format!(
+            "failed to import {file}: {error}\nThe import is incomplete. Fix the cause and repeat \
+             it with --yes, which replaces the tables in the dump."
+        ))
+    })?;
+    backend.warn(&format!("Imported {file} into {cluster}."));
+    Ok(ExitStatus::Success)
+}
+
+fn open_dump(path: &str) -> io::Result<Box<dyn BufRead>> {
+    if !std::fs::metadata(path)?.is_file() {
+        return Err(io::Error::other(
+            "the dump is read twice, so it must be a regular file",
+        ));
+    }
+    let mut file = BufReader::new(File::open(path)?);
+    Ok(match file.fill_buf()?.starts_with(&GZIP_MAGIC) {
+        true => Box::new(BufReader::new(MultiGzDecoder::new(file))),
+        false => Box::new(file),
+    })
+}
+
+struct PodClient<'a, B> {
+    backend: &'a B,
+    container: ContainerRef<'a>,
+}
+
+impl<B: Backend> dump::Client for PodClient<'_, B> {
+    async fn run(
+        &self,
+        account: Account,
+        arguments: &[&str],
+        input: &mut dyn Iterator<Item = Vec<u8>>,
+    ) -> io::Result<ClientOutput> {
+        let mut command = vec![layout::AGENT_BIN, "agent", "mysql"];
+        command.extend((account == Account::Administrator).then_some("--admin"));
+        command.push("--");
+        command.extend(arguments);
+        let mut stdout = Vec::new();
+        let ended = self
+            .backend
+            .exec(
+                self.container,
+                &command,
+                ExecInput::Chunks(input),
+                &mut stdout,
+            )
+            .await
+            .map_err(io::Error::other)?;
+        Ok(ClientOutput {
+            stdout: String::from_utf8_lossy(&stdout).into_owned(),
+            stderr: ended.stderr,
+        })
+    }
+}
