@@ -27,10 +27,7 @@ impl Setting {
     pub(crate) fn new(key: &str, value: &str) -> Self {
         let name = canonical_name(key);
         let value = match (is_flag(key), value.to_ascii_lowercase().as_str()) {
-            // Some flags take no argument, and only this one requires one.
-            (true, "" | "on" | "yes" | "true") => {
-                (name == "innodb_log_writer_threads").then_some("ON")
-            }
+            (true, "" | "on" | "yes" | "true") => takes_argument(&name).then_some("ON"),
             // This option reads 0 as ON, whereas only 0 negates the prefix `skip` of others.
             (true, "0" | "off" | "no" | "false") if name == "skip_name_resolve" => Some("OFF"),
             (true, "off" | "no" | "false") => Some("0"),
@@ -159,6 +156,12 @@ impl OptionFile {
     }
 }
 
+/// Whether a flag accepts `= ON`. Some booleans even require it.
+fn takes_argument(flag: &str) -> bool {
+    let prefixes = ["skip_", "disable_", "enable_"];
+    !matches!(flag, "ansi" | "core_file") && !prefixes.iter().any(|it| flag.starts_with(it))
+}
+
 fn unquote(value: &str) -> String {
     let between = |quote| value.strip_prefix(quote)?.strip_suffix(quote);
     let mut characters = between('"')
@@ -187,7 +190,7 @@ mod tests {
         );
         assert_eq!(
             file.render(&["clone".to_owned()]),
-            "[mysqld]\nlocal-infile\nsql_mode = \"\"\nslow_query_log = \"0\"\n\
+            "[mysqld]\nlocal-infile = \"ON\"\nsql_mode = \"\"\nslow_query_log = \"0\"\n\
              loose_clone_buffer_size = \"4M\"\nloose_validate_password.policy = \"LOW\"\n"
         );
     }
