@@ -23,21 +23,23 @@ spec:
       resources:
       - mysqlclusters
   validations:
-  - expression: variables.config.all(key, key.matches(r'^[A-Za-z][A-Za-z0-9_.-]{0,127}$'))
+  - expression: variables.keys.all(key, key.matches(r'^[A-Za-z][A-Za-z0-9_.-]{0,127}$'))
     message: 'spec.config: keys must be mysqld option names (letters, digits, ''_'', ''-'', ''.''), such as max_connections'
-    messageExpression: '"spec.config: keys must be mysqld option names (letters, digits, ''_'', ''-'', ''.''), such as max_connections; correct " + variables.config.filter(key, !(key.matches(r''^[A-Za-z][A-Za-z0-9_.-]{0,127}$''))).map(key, string(key)).join('', '')'
-  - expression: variables.config.all(key, type(variables.config[key]) == type('') || type(variables.config[key]) == type(true) || type(variables.config[key]) == type(1) || (type(variables.config[key]) == type(0.5) && variables.config[key] < 9223372036854775808.0 && variables.config[key] > -9223372036854775808.0))
+    messageExpression: '"spec.config: keys must be mysqld option names (letters, digits, ''_'', ''-'', ''.''), such as max_connections; correct " + variables.keys.filter(key, !(key.matches(r''^[A-Za-z][A-Za-z0-9_.-]{0,127}$''))).map(key, string(key)).join('', '')'
+  - expression: variables.keys.all(key, type(variables.config[key]) == type('') || type(variables.config[key]) == type(true) || type(variables.config[key]) == type(1) || (type(variables.config[key]) == type(0.5) && variables.config[key] < 9223372036854775808.0 && variables.config[key] > -9223372036854775808.0))
     message: 'spec.config: values must be strings, booleans or numbers; write a list as a,b and quote numbers of 19 digits or more'
-    messageExpression: '"spec.config: values must be strings, booleans or numbers; write a list as a,b and quote numbers of 19 digits or more; correct " + variables.config.filter(key, !(type(variables.config[key]) == type('''') || type(variables.config[key]) == type(true) || type(variables.config[key]) == type(1) || (type(variables.config[key]) == type(0.5) && variables.config[key] < 9223372036854775808.0 && variables.config[key] > -9223372036854775808.0))).map(key, string(key)).join('', '')'
-  - expression: variables.config.all(key, !string(variables.config[key]).matches(r'[\x00-\x08\x0a-\x1f\x7f]'))
+    messageExpression: '"spec.config: values must be strings, booleans or numbers; write a list as a,b and quote numbers of 19 digits or more; correct " + variables.keys.filter(key, !(type(variables.config[key]) == type('''') || type(variables.config[key]) == type(true) || type(variables.config[key]) == type(1) || (type(variables.config[key]) == type(0.5) && variables.config[key] < 9223372036854775808.0 && variables.config[key] > -9223372036854775808.0))).map(key, string(key)).join('', '')'
+  - expression: variables.keys.all(key, !string(variables.config[key]).matches(r'[\x00-\x08\x0a-\x1f\x7f]'))
     message: 'spec.config: values must be a single line without control characters'
-    messageExpression: '"spec.config: values must be a single line without control characters; correct " + variables.config.filter(key, !(!string(variables.config[key]).matches(r''[\x00-\x08\x0a-\x1f\x7f]''))).map(key, string(key)).join('', '')'
+    messageExpression: '"spec.config: values must be a single line without control characters; correct " + variables.keys.filter(key, !(!string(variables.config[key]).matches(r''[\x00-\x08\x0a-\x1f\x7f]''))).map(key, string(key)).join('', '')'
   - expression: size(variables.errors) == 0
     message: 'spec.config: remove the settings listed in docs/reference/mysql-settings.md'
     messageExpression: '''spec.config: '' + variables.errors.join(''; '')'
   variables:
   - expression: dyn(object.spec).config
     name: config
+  - expression: variables.config.filter(key, variables.config[key] != null)
+    name: keys
   - expression: |-
       [{"names":["binlog_order_commits","clone","enforce_gtid_consistency","innodb_doublewrite","log_bin","log_replica_updates","log_slave_updates","performance_schema","relay_log_purge","replica_preserve_commit_order","rpl_semi_sync_master_wait_no_slave","rpl_semi_sync_source_wait_no_replica","skip_replica_start","skip_slave_start","slave_preserve_commit_order"],"values":["on","1","true","yes",""]},
       {"names":["binlog_encryption","innodb_read_only","mysqlx","persisted_globals_load","relay_log_recovery","replication_sender_observe_commit_only","skip_grant_tables","skip_networking","transaction_read_only"],"values":["off","0","false","no"]},
@@ -191,7 +193,7 @@ spec:
       {"image":":9[.]7($|[.@-])","message":"does not exist in MySQL 9.7: remove it","stem":"slave_parallel_type$"},
       {"image":":9[.]7($|[.@-])","message":"does not exist in MySQL 9.7: use temptable_max_mmap","stem":"temptable_use_mmap$"}]
     name: removed
-  - expression: 'variables.config.map(key, {''key'': string(key), ''name'': string(key).lowerAscii().replace(''-'', ''_'').substring(size(string(key).lowerAscii().replace(''-'', ''_'').find(''^(loose_)*''))), ''stem'': string(key).lowerAscii().replace(''-'', ''_'').substring(size(string(key).lowerAscii().replace(''-'', ''_'').find(''^(loose_|skip_|disable_|enable_|maximum_|plugin_)*''))) + ''$'', ''value'': string(variables.config[key]).trim().lowerAscii()})'
+  - expression: 'variables.keys.map(key, {''key'': string(key), ''name'': string(key).lowerAscii().replace(''-'', ''_'').substring(size(string(key).lowerAscii().replace(''-'', ''_'').find(''^(loose_)*''))), ''stem'': string(key).lowerAscii().replace(''-'', ''_'').substring(size(string(key).lowerAscii().replace(''-'', ''_'').find(''^(loose_|skip_|disable_|enable_|maximum_|plugin_)*''))) + ''$'', ''value'': string(variables.config[key]).trim().lowerAscii()})'
     name: settings
   - expression: (variables.settings.filter(s, !variables.enforced.exists(row, s.name in row.names && s.value in row.values)).map(s, variables.managed.filter(row, s.stem.startsWith(row.stem)).map(row, row.message)) + variables.settings.filter(s, !s.key.lowerAscii().startsWith('loose')).map(s, variables.removed.filter(row, s.stem.startsWith(row.stem) && object.spec.image.matches(row.image)).map(row, s.key + ' ' + row.message))).filter(found, size(found) > 0).map(found, found[0])
     name: errors

@@ -21,8 +21,8 @@ fn schema() -> Value {
 #[test]
 fn validation_matches_case_headers() {
     table::assert_cases(&schema(), &cases(), |case| {
-        let mut documents = case.documents.iter().rev().map(without_nulls);
-        settings_policy::denial(&documents.next().unwrap(), documents.next().as_ref())
+        let mut documents = case.documents.iter().rev();
+        settings_policy::denial(documents.next().unwrap(), documents.next())
     });
 }
 

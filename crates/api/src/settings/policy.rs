@@ -73,10 +73,10 @@ pub fn settings_policy() -> SettingsPolicy {
 
 fn rule_for_each_key(is_valid: &str, message: &str) -> SettingsRule {
     SettingsRule {
-        expression: format!("variables.config.all(key, {is_valid})"),
+        expression: format!("variables.keys.all(key, {is_valid})"),
         message_expression: format!(
             "\"spec.config: {message}; correct \" \
-             + variables.config.filter(key, !({is_valid})).map(key, string(key)).join(', ')"
+             + variables.keys.filter(key, !({is_valid})).map(key, string(key)).join(', ')"
         ),
         message: format!("spec.config: {message}"),
     }
@@ -102,7 +102,7 @@ fn variables() -> Vec<(&'static str, String)> {
     let name = "string(key).lowerAscii().replace('-', '_')";
     let without = |prefixes: &str| format!("{name}.substring(size({name}.find('^({prefixes})*')))");
     let settings = format!(
-        "variables.config.map(key, {{'key': string(key), 'name': {}, 'stem': {} + '$', \
+        "variables.keys.map(key, {{'key': string(key), 'name': {}, 'stem': {} + '$', \
          'value': string(variables.config[key]).trim().lowerAscii()}})",
         without("loose_"),
         without(&PREFIXES.join("|")),
@@ -117,6 +117,11 @@ fn variables() -> Vec<(&'static str, String)> {
         .filter(found, size(found) > 0).map(found, found[0])";
     vec![
         ("config", "dyn(object.spec).config".to_owned()),
+        // Server-side apply does not prune nulls before admission.
+        (
+            "keys",
+            "variables.config.filter(key, variables.config[key] != null)".to_owned(),
+        ),
         ("enforced", list_literal(enforced)),
         ("managed", list_literal(managed)),
         ("removed", list_literal(removed)),
