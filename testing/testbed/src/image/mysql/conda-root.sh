@@ -1,9 +1,9 @@
 #!/bin/bash
 # Lays out a root file system like that of the official mysql images.
-# Usage: conda-root.sh CONDA_PREFIX EXTRACTED_LIBNSS_MYHOSTNAME ROOT [PROGRAM_TO_REMOVE...]
+# Usage: conda-root.sh CONDA_PREFIX EXTRACTED_DEBIAN_PACKAGES ROOT [PROGRAM_TO_REMOVE...]
 set -euo pipefail
 umask 022
-prefix=$1 nss=$2 root=$3
+prefix=$1 debian=$2 root=$3
 shift 3
 sysroot=$prefix/x86_64-conda-linux-gnu/sysroot
 
@@ -22,9 +22,12 @@ rm -f usr/bin/{myisam*,ibd2sdi,innochecksum,mysql{check,import,show,slap,_migrat
 for program; do rm "usr/bin/$program"; done
 
 cp -a "$prefix"/lib/*.so* "$sysroot"/lib64/* usr/lib64/
-cp -a "$nss/usr/lib/x86_64-linux-gnu/libnss_myhostname.so.2" usr/lib64/
+cp -a "$debian/usr/lib/x86_64-linux-gnu/libnss_myhostname.so.2" usr/lib64/
 cp -a "$prefix/lib/plugin" usr/lib/
-cp -a "$prefix"/share/{mysql,zoneinfo} usr/share/
+cp -a "$prefix/share/mysql" usr/share/
+# mysql_tzinfo_to_sql cannot read the slim TZif files of conda-forge.
+cp -a "$debian/usr/share/zoneinfo" usr/share/
+rm -f usr/share/zoneinfo/localtime
 # Debian's paths, for tests that run mysqld outside a container.
 ln -s ../lib64 usr/lib/x86_64-linux-gnu
 ln -s ../plugin usr/lib/mysql/plugin

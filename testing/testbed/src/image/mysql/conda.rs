@@ -12,7 +12,7 @@ const SCRIPT: &str = include_str!("conda-root.sh");
 /// glibc 2.34 is that of Oracle Linux 9, the base of the official images.
 const BASE_PACKAGES: [&str; 3] = ["sysroot_linux-64=2.34", "bash", "coreutils"];
 /// This Debian release's libnss-myhostname runs on glibc 2.34.
-const NSS_SUITE: &str = "bookworm";
+const DEBIAN_SUITE: &str = "bookworm";
 
 /// What differs between the images.
 pub(super) struct CondaImage {
@@ -36,7 +36,7 @@ impl CondaImage {
     pub(super) fn cache_key(&self) -> String {
         hash_inputs(
             &[
-                &[SCRIPT, NSS_SUITE],
+                &[SCRIPT, DEBIAN_SUITE],
                 self.removed_programs,
                 &self.all_packages(),
             ]
@@ -54,15 +54,15 @@ impl CondaImage {
         let work = layer.with_extension("work");
         remove_folder(&work)?;
         create_folder(&work)?;
-        let (script, nss, root) = (
+        let (script, extracted, root) = (
             work.join("conda-root.sh"),
-            work.join("nss"),
+            work.join("debian"),
             work.join("root"),
         );
-        debian::extract(NSS_SUITE, "libnss-myhostname", &nss)?;
+        debian::extract(DEBIAN_SUITE, "libnss-myhostname,tzdata", &extracted)?;
         write(&script, SCRIPT)?;
         run(Command::new("bash")
-            .args([&script, &environment, &nss, &root])
+            .args([&script, &environment, &extracted, &root])
             .args(self.removed_programs))?;
         let version = run(Command::new("chroot")
             .arg(&root)

@@ -47,9 +47,9 @@ pub(super) fn write_layer(server_package: &str, layer: &Path) -> Result<String, 
     run_for_hook_output(&mut command, &layer.with_extension("output"))
 }
 
-/// Extracts `package` and its dependencies into the new directory `to`.
-pub(super) fn extract(suite: &str, package: &str, to: &Path) -> Result<(), HostError> {
-    run(mmdebstrap("extract", suite, to)?.arg(format!("--include={package}"))).map(drop)
+/// Extracts the comma-separated `packages` and their dependencies into the new directory `to`.
+pub(super) fn extract(suite: &str, packages: &str, to: &Path) -> Result<(), HostError> {
+    run(mmdebstrap("extract", suite, to)?.arg(format!("--include={packages}"))).map(drop)
 }
 
 fn run_for_hook_output(command: &mut Command, file: &Path) -> Result<String, HostError> {
