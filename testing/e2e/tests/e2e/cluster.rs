@@ -103,14 +103,14 @@ fn invalid_config_restarts_no_pod() {
     let cluster = ClusterFixture::create("typo", &json!({"replicas": 2}));
     cluster.wait_until_healthy();
     let before = cluster.pods();
-    let typo = json!({"replicas": 2, "config": {"max_conections": "50"}});
+    let typo = json!({"replicas": 2, "config": {"bak_log": "50"}});
     cluster.apply_spec(&typo);
     cluster.wait_until("the invalid setting to be reported", |snapshot| {
         let reconciled = snapshot.condition("Reconciled");
-        reconciled.is_some_and(|it| it.message.contains("max_conections"))
+        reconciled.is_some_and(|it| it.message.contains("bak_log"))
     });
     assert_eq!(cluster.pods(), before);
-    cluster.apply_spec(&json!({"replicas": 2, "config": {"max_connections": "50"}}));
+    cluster.apply_spec(&json!({"replicas": 2, "config": {"back_log": "50"}}));
     cluster.wait_until_healthy();
     assert!(cluster.pods().iter().all(|pod| !before.contains(pod)));
 }

@@ -341,7 +341,7 @@ fn terminating_last_pvc_blocks_restart() {
     let history = write_test_data(&cluster);
     let pods = cluster.pods();
     delete_pvcs(&cluster, 1);
-    cluster.apply_spec(&json!({"config": {"max_connections": "77"}}));
+    cluster.apply_spec(&json!({"config": {"back_log": "77"}}));
     cluster.wait_for_problem(&["PVC data-shop-0-0 is terminating", "Set spec.replicas to 3"]);
     assert!(!cluster.event_messages("VolumeBeingDeleted").is_empty());
     assert_eq!(cluster.pods(), pods, "the Pod must keep running");

@@ -8,10 +8,10 @@ use super::LONGER_THAN_DETECTION_TIMEOUT;
 
 type ScriptResult = Result<(), DrillError>;
 
-/// A config change restarts the instances in turn, the primary last.
+/// Changing a static variable restarts the instances in turn, the primary last.
 pub(crate) fn rolling_restart(drill: &mut DrillContext<'_>) -> ScriptResult {
     let setting = format!("{}", 200 + drill.initial.version() % 100);
-    drill.set_config("max_connections", &json!(setting))?;
+    drill.set_config("back_log", &json!(setting))?;
     drill.wait_for_status("the roll-out to be reported", |snapshot| {
         !snapshot.is_condition_true("Ready") || !snapshot.is_condition_true("Healthy")
     })?;
@@ -28,8 +28,8 @@ pub(crate) fn rolling_restart(drill: &mut DrillContext<'_>) -> ScriptResult {
 /// Kills the primary during a rollout. All instances must still get the new config.
 pub(crate) fn rolling_restart_and_failover(drill: &mut DrillContext<'_>) -> ScriptResult {
     let setting = format!("{}", 300 + drill.initial.version() % 100);
-    drill.set_config("max_connections", &json!(setting))?;
-    let query = "SELECT @@max_connections";
+    drill.set_config("back_log", &json!(setting))?;
+    let query = "SELECT @@back_log";
     let replica = drill.replicas()?.pop().unwrap_or_default();
     drill.wait_for_query_result(&replica, query, &setting)?;
     let primary = drill.primary()?;
