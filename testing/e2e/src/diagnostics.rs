@@ -1,4 +1,4 @@
-//! Assertions on `status.why` and `kubectl katazuke explain`.
+//! Assertions on the status, Events and `kubectl katazuke explain`.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -34,9 +34,39 @@ impl ClusterFixture {
         sentence
     }
 
+    /// Waits for an Event whose reason and message together contain all `words`.
+    pub fn wait_for_event(&self, words: &[&str]) {
+        self.wait_for_entry("events", ".items", words);
+    }
+
+    /// Waits for an entry of `status.warnings` whose reason and message contain all `words`.
+    pub fn wait_for_warning(&self, words: &[&str]) {
+        let cluster = format!("mysqlcluster/{}", self.name.name);
+        self.wait_for_entry(&cluster, ".status.warnings", words);
+    }
+
+    fn wait_for_entry(&self, resource: &str, list: &str, words: &[&str]) {
+        let output =
+            format!(r#"jsonpath={{range {list}[*]}}{{.reason}} {{.message}}{{"\n"}}{{end}}"#);
+        self.poll_until(
+            &format!("{list} of {resource} to contain {words:?}"),
+            || {
+                let entries = self.kubectl(&["get", resource, "--output", &output]);
+                entries
+                    .lines()
+                    .any(|entry| words.iter().all(|word| entry.contains(word)))
+            },
+        );
+    }
+
+    /// Runs [`Self::plugin_command`] and returns its output.
+    pub fn run_plugin(&self, command: &str) -> String {
+        run(&mut self.plugin_command(command)).unwrap()
+    }
+
     /// `kubectl katazuke <command> <cluster>`, as a user types it: kubectl itself finds
     /// the plugin.
-    pub fn run_plugin(&self, command: &str) -> String {
+    pub fn plugin_command(&self, command: &str) -> Command {
         let path = std::env::var_os("PATH").unwrap_or_default();
         let folders = [plugin_directory()]
             .into_iter()
@@ -47,7 +77,7 @@ impl ClusterFixture {
             .env("PATH", path)
             .args(["katazuke", command, &self.name.name])
             .args(["--namespace", &self.name.namespace]);
-        run(&mut kubectl).unwrap()
+        kubectl
     }
 }
 

@@ -9,13 +9,18 @@
 
 mod alerts;
 mod children;
+mod clients;
 mod diagnostics;
 mod idle;
 mod mysql_objects;
+mod shared_cluster;
 mod situations;
+mod sql;
 
 pub use alerts::{AlertWatcher, SIMULATED_ALERTS};
+pub use clients::{BackgroundClient, ClientConfig, python_program, scripts_directory};
 pub use idle::audit_log_position;
+pub use shared_cluster::{SharedCluster, Topology, Undo};
 pub use situations::create_unhealthy_clusters;
 
 use std::sync::{Mutex, OnceLock, PoisonError};
@@ -27,7 +32,7 @@ use serde_json::{Value, json};
 use testbed::cluster::{CLIENT_NAMESPACE, Cluster};
 use testbed::harness::{Leftover, MysqlClusterName, StatusSnapshot, TestHarness, WaitOptions};
 use testbed::host::project_root;
-use testbed::image::MYSQL;
+use testbed::image::MysqlImage;
 use testbed::terminal::Terminal;
 use testbed::workload::{RunArguments, WriteHistory, Writer};
 
@@ -39,6 +44,11 @@ const REPORT_SECONDS_MAX: u64 = 120;
 const DELETE_SECONDS_MAX: u64 = 180;
 
 static TEST_BED: OnceLock<TestHarness> = OnceLock::new();
+
+/// The MySQL image under test.
+pub fn mysql_image() -> MysqlImage {
+    MysqlImage::from_env().unwrap()
+}
 
 /// A local Kubernetes, without Katazuke.
 pub fn bare_test_bed() -> TestHarness {
@@ -120,7 +130,7 @@ impl ClusterFixture {
         let MysqlClusterName { namespace, name } = &self.name;
         let mut wanted = json!({
             "replicas": 1,
-            "image": MYSQL,
+            "image": mysql_image().reference(),
             "storage": {"size": "400Mi"},
             "resources": {"requests": {"cpu": "50m", "memory": "256Mi"}},
             "config": {"innodb_buffer_pool_size": "32M", "innodb_redo_log_capacity": "32M"},

@@ -3,6 +3,7 @@
 use std::process::ExitCode;
 
 use clap::Args;
+use testbed::image::MysqlImage;
 use xtask::tests::{Scope, Tier, all_passed, run_tiers, table};
 
 use super::TaskResult;
@@ -15,6 +16,9 @@ pub(crate) struct Arguments {
     /// Run every test, not only the selection that CI runs. Takes hours without --tier.
     #[arg(long)]
     full: bool,
+    /// The MySQL series for the mysqld, conformance and end-to-end tests.
+    #[arg(long, value_enum, default_value_t, env = MysqlImage::ENV_VAR)]
+    mysql: MysqlImage,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> TaskResult {
@@ -23,7 +27,7 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     } else {
         Scope::Quick
     };
-    let reports = run_tiers(&arguments.tiers, scope)?;
+    let reports = run_tiers(&arguments.tiers, scope, arguments.mysql)?;
     println!("\n{}", table(&reports));
     Ok(match all_passed(&reports) {
         true => ExitCode::SUCCESS,

@@ -76,6 +76,10 @@ pub fn files() -> Result<Vec<GeneratedFile>, GenerateError> {
         path: Path::new("docs/field-ownership.md").to_path_buf(),
         text: manifests::field_manager::render_ownership_page(),
     });
+    files.push(GeneratedFile {
+        path: Path::new("docs/reference/mysql-settings.md").to_path_buf(),
+        text: api::render_settings_page(),
+    });
     files.extend(monitoring::files()?);
     Ok(files)
 }

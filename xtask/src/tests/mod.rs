@@ -16,10 +16,15 @@ pub use tier::{Scope, Tier};
 use step::Step;
 use testbed::cluster;
 use testbed::host::{HostError, check_prerequisites};
+use testbed::image::MysqlImage;
 use testbed::terminal::Terminal;
 
 /// Runs the named tiers, or all tiers if none is named. Continues after a failed step.
-pub fn run_tiers(tiers: &[Tier], scope: Scope) -> Result<Vec<StepReport>, HostError> {
+pub fn run_tiers(
+    tiers: &[Tier],
+    scope: Scope,
+    mysql: MysqlImage,
+) -> Result<Vec<StepReport>, HostError> {
     let steps = plan::plan(tiers, scope);
     let needs_kubernetes = steps.iter().any(|(tier, _)| tier.needs_kubernetes());
     if needs_kubernetes {
@@ -28,7 +33,7 @@ pub fn run_tiers(tiers: &[Tier], scope: Scope) -> Result<Vec<StepReport>, HostEr
     let mut terminal = Terminal::new();
     let reports = steps
         .iter()
-        .map(|(tier, step)| run_step(*tier, step, &mut terminal))
+        .map(|(tier, step)| run_step(*tier, step, mysql, &mut terminal))
         .collect();
     // A failed demo or drill leaves its cluster running.
     if needs_kubernetes && let Err(error) = cluster::down() {
@@ -37,11 +42,11 @@ pub fn run_tiers(tiers: &[Tier], scope: Scope) -> Result<Vec<StepReport>, HostEr
     Ok(reports)
 }
 
-fn run_step(tier: Tier, step: &Step, terminal: &mut Terminal) -> StepReport {
+fn run_step(tier: Tier, step: &Step, mysql: MysqlImage, terminal: &mut Terminal) -> StepReport {
     let title = step.title;
     terminal.log(&format!("──── {tier}: {title}"));
     let started = Instant::now();
-    let result = step.run();
+    let result = step.run(mysql);
     let seconds = started.elapsed().as_secs_f64();
     let outcome = match &result {
         Ok(()) => "passed".to_owned(),

@@ -34,6 +34,7 @@ const QUICK_CLUSTER_TESTS: Filters = &[
     "diagnostics::a_setting_that_mysqld_refuses",
     "mysql_image::",
     "field_ownership::w4_a_field_that_another_manager_takes_is_yielded_or_reclaimed",
+    "real_clients::",
     "real_game_days::a_run_of_one_drill_passes",
 ];
 
@@ -139,6 +140,10 @@ fn full(tier: Tier) -> Vec<Step> {
                 e2e(&["field_ownership::", "gitops::"], 1),
             ),
             step("status messages", 20, e2e(&["diagnostics::"], 3)),
+            step("real clients", 20, e2e(&["real_clients::"], 1)),
+            step("application SQL", 40, e2e(&["applications::"], 1)),
+            step("config and image changes", 30, e2e(&["rollout::"], 1)),
+            step("log space", 40, e2e(&["storage::"], 1)),
             step("MySQL 8.4 image", 15, e2e(&["mysql_image::"], 1)),
         ],
         Tier::Demo => quick_and(&[

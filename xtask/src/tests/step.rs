@@ -89,7 +89,7 @@ pub enum StepError {
 const CLUSTER_UP_TIMEOUT_MINUTES: u64 = 60;
 
 impl Step {
-    pub(super) fn run(&self) -> Result<(), StepError> {
+    pub(super) fn run(&self, mysql: MysqlImage) -> Result<(), StepError> {
         let minutes = self.timeout_minutes;
         match self.action {
             Action::Cargo(arguments) => run_with_timeout(&mut cargo(arguments), minutes),
@@ -99,13 +99,13 @@ impl Step {
                 local_kube(&Progress::stderr())?;
                 run_with_timeout(go_command(subcommand).arg("./..."), minutes)
             }
-            Action::Tests(tests) => tests.run(minutes),
+            Action::Tests(tests) => tests.run(mysql, minutes),
         }
     }
 }
 
 impl Tests {
-    fn run(&self, minutes: u64) -> Result<(), StepError> {
+    fn run(&self, mysql: MysqlImage, minutes: u64) -> Result<(), StepError> {
         let listing = run(self.command().arg("--list").stderr(Stdio::inherit()))?;
         check_filters(self.filters, &listing)?;
         let mut command = self.command();
@@ -113,8 +113,10 @@ impl Tests {
         command.arg(format!("--test-threads={}", self.threads));
         match self.fixture {
             Fixture::None => run_with_timeout(&mut command, minutes),
-            Fixture::Mysqld => run_with_timeout(with_mysqld(&mut command)?, minutes),
+            Fixture::Mysqld => run_with_timeout(with_mysqld(&mut command, mysql)?, minutes),
             Fixture::Cluster => {
+                mysql.check_available()?;
+                command.env(MysqlImage::ENV_VAR, mysql.series());
                 let mut up = xtask("cluster up --fresh")?;
                 run_with_timeout(&mut up, CLUSTER_UP_TIMEOUT_MINUTES)?;
                 let result = run_with_timeout(command.arg("--nocapture"), minutes);
@@ -153,15 +155,16 @@ fn in_project(mut command: Command, arguments: &str) -> Command {
     command
 }
 
-fn with_mysqld(command: &mut Command) -> Result<&mut Command, StepError> {
-    let root = mysql_root(MysqlImage::V9_7, &Progress::stderr())?;
+fn with_mysqld(command: &mut Command, mysql: MysqlImage) -> Result<&mut Command, StepError> {
+    let root = mysql_root(mysql, &Progress::stderr())?;
     Ok(command.env("KATAZUKE_MYSQL_ROOT", root))
 }
 
 /// `cargo xtask bench rejoin`: compares binary log truncation with a new clone.
 pub fn measure_rejoin(megabytes: u64) -> Result<(), StepError> {
     let mut command = cargo("bench --profile dev --workspace --bench rejoin -- --megabytes");
-    run_with_timeout(with_mysqld(command.arg(megabytes.to_string()))?, 30)
+    command.arg(megabytes.to_string());
+    run_with_timeout(with_mysqld(&mut command, MysqlImage::default())?, 30)
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@
 
 mod alerts;
 mod apiserver;
+mod applications;
 mod cluster;
 mod deletion;
 mod demo_context;
@@ -19,5 +20,8 @@ mod monitoring;
 mod mysql_image;
 mod nightly;
 mod protection;
+mod real_clients;
 mod real_game_days;
+mod rollout;
+mod storage;
 mod upgrade;

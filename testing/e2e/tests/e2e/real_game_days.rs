@@ -273,30 +273,13 @@ fn allow_replication_filters() -> [SourceEdit; 2] {
     })
 }
 
-fn crd_without_filter_rule() -> Value {
-    fn remove_filter_rule(of: &mut Value) {
-        match of {
-            Value::Array(all) => {
-                all.retain(|one| !one["message"].to_string().contains("replicate_*:"));
-                all.iter_mut().for_each(remove_filter_rule);
-            }
-            Value::Object(fields) => fields.values_mut().for_each(remove_filter_rule),
-            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
-        }
-    }
-    let mut crd = json!(api::crd());
-    remove_filter_rule(&mut crd);
-    crd
-}
-
 /// With replication filters allowed, the cluster looks Healthy while replicas miss writes.
 #[test]
 fn a_game_day_finds_a_build_with_a_safety_rule_off() {
     let harness = test_bed();
     load_with_injected_bugs(&harness.cluster, &allow_replication_filters()).unwrap();
-    harness
-        .apply_text(&crd_without_filter_rule().to_string())
-        .unwrap();
+    let binding = "validatingadmissionpolicybinding/katazuke-mysql-settings";
+    harness.cluster.kubectl(["delete", binding]).unwrap();
     harness.restart_operators(&mut Terminal::new()).unwrap();
     let filter = json!({"replicate_wild_ignore_table": "%.katazuke_gameday%"});
     let cluster = create_cluster_with_config("gameday-planted", &filter);

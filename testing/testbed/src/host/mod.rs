@@ -9,6 +9,7 @@ mod packages;
 mod paths;
 mod prerequisites;
 mod progress;
+mod python;
 mod run;
 
 pub use cargo::cargo_command;
@@ -19,6 +20,7 @@ pub use packages::{download_package, ensure_packages, ensure_programs};
 pub use paths::{build_if_missing, cache_folder, current_executable, project_root};
 pub use prerequisites::check_prerequisites;
 pub use progress::Progress;
+pub use python::python_environment;
 pub use run::{
     command_killed_with_parent, create_folder, format_command, hash_inputs, read, remove_file,
     remove_folder, rename, run, run_with_stdin, sha256, start, succeeds, write,

@@ -27,6 +27,17 @@ pub enum MysqlImage {
 }
 
 impl MysqlImage {
+    /// The environment variable that selects the series for end-to-end tests.
+    pub const ENV_VAR: &str = "KATAZUKE_MYSQL";
+
+    /// The image that [`Self::ENV_VAR`] selects, or the default if it is unset.
+    pub fn from_env() -> Result<Self, String> {
+        match std::env::var(Self::ENV_VAR) {
+            Ok(series) => clap::ValueEnum::from_str(&series, false),
+            Err(_) => Ok(Self::default()),
+        }
+    }
+
     /// The image reference for `spec.image`.
     pub const fn reference(self) -> &'static str {
         match self {
@@ -63,7 +74,8 @@ impl MysqlImage {
         Ok(archive)
     }
 
-    fn series(self) -> &'static str {
+    /// The release series, such as `8.4`.
+    pub fn series(self) -> &'static str {
         match self {
             Self::V9_7 => "9.7",
             Self::V8_4 => "8.4",
