@@ -290,7 +290,7 @@ async fn follows_option_file_and_replaces_the_primary_without_it() {
     let accepted = my_cnf(&env);
     for (line, error) in [
         ("max_conections=5", "unknown variable"),
-        ("[mysqld", "mine"),
+        ("[mysqld", "spec.configMapRef: line 3"),
     ] {
         write(line);
         wait_for_unreconciled(&env, &[error]).await;

@@ -55,22 +55,18 @@ fn typed_values_apply_online_and_downgrade_is_refused() {
 #[test]
 fn upgrades_from_8_4_to_9_7_under_load() {
     MysqlImage::V8_4.check_available().unwrap();
-    let config = json!({"mysql_native_password": "ON"});
-    let spec = json!({"replicas": 3, "image": MYSQL_8_4, "config": config});
+    let spec = json!({"replicas": 3, "image": MYSQL_8_4});
     let cluster = ClusterFixture::create("mysql-upgrade", &spec);
     cluster.wait_until_healthy();
     let pods = cluster.pods();
     let writer = cluster.throttled_writer(1, 50);
 
-    // MySQL 9 removed this option.
-    patch_spec(&cluster, &json!({"image": MYSQL}));
-    cluster.wait_for_problem(&["MySQL 9.7 rejects the settings", "mysql_native_password"]);
+    let typo = json!({"max_conections": 50});
+    patch_spec(&cluster, &json!({"image": MYSQL, "config": typo}));
+    cluster.wait_for_problem(&["MySQL 9.7 rejects the settings", "max_conections"]);
     assert_eq!(cluster.pods(), pods);
 
-    patch_spec(
-        &cluster,
-        &json!({"config": {"mysql_native_password": null}}),
-    );
+    patch_spec(&cluster, &json!({"config": {"max_conections": null}}));
     cluster.poll_with_timeout(600, "every Pod to be replaced", || {
         cluster.pods().iter().all(|pod| !pods.contains(pod))
     });

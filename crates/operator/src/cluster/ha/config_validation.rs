@@ -26,6 +26,8 @@ impl HaReconciler {
             };
             let name = manifests::names::instance(&self.key.name, ordinal.0);
             let pod = self.context.caches.pods.get(&self.key, &name)?;
+            // Until a new Pod has an IP address, the link still leads to its predecessor.
+            pod.status.as_ref()?.pod_ip.as_ref()?;
             Some((pod.uid()?, StartOutcome::from_agent(&agent.state)?))
         });
         if self.shared.mysqld_states.replace(outcomes.collect()) {

@@ -158,6 +158,9 @@ fn is_unscheduled_or_started(pod: &Pod) -> bool {
 /// Returns the message of the newest non-routine Event if it indicates a failure.
 fn failure_message(events: &[Event]) -> Option<String> {
     let mut events: Vec<&Event> = events.iter().collect();
+    // The operator's own Events quote this message.
+    events
+        .retain(|event| event.reporting_component.as_deref() != Some(manifests::labels::KATAZUKE));
     events.sort_by_key(|event| std::cmp::Reverse(last_observed(event)));
     let has_reason = |event: &Event, reason: &str| event.reason.as_deref() == Some(reason);
     let newest = events.iter().find(|event| {
@@ -227,6 +230,16 @@ mod tests {
             Some("waiting for disks.example")
         );
         assert_eq!(failure_message(&listed[1..2]), None);
+    }
+
+    #[test]
+    fn ignores_the_operators_own_events() {
+        let mut listed = events(&[
+            ("Warning", "FailedMount", "timeout"),
+            ("Warning", "NotBegun", "containers cannot start: timeout"),
+        ]);
+        listed[1].reporting_component = Some("katazuke".to_owned());
+        assert_eq!(failure_message(&listed).as_deref(), Some("timeout"));
     }
 
     #[test]

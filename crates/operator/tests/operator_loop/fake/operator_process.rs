@@ -201,6 +201,7 @@ impl SimulatedAgent {
         let body = request.into_body().collect().await;
         let body = body.map_err(std::io::Error::other)?.to_bytes();
         let answer = if is_trial {
+            self.state().ok_or(std::io::ErrorKind::ConnectionReset)?;
             super::validate_config(&body)
         } else {
             let order: CommandRequest = serde_json::from_slice(&body).unwrap();
