@@ -110,10 +110,10 @@ impl BinlogPurger {
         let (count, hold) = plan_purge(&excess.gtids, excess.critical, &applied);
         match hold {
             Some(Hold::NotOnPrimary) => {
-                self.warn_blocked("the primary is unreachable or lacks transactions in them")
+                self.warn_blocked("the primary is unreachable or lacks transactions in them");
             }
             Some(Hold::NotOnReplicas) => {
-                self.warn_blocked("too few semi-sync replicas have applied them")
+                self.warn_blocked("too few semi-sync replicas have applied them");
             }
             None => {}
         }

@@ -5,19 +5,20 @@ use mysql_async::prelude::Queryable;
 use wire::{AgentState, Command, VolumeState};
 
 use crate::no_op_transactions::{run_as_admin, wait_until_applied};
-use crate::tier::{Cluster, WAIT_TIMEOUT};
+use crate::tier::{Cluster, WAIT_TIMEOUT, instance::Instance};
 
 const VOLUME_MIB: u64 = 400;
 
 async fn start_on_small_volumes() -> Cluster {
-    let mut cluster = Cluster::start_empty(3).await;
-    for instance in &mut cluster.instances {
-        instance.kill_agent();
+    let mut cluster = Cluster::start_empty(0).await;
+    for ordinal in 0..3 {
+        let mut instance = Instance::new(cluster.directory.path(), cluster.ca(), ordinal);
         instance.volume_bytes = Some(VOLUME_MIB << 20);
         instance.start();
         instance
             .wait_for_state("empty volume", |state| state.volume == VolumeState::Empty)
             .await;
+        cluster.instances.push(instance);
     }
     cluster.bootstrap().await;
     for replica in [1, 2] {

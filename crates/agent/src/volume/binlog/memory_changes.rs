@@ -76,10 +76,10 @@ impl<'a> MemoryChangeScan<'a> {
             kind::QUERY => match query_text(body).unwrap_or_default() {
                 text if matches_keyword(text, b"BEGIN") => {}
                 text if matches_keyword(text, b"COMMIT") => {
-                    self.found.extend(self.candidate.take())
+                    self.found.extend(self.candidate.take());
                 }
                 text if text.starts_with(b"XA ") || text.starts_with(b"SAVEPOINT ") => {
-                    self.candidate = None
+                    self.candidate = None;
                 }
                 // DDL may change which tables use the MEMORY engine.
                 _ if self.is_unapplied() => return ControlFlow::Break(()),
