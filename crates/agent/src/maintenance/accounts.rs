@@ -68,6 +68,7 @@ pub(super) async fn run(agent: &Arc<Agent>, running: &RunningMysqld) {
                 failures = 0;
                 agent.set_warning(WARNING, None);
             }
+            Err(_) if running.child.log.shutdown_has_begun() => {}
             Err(error) if failures < CHECKS_BEFORE_WARNING => {
                 failures += 1;
                 tracing::debug!(%error, "failed to verify the system accounts; retrying");
