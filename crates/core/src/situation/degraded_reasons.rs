@@ -218,9 +218,13 @@ fn missed_heartbeats_reason(observed: &Observed) -> Option<InstanceReason> {
     full_relay_log_reason(observed, ordinal).or(Some(InstanceReason::NoHeartbeat(ordinal)))
 }
 
+/// Prefers a replica that is still in the replica Service, because its lag affects clients.
 fn first_lag_reason(observed: &Classified<'_>) -> Option<InstanceReason> {
-    let mut ackers = observed.record.ackers.iter().map(|member| member.ordinal);
-    ackers.find_map(|ordinal| lag_reason(observed, ordinal))
+    let ackers = observed.record.ackers.iter().map(|member| member.ordinal);
+    ackers
+        .filter_map(|ordinal| Some((ordinal, lag_reason(observed, ordinal)?)))
+        .min_by_key(|(ordinal, _)| is_excluded_for_lag(observed, *ordinal))
+        .map(|(_, reason)| reason)
 }
 
 /// Whether an otherwise healthy member is lagging, however briefly.
