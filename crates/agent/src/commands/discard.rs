@@ -192,6 +192,7 @@ fn archive_relay_logs(
 ) -> Result<(), CommandError> {
     let seen = context.agent.state().highest_revision;
     let on_disk = DataDirState {
+        no_op_gtids: GtidSet::default(),
         uuid: Some(uuid),
         binlog: GtidSet::default(),
         relay: errant.clone(),
