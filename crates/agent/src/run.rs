@@ -23,6 +23,7 @@ use crate::api::{self, probes};
 use crate::autonomous;
 use crate::commands::discard::spawn_preinitialization;
 use crate::faults::ballast;
+use crate::memory_tables::monitor_memory_tables;
 use crate::mysqld::child::ProcessManager;
 use crate::mysqld::slow_log;
 use crate::options::Options;
@@ -30,6 +31,7 @@ use crate::terminate::terminate;
 use crate::volume::archive::removal;
 use crate::volume::live_binlog::LiveBinlog;
 use crate::volume::lock::VolumeLock;
+use crate::volume::purge::monitor_log_space;
 use crate::volume::record::{self, AgentRecord};
 use crate::volume::{durable, fsync_latency, incarnation};
 
@@ -82,6 +84,8 @@ pub(crate) async fn run(options: Options, level: logs::LogLevelHandle) -> Result
     tokio::spawn(acquire_volume(Arc::clone(&agent)));
     tokio::spawn(housekeeping(Arc::clone(&agent)));
     tokio::spawn(monitor_disk_space(Arc::clone(&agent)));
+    tokio::spawn(monitor_log_space(Arc::clone(&agent)));
+    tokio::spawn(monitor_memory_tables(Arc::clone(&agent)));
     let serving = serve(&agent, api_listener, probes);
     tokio::pin!(serving);
     tokio::select! {
