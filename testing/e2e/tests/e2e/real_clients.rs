@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::process::Command;
 
 use e2e::{
-    BackgroundClient, ClientConfig, ClusterFixture, TABLE, python_program, scripts_directory,
-    test_bed,
+    BackgroundClient, ClientConfig, ClusterFixture, TABLE, mysql_image, python_program,
+    scripts_directory, test_bed,
 };
 use serde_json::json;
 use tempfile::NamedTempFile;
@@ -32,9 +32,15 @@ fn python_clients_pass_ruff_and_mypy() {
 
 #[test]
 fn clients_work_across_a_failover() {
-    let config = json!({"binlog_row_metadata": "FULL"});
+    let config = json!({
+        "binlog_row_metadata": "FULL",
+        // The defaults of the official images. The 8.4 test image is compiled with utf8mb3.
+        "character_set_server": "utf8mb4",
+        "collation_server": "utf8mb4_0900_ai_ci",
+    });
     let spec = json!({"replicas": 3, "storage": {"size": "1Gi"}, "config": config});
-    let cluster = ClusterFixture::create("real-clients", &spec);
+    let name = format!("real-clients-{}", mysql_image().series().replace('.', "-"));
+    let cluster = ClusterFixture::create(&name, &spec);
     let old_primary = cluster.wait_until_healthy().primary().unwrap().to_owned();
     let [primary, replica] = ["primary", "replica"].map(|role| cluster.service_client(role));
 
@@ -171,6 +177,8 @@ fn assert_same_dump(original: &NamedTempFile, copy: &NamedTempFile) {
         lines
             .filter(|line| !line.starts_with(b"INSERT INTO `heartbeat`"))
             .map(|line| line.escape_ascii().to_string())
+            // This is how MySQL shows a disabled event that was created on another instance.
+            .map(|line| line.replace(" DISABLE ON REPLICA DO DELETE", " DISABLE DO DELETE"))
             .collect()
     });
     for (expected, actual) in original.iter().zip(&copy) {
