@@ -8,8 +8,9 @@ pub const CONFIG_ROLLED_BACK: &str = "ConfigRolledBack";
 /// spec hash, so changing the list restarts Pods.
 ///
 /// A dynamic variable is omitted if `SET GLOBAL` is not equivalent to a restart (character sets,
-/// replication threads, TLS, autosized defaults) or waits for the binary log. So is
-/// `innodb_buffer_pool_size`: it could grow on every instance before the memory limit does.
+/// replication threads, TLS, autosized defaults) or waits for the binary log. So are
+/// `innodb_buffer_pool_size` and `innodb_redo_log_capacity`, which could exhaust memory or disk space
+/// on all instances at once.
 pub fn dynamic_variables() -> impl Iterator<Item = &'static str> {
     include_str!("variables/dynamic.txt").lines()
 }
