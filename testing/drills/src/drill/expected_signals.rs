@@ -267,7 +267,7 @@ mod tests {
     /// Reads the source file because this crate must not depend on the operator.
     #[test]
     fn expected_events_exist_in_operator() {
-        let catalogue = read(&project_root().join("crates/operator/src/events.rs")).unwrap();
+        let catalogue = read(&project_root().join("crates/operator/src/events/reason.rs")).unwrap();
         for (_, fault, expected) in ALL {
             let events = match expected {
                 ExpectedSignals::Unhealthy { events, .. } => *events,

@@ -112,8 +112,8 @@ fn lagging_replica_leaves_the_read_service_unless_it_is_the_last() {
 #[test]
 fn writes_return_when_the_primary_is_deleted_after_a_large_keyless_delete() {
     SHARED.run(|topology| {
-let (cluster, primary) = (topology.cluster, &topology.primary);
-let replicas = &topology.replicas;
+        let (cluster, primary) = (topology.cluster, &topology.primary);
+        let replicas = &topology.replicas;
         cluster.app_sql(
             "CREATE TABLE keyless (n INT, filler CHAR(100));
              SET cte_max_recursion_depth = 150000;
