@@ -188,8 +188,26 @@ async fn fallback_to_previous_settings_suspends_the_rollout() {
     let (env, _process) = start("mysql:9.7", 3).await;
     update_spec(&env, &json!({"image": "mysql:fallback"}));
     wait_for_unreconciled(&env, &["uses its last working settings"]).await;
+    update_spec(&env, &json!({"config": {"max_connections": "50"}}));
     env.advance(WAIT_TIMEOUT).await;
     assert_eq!(deleted_instances(&env).len(), 1);
     update_spec(&env, &json!({"image": "mysql:9.7"}));
     wait_for_image(&env, "mysql:9.7").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn previous_image_keeps_its_pull_secrets() {
+    let (env, _process) = start("mysql:9.7", 3).await;
+    for (image, secret) in [("mysql:9.7.9", "old"), ("mysql:missing", "new")] {
+        let template = json!({"imagePullSecrets": [{"name": secret}]});
+        update_spec(&env, &json!({"image": image, "podTemplate": template}));
+        wait_for_image(&env, "mysql:9.7.9").await;
+    }
+    env.api.delete("pods", "shop-2");
+    wait_for_image(&env, "mysql:9.7.9").await;
+    let pod = env.api.get("pods", NAMESPACE, "shop-2").unwrap();
+    assert_eq!(
+        pod["spec"]["imagePullSecrets"],
+        json!([{"name": "old"}, {"name": "new"}])
+    );
 }

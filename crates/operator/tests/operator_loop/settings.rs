@@ -36,7 +36,11 @@ async fn only_valid_config_triggers_rollout() {
     let _process = start_healthy_cluster(&env, "shop", 2).await;
     env.advance(SETTLE_TIME).await;
     let pods = uids(&env, "pods");
-    configure(&env, &json!({"max_conections": "50"}));
+    let resources = json!({"limits": {"memory": "3Gi"}});
+    update_spec(
+        &env,
+        &json!({"config": {"max_conections": "50"}, "resources": resources}),
+    );
     env.wait_until("the typo is said", WAIT_TIMEOUT, is_config_rejected)
         .await;
     assert_idle(&env).await;
@@ -131,11 +135,13 @@ async fn validates_config_when_admission_rewrites_images() {
     configure(&env, &json!({"max_conections": "50"}));
     env.wait_until("the typo is said", WAIT_TIMEOUT, is_config_rejected)
         .await;
+    env.advance(WAIT_TIMEOUT).await;
+    assert!(env.is_healthy("shop") && is_config_rejected(&env) && is_taken(&env));
+    configure(&env, &json!({"back_log": "50"}));
     let have_it = |env: &TestEnv| both_pods_replaced(env, &pods);
     env.wait_until("all have the first", WAIT_TIMEOUT * 2, have_it)
         .await;
     assert_idle(&env).await;
-    assert!(is_config_rejected(&env));
 }
 
 #[tokio::test(start_paused = true)]
@@ -340,4 +346,28 @@ async fn warns_about_memory_and_names_an_oom_kill() {
     for reason in ["MemoryLimitTooLow", "OOMKilled"] {
         assert_eq!(event_messages(&env, reason).len(), 1, "{reason}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn immutable_settings_cannot_be_changed_or_removed() {
+    let env = TestEnv::new(62, &[("shop", 1)]);
+    let _process = OperatorProcess::start(&env, "operator-a", 0);
+    let spec = json!({"replicas": 1, "config": {"lower-case-table-names": "1"}});
+    env.create_cluster("shop", "uid", &spec);
+    env.wait_until("Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
+        .await;
+    update_spec(
+        &env,
+        &json!({"image": "mysql:9.7.9", "config": {"innodb_page_size": "8k"}}),
+    );
+    wait_for_unreconciled(&env, &["from 1 to 0", "from 16384 to 8"]).await;
+    assert_eq!(env.deleted(), [] as [String; 0]);
+    configure(
+        &env,
+        &json!({"lower_case_table_names": "1", "innodb_page_size": "16k"}),
+    );
+    env.wait_until("equal values are accepted", WAIT_TIMEOUT, |env| {
+        my_cnf(env).contains("innodb_page_size")
+    })
+    .await;
 }

@@ -39,13 +39,28 @@ impl fmt::Display for Series {
 pub(super) struct InstanceImage {
     pub ordinal: Ordinal,
     pub pod: String,
-    pub spec_hash: Option<String>,
     /// The image as the spec named it, if admission is known to have rewritten it.
     pub image: String,
     /// `None` while mysqld may still start.
     pub outcome: Option<StartOutcome>,
     /// The Pod or its mysqld cannot start, for any reason.
     pub is_blocked: bool,
+}
+
+impl InstanceImage {
+    pub(super) fn is_config_rolled_back(&self) -> bool {
+        matches!(
+            self.outcome,
+            Some(StartOutcome::Running {
+                is_config_rolled_back: true,
+                ..
+            })
+        )
+    }
+
+    pub(super) fn has_failed_start(&self) -> bool {
+        matches!(self.outcome, Some(StartOutcome::Failed(_))) || self.is_config_rolled_back()
+    }
 }
 
 /// What is known about earlier images. It is stored, so the field names must not change.

@@ -65,7 +65,6 @@ impl ResourceReconciler {
             InstanceImage {
                 ordinal: *ordinal,
                 pod: pod.name_any(),
-                spec_hash: manifests::spec_hash(pod).map(str::to_owned),
                 image: other.unwrap_or(requested).to_owned(),
                 outcome: outcome.or(failure.map(|found| StartOutcome::Failed(found.message))),
                 is_blocked,

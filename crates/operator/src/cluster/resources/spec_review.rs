@@ -7,19 +7,28 @@
 use std::sync::Arc;
 
 use api::{ClusterWarning, MySQLCluster};
+use k8s_openapi::api::core::v1::Pod;
+use katazuke_core::record::Ordinal;
 use kube::ResourceExt;
 use manifests::{ValidatedCluster, my_cnf, validate};
 use tokio::time::Instant;
+use wire::variables::{canonical_name, parse_size};
 
 use super::error::ReconcileError;
 use super::image_check::CheckOutcome;
 use super::image_history::{ImageStep, InstanceImage};
+use super::instance_images::matches_spec;
 use super::name_conflicts::is_bootstrapped;
 use super::{ResourceReconciler, ValidatedSpec, option_file};
 use crate::cluster::config_validation::ConfigValidationResult;
-use crate::cluster::mysqld_states::StartOutcome;
 use crate::context::{SharedClusterState, object_reference};
 use crate::events::{ClusterEvent, EventReason};
+
+/// Settings that are fixed when the data directory is initialized, with their defaults.
+const IMMUTABLE_SETTINGS: [(&str, &str); 2] = [
+    ("lower_case_table_names", "0"),
+    ("innodb_page_size", "16384"),
+];
 
 /// The result of reviewing the current spec.
 #[derive(Default)]
@@ -71,6 +80,9 @@ impl ResourceReconciler {
         spec.images.record_running(&mut spec.cluster, &instances);
         spec.images
             .roll_back_on_failure(&mut spec.cluster, &instances);
+        if review.is_accepted() && is_bootstrapped(resource) {
+            review.refusals = changed_immutable_settings(&spec.cluster, &desired, &instances);
+        }
         if review.is_accepted() {
             let is_new_image = desired.image != spec.cluster.image;
             let is_new_config = desired.config != spec.cluster.config;
@@ -88,9 +100,9 @@ impl ResourceReconciler {
             spec.cluster.clone_from(&desired);
         }
         let mut spec = spec.with_other_fields_of(&desired);
-        let rolled_back = rolled_back_config(&spec, resource, &instances);
-        // Other changed fields, such as the pull Secrets, may work only with the new image.
-        let is_suspended = spec.cluster.image != desired.image || rolled_back.is_some();
+        let rolled_back = rolled_back_config(&spec, resource, &instances, &self.instance_pods());
+        // Other changed fields, such as the memory limit, may need the new image or settings.
+        let is_suspended = !review.is_accepted() || rolled_back.is_some();
         let blocked = instances.iter().filter(|pod| pod.is_blocked);
         spec.restartable = is_suspended.then(|| blocked.map(|pod| pod.ordinal).collect());
         review.refusals.extend(rolled_back);
@@ -176,7 +188,7 @@ impl ResourceReconciler {
         let mut pods = self.instance_pods().into_iter();
         if pods.any(|(_, pod)| !pod.annotations().contains_key(manifests::RESTART_HASH)) {
             cluster.config.retain(|key, value| {
-                wire::variables::canonical_name(key) != "default_time_zone"
+                canonical_name(key) != "default_time_zone"
                     || !value.starts_with(char::is_alphabetic)
             });
         }
@@ -189,19 +201,45 @@ fn rolled_back_config(
     spec: &ValidatedSpec,
     resource: &MySQLCluster,
     instances: &[InstanceImage],
+    pods: &[(Ordinal, Arc<Pod>)],
 ) -> Option<String> {
-    let instance = instances.iter().find(|pod| {
-        matches!(
-            pod.outcome,
-            Some(StartOutcome::Running {
-                is_config_rolled_back: true,
-                ..
+    let instance = instances.iter().find(|instance| {
+        instance.is_config_rolled_back()
+            && pods.iter().any(|(ordinal, pod)| {
+                *ordinal == instance.ordinal && matches_spec(spec, resource, *ordinal, pod)
             })
-        ) && spec.has_spec_hash(resource, pod.ordinal, pod.spec_hash.as_deref())
     })?;
     Some(format!(
         "{} failed to start with spec.config and uses its last working settings. The rolling \
-         restart is suspended. Correct the error shown in status.warnings.",
+         restart is suspended. Correct the error shown in status.warnings. If that changes only \
+         dynamic variables, also delete the Pod.",
         instance.pod
     ))
+}
+
+/// Reports changed [`IMMUTABLE_SETTINGS`]. After a failed start, the previous value may be the
+/// wrong one, so it can be corrected.
+fn changed_immutable_settings(
+    previous: &ValidatedCluster,
+    desired: &ValidatedCluster,
+    instances: &[InstanceImage],
+) -> Vec<String> {
+    if instances.iter().any(InstanceImage::has_failed_start) {
+        return Vec::new();
+    }
+    let check =
+        |(name, default): (&str, &str)| {
+            let [old, new] = [previous, desired].map(|cluster| {
+                let found = cluster
+                    .config
+                    .iter()
+                    .rfind(|(key, _)| canonical_name(key) == name);
+                found.map_or(default, |(_, value)| value.as_str())
+            });
+            (parse_size(old) != parse_size(new)).then(|| format!(
+            "{name} cannot change from {old} to {new} after the data directory is initialized. \
+                 The previous settings remain in effect. Set {name} to {old}."
+        ))
+        };
+    IMMUTABLE_SETTINGS.into_iter().filter_map(check).collect()
 }

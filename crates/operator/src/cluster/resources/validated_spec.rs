@@ -31,9 +31,19 @@ impl ValidatedSpec {
         }
     }
 
-    /// Takes everything except the image and settings from `desired`.
+    /// Takes everything except the image and settings from `desired`. A previous image also keeps
+    /// its pull Secrets.
     pub(super) fn with_other_fields_of(mut self, desired: &ValidatedCluster) -> Self {
         let previous = std::mem::replace(&mut self.cluster, desired.clone());
+        if previous.image != desired.image {
+            let mut secrets = previous.pod_template.image_pull_secrets;
+            for secret in &desired.pod_template.image_pull_secrets {
+                if !secrets.contains(secret) {
+                    secrets.push(secret.clone());
+                }
+            }
+            self.cluster.pod_template.image_pull_secrets = secrets;
+        }
         self.cluster.image = previous.image;
         self.cluster.config = previous.config;
         self
