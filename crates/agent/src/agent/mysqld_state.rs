@@ -48,6 +48,7 @@ pub(crate) struct RunningMysqld {
 impl RunningMysqld {
     /// Takes the peers listed in the init file. Their accounts are verified after startup.
     pub(crate) fn new(child: ChildProcess, login: Login, initial_peers: Vec<String>) -> Self {
+        let last_applied_peers = initial_peers.clone();
         Self {
             child,
             initial_peers,
@@ -58,6 +59,7 @@ impl RunningMysqld {
             binlog: Mutex::default(),
             state: Mutex::new(MysqldRuntimeState {
                 read_only: true,
+                last_applied_peers,
                 ..MysqldRuntimeState::default()
             }),
             semi_sync_lock: tokio::sync::Mutex::new(()),
@@ -79,6 +81,8 @@ pub(crate) struct MysqldRuntimeState {
     /// Peers with unlocked accounts. All others are locked and disconnected. `None` during a change
     /// or after a failed one.
     pub(crate) peers: Option<Vec<String>>,
+    /// The peers of the init file or of the last successful change.
+    pub(crate) last_applied_peers: Vec<String>,
     /// The application credentials that last logged in successfully.
     pub(crate) app: Option<Credentials>,
     /// Credentials that were rejected even after an account update, and when.

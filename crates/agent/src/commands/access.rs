@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 use wire::{AgentState, CommandOutcome, RecordRevision, RejectionReason, ServerState};
 
 use super::{
-    CommandError, CommandSession,
+    CommandError, CommandSession, commit_empty,
     promote::{reset_replication, set_semi_sync},
 };
 use crate::lock;
@@ -127,6 +127,10 @@ pub(crate) async fn disable_writes(
     context: &mut CommandSession<'_>,
     bound: Duration,
 ) -> Result<CommandOutcome, CommandError> {
+    // `super_read_only` does not reject empty transactions (fact 30).
+    let started = Instant::now();
+    commit_empty::cancel(bound / 2).await?;
+    let bound = bound.saturating_sub(started.elapsed());
     let server = context.observe().await?;
     if !server.read_only {
         events::record_before_switchover(context.agent).await;

@@ -1,11 +1,12 @@
 //! `CommitEmpty`: commits empty transactions on the primary under the GTIDs of a replica's no-op
 //! transactions, which are then no longer errant.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use gtid::{Gtid, GtidSet};
 use tokio::{sync::Mutex, time::timeout};
-use wire::{CommandOutcome, EMPTY_TRANSACTIONS_MAX};
+use wire::{CommandOutcome, EMPTY_TRANSACTIONS_MAX, RejectionReason};
 
 use super::{CommandError, CommandSession, require_running};
 use crate::{agent::RunningMysqld, lock, sql::session::Session};
@@ -15,6 +16,20 @@ const REPLY_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Keeps repeated commands from using more connections while a commit waits for acknowledgements.
 static IN_PROGRESS: Mutex<()> = Mutex::const_new(());
+static CANCELLED: AtomicBool = AtomicBool::new(false);
+
+/// Stops the background commits and waits for the current one. The caller holds the command
+/// session, so that no others start.
+pub(super) async fn cancel(bound: Duration) -> Result<(), CommandError> {
+    CANCELLED.store(true, Ordering::SeqCst);
+    match timeout(bound, IN_PROGRESS.lock()).await {
+        Ok(_guard) => Ok(()),
+        Err(_) => Err(CommandError::refused(
+            RejectionReason::Blocked,
+            "an empty transaction is still committing",
+        )),
+    }
+}
 
 /// Returns `Done` if the commits finish quickly, otherwise `Started`.
 pub(crate) async fn commit_on_primary(
@@ -38,6 +53,7 @@ pub(crate) async fn commit_on_primary(
     let Ok(guard) = IN_PROGRESS.try_lock() else {
         return Ok(CommandOutcome::Started);
     };
+    CANCELLED.store(false, Ordering::SeqCst);
     let running = require_running(context.agent)?;
     let (sender, receiver) = tokio::sync::oneshot::channel();
     tokio::spawn(async move {
@@ -60,6 +76,9 @@ async fn commit_all(running: &RunningMysqld, gtids: &GtidSet) -> Result<(), Comm
         for gtid in numbers.filter_map(|number| Gtid::new(uuid, None, number)) {
             // `super_read_only` does not reject empty transactions (fact 30).
             require_writable(running)?;
+            if CANCELLED.load(Ordering::SeqCst) {
+                return Err(CommandError::wrong_state("writes are being disabled"));
+            }
             for statement in empty_transaction(&gtid) {
                 session.query_without_timeout(&statement).await?;
             }
@@ -86,4 +105,19 @@ pub(crate) fn empty_transaction(gtid: &Gtid) -> [String; 4] {
         "SET SESSION gtid_next='AUTOMATIC'",
     ]
     .map(str::to_owned)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn cancellation_is_refused_until_the_current_commit_ends() {
+        let commit = IN_PROGRESS.lock().await;
+        let result = cancel(Duration::ZERO).await;
+        assert!(matches!(result, Err(CommandError::Refused { .. })));
+        assert!(CANCELLED.load(Ordering::SeqCst));
+        drop(commit);
+        cancel(Duration::ZERO).await.unwrap();
+    }
 }

@@ -86,7 +86,9 @@ async fn write_accounts(
         }
         updated?;
     }
-    lock(&context.running.state).peers = Some(peers);
+    let mut runtime = lock(&context.running.state);
+    runtime.last_applied_peers.clone_from(&peers);
+    runtime.peers = Some(peers);
     Ok(())
 }
 

@@ -6,6 +6,7 @@ use std::{fs, sync::Arc};
 
 use mysql_async::Row;
 use tokio::time::sleep;
+use wire::ServerState;
 
 use super::{CHECK_INTERVAL, RETRY_INTERVAL, is_serving_writes, last_server_state};
 use crate::agent::{Agent, RunningMysqld};
@@ -160,7 +161,18 @@ impl AccountMonitor<'_> {
 
     /// Stops reporting `users` as fenced. One that has reconnected may have acknowledged commits.
     async fn report_broken_fence(&mut self, users: &[String]) -> Result<(), SqlError> {
-        lock(&self.running.state).peers = None;
+        let last_applied = {
+            let mut runtime = lock(&self.running.state);
+            runtime.peers = None;
+            runtime.last_applied_peers.clone()
+        };
+        // A peer that a failed change left unlocked was never reported as fenced.
+        let unlocked = self.agent.replication_accounts(&last_applied);
+        let mut users = users.to_vec();
+        users.retain(|user| unlocked.iter().all(|peer| peer.user != *user));
+        if users.is_empty() {
+            return Ok(());
+        }
         let query = format!(
             "SELECT 1 FROM performance_schema.threads WHERE processlist_user IN ({}) \
              AND processlist_command LIKE 'Binlog Dump%'",
@@ -187,11 +199,6 @@ impl AccountMonitor<'_> {
                 "the grant tables are empty or still changing",
             ));
         }
-        let replica = last_server_state(self.agent).filter(|server| server.is_replica());
-        let lag = replica.and_then(|server| server.replication?.lag_seconds);
-        if lag.is_some_and(|lag| lag > LAG_MAX_SECONDS) {
-            return Err(CommandError::wrong_state("the replica must catch up first"));
-        }
         Ok(())
     }
 
@@ -204,6 +211,16 @@ impl AccountMonitor<'_> {
         let mut statements = init_file::agent_account_statements(&self.running.login.password);
         statements.extend(init_file::admin_account_statements(&admin_password));
         let mut context = CommandSession::acquire(self.agent, self.running).await?;
+        // A writable primary does not change `super_read_only`, and its commits may be stalled
+        // until the replication accounts are restored.
+        let is_writable = lock(&self.running.state).is_writable_primary();
+        if !is_writable
+            && last_server_state(self.agent).is_none_or(|server| may_block_read_only(&server))
+        {
+            return Err(CommandError::wrong_state(
+                "the instance must finish its pending transactions first",
+            ));
+        }
         if context.session.execute("DO 1").await.is_err() {
             std::mem::swap(&mut *context.session, &mut self.session);
         }
@@ -237,7 +254,56 @@ impl AccountMonitor<'_> {
     }
 }
 
+/// Whether re-enabling `super_read_only` could time out. Lag is also unknown on an idle replica
+/// that cannot connect to its source.
+fn may_block_read_only(server: &ServerState) -> bool {
+    server.semi_sync.stalled
+        || server
+            .replication
+            .as_ref()
+            .is_some_and(|replication| match replication.lag_seconds {
+                Some(lag) => lag > LAG_MAX_SECONDS,
+                None => replication.applier && !server.executed.contains(&replication.retrieved),
+            })
+}
+
 fn is_intact(row: &Row, peer: &ReplicationAccount) -> bool {
     let has = |column, value: &str| column_text(row, column).as_deref() == Some(value);
     has("user", &peer.user) && has("subject", &peer.subject) && has("intact", "1")
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::may_block_read_only;
+
+    #[test]
+    fn repair_waits_for_stalled_commits_and_a_busy_applier() {
+        let uuid = "11111111-1111-1111-1111-111111111111";
+        let position = json!({"file": 1, "offset": 4});
+        for (stalled, applier, lag, retrieved, expected) in [
+            (false, true, Some(1), 9, false),
+            (false, true, Some(2), 9, true),
+            (false, true, None, 9, true),
+            (false, true, None, 5, false),
+            (false, false, None, 9, false),
+            (true, false, None, 5, true),
+        ] {
+            let server = json!({
+                "uuid": uuid, "version": "9.7.4", "executed": format!("{uuid}:1-5"),
+                "read_only": true, "offline": false,
+                "binlog_end": position, "last_binlog_gtids": "",
+                "semi_sync": {"enabled": true, "k": 1, "waiting": 0, "no_tx": 0},
+                "replication": {
+                    "host": "shop-0", "receiver": "Yes", "applier": applier, "lag_seconds": lag,
+                    "retrieved": format!("{uuid}:1-{retrieved}"), "position": position,
+                    "semi_sync_enabled": true, "semi_sync_active": true,
+                },
+            });
+            let mut server: wire::ServerState = serde_json::from_value(server).unwrap();
+            server.semi_sync.stalled = stalled;
+            assert_eq!(may_block_read_only(&server), expected, "{server:?}");
+        }
+    }
 }

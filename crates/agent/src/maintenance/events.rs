@@ -12,7 +12,7 @@ use tokio::time::{sleep, timeout};
 
 use super::{CHECK_INTERVAL, RETRY_INTERVAL, is_serving_writes, list_names};
 use crate::agent::{Agent, RunningMysqld};
-use crate::commands::CommandError;
+use crate::commands::{CommandError, app_account::Credentials};
 use crate::sql::quote;
 use crate::sql::session::{SESSION_SETTINGS, Session, SqlError, column_text};
 
@@ -148,7 +148,7 @@ impl EventReconciler<'_> {
             return Ok(());
         }
         let mut recorded = self.read_records().await?;
-        let (mut changes, mut inherited, mut unknown) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut changes, mut inherited, mut manual) = (Vec::new(), Vec::new(), Vec::new());
         for row in &events {
             let Some((event, live)) = parse_status(row) else {
                 continue;
@@ -165,8 +165,11 @@ impl EventReconciler<'_> {
                     live.enabled,
                     live.altered
                 )),
+                Step::Enable if self.app_could_impersonate_definer(&event, row).await? => {
+                    manual.push(format!("{}.{}", event.schema, event.name));
+                }
                 Step::Enable => inherited.push((event, row)),
-                Step::ReportUnknown => unknown.push(format!("{}.{}", event.schema, event.name)),
+                Step::ReportUnknown => manual.push(format!("{}.{}", event.schema, event.name)),
             }
         }
         if !changes.is_empty() {
@@ -189,14 +192,34 @@ impl EventReconciler<'_> {
                 "there are more than {EVENTS_MAX} events"
             )));
         }
-        let message = list_names(&unknown).map(|names| {
+        let message = list_names(&manual).map(|names| {
             format!(
                 "Scheduled events do not run because their status on the former primary is \
-                 unknown: {names}. Run ALTER EVENT … ENABLE or DISABLE as each event's definer."
+                 unknown, or the application account can alter them but is not their definer: \
+                 {names}. Run ALTER EVENT … ENABLE or DISABLE as each event's definer."
             )
         });
         self.agent.set_warning(WARNING, message);
         Ok(())
+    }
+
+    /// The application could replace the body of such an event just before `ALTER DEFINER`, and
+    /// that body would then run with the definer's privileges.
+    async fn app_could_impersonate_definer(
+        &mut self,
+        event: &EventName,
+        row: &Row,
+    ) -> Result<bool, CommandError> {
+        let user = Credentials::read(&self.agent.options.app_dir)?.user;
+        if column_text(row, "definer") == Some(format!("{user}@%")) {
+            return Ok(false);
+        }
+        let (user, schema) = (quote::literal(&user), quote::literal(&event.schema));
+        let query = format!(
+            "SELECT 1 FROM mysql.db WHERE user={user} AND host='%' AND event_priv='Y' \
+             AND ({schema} = db OR {schema} LIKE db ESCAPE X'5C')"
+        );
+        Ok(!self.session.query_without_timeout(&query).await?.is_empty())
     }
 
     async fn read_records(&mut self) -> Result<BTreeMap<EventName, Status>, CommandError> {

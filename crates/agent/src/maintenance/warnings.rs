@@ -8,7 +8,7 @@ use super::{NAMES_MAX, list_names};
 use crate::agent::{Agent, RunningMysqld};
 use crate::sql::session::{Session, SqlError, column_text};
 
-const SCAN_INTERVAL_MIN: Duration = Duration::from_secs(10);
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// With many tables, the interval grows so that scans take at most 1% of the time.
 const INTERVAL_PER_SCAN_DURATION: u32 = 100;
 const SCAN_INTERVAL_MAX: Duration = Duration::from_hours(1);
@@ -29,28 +29,49 @@ const EXTRA_CHANNELS_QUERY: &str = "SELECT channel_name AS name \
 
 pub(super) async fn run(agent: &Agent, running: &RunningMysqld) {
     let mut session = Session::lazy(running.login.clone());
-    let mut interval = SCAN_INTERVAL_MIN;
+    let mut next_scan = Instant::now();
     loop {
-        sleep(interval).await;
-        let started = Instant::now();
-        if let Err(error) = scan(agent, &mut session).await {
-            tracing::warn!(%error, "failed to check tables and replication channels");
+        sleep(CHECK_INTERVAL).await;
+        if let Err(error) = check_channels(agent, &mut session).await {
+            tracing::warn!(%error, "failed to check replication channels");
         }
-        interval = (started.elapsed() * INTERVAL_PER_SCAN_DURATION)
-            .clamp(SCAN_INTERVAL_MIN, SCAN_INTERVAL_MAX);
+        let started = Instant::now();
+        if started < next_scan {
+            continue;
+        }
+        if let Err(error) = scan_tables(agent, &mut session).await {
+            tracing::warn!(%error, "failed to check tables");
+        }
+        next_scan =
+            started + (started.elapsed() * INTERVAL_PER_SCAN_DURATION).min(SCAN_INTERVAL_MAX);
     }
 }
 
-async fn scan(agent: &Agent, session: &mut Session) -> Result<(), SqlError> {
+async fn query_names(session: &mut Session, query: &str) -> Result<Vec<String>, SqlError> {
     session.query_without_timeout(LIMIT_EXECUTION_TIME).await?;
+    let query = format!("{query} ORDER BY name LIMIT {}", NAMES_MAX + 1);
+    let rows = session.query_without_timeout(&query).await?;
+    Ok(rows
+        .iter()
+        .filter_map(|row| column_text(row, "name"))
+        .collect())
+}
+
+async fn check_channels(agent: &Agent, session: &mut Session) -> Result<(), SqlError> {
+    let names = query_names(session, EXTRA_CHANNELS_QUERY).await?;
+    let message = list_names(&names).map(|names| {
+        format!(
+            "The replica has additional replication channels: {names}. Their transactions are \
+             errant, and Katazuke stops them whenever it reconfigures replication. Remove them \
+             with RESET REPLICA ALL FOR CHANNEL."
+        )
+    });
+    agent.set_warning("ExtraReplicationChannels", message);
+    Ok(())
+}
+
+async fn scan_tables(agent: &Agent, session: &mut Session) -> Result<(), SqlError> {
     for (reason, query, problem, advice) in [
-        (
-            "ExtraReplicationChannels",
-            EXTRA_CHANNELS_QUERY.to_owned(),
-            "The replica has additional replication channels",
-            "Their transactions are errant, and Katazuke stops them whenever it reconfigures \
-             replication. Remove them with RESET REPLICA ALL FOR CHANNEL.",
-        ),
         (
             "MemoryTables",
             format!("{USER_TABLES_QUERY} AND engine='MEMORY'"),
@@ -66,12 +87,7 @@ async fn scan(agent: &Agent, session: &mut Session) -> Result<(), SqlError> {
              key, or a unique key on NOT NULL columns.",
         ),
     ] {
-        let query = format!("{query} ORDER BY name LIMIT {}", NAMES_MAX + 1);
-        let rows = session.query_without_timeout(&query).await?;
-        let names: Vec<String> = rows
-            .iter()
-            .filter_map(|row| column_text(row, "name"))
-            .collect();
+        let names = query_names(session, &query).await?;
         let message = list_names(&names).map(|names| format!("{problem}: {names}. {advice}"));
         agent.set_warning(reason, message);
     }

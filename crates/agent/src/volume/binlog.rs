@@ -261,7 +261,7 @@ impl BinlogScan {
     fn process_query_event(&mut self, body: &[u8]) {
         let text = query_text(body).unwrap_or_default();
         let Some(open) = &mut self.open else { return };
-        open.is_no_op = open.is_no_op && no_op::changes_no_data(text);
+        open.is_no_op = open.is_no_op && no_op::changes_no_data(body);
         if matches_keyword(text, b"BEGIN") || text.starts_with(b"XA START") {
             open.began = true;
         } else if !open.began

@@ -54,6 +54,26 @@ async fn enabled_events_follow_switchover_and_failover() {
     wait_for_rows(&mut session, has_run, &["1"]).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn admin_event_that_the_application_can_alter_stays_disabled() {
+    let cluster = Cluster::start_writable(2).await;
+    let mut session = admin(&cluster, 0).await;
+    let events = "CREATE EVENT shop.exposed ON SCHEDULE EVERY 1 DAY DO DO 1; \
+         CREATE DATABASE ops; CREATE EVENT ops.cleanup ON SCHEDULE EVERY 1 DAY DO DO 1";
+    run(&mut session, events).await;
+    let has_table =
+        "SELECT COUNT(*) FROM information_schema.tables WHERE table_name='katazuke_events'";
+    wait_for_rows(&mut session, has_table, &["1"]).await;
+    let recorded = "SELECT COUNT(*) FROM mysql.katazuke_events";
+    wait_for_rows(&mut session, recorded, &["2"]).await;
+
+    switch_over(&cluster, 0, 1).await;
+    let warning = wait_for_warning(&cluster, 1, "ScheduledEventsNotEnabled").await;
+    assert!(warning.contains(": shop.exposed. "), "{warning}");
+    let enabled = "SELECT event_name FROM information_schema.events WHERE status='ENABLED'";
+    wait_for_rows(&mut admin(&cluster, 1).await, enabled, &["cleanup"]).await;
+}
+
 /// Account changes briefly disable `super_read_only`.
 #[tokio::test(flavor = "multi_thread")]
 async fn events_do_not_run_on_a_read_only_instance() {
