@@ -2,7 +2,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   annotations:
-    mysql.katazuke.dev/restart-hash: 6716d4a206138e4ebbd14e02962c32452d84077ba2e912733eccdce3ce693825
+    mysql.katazuke.dev/restart-hash: 2aca01cdfb3e10b3dcdece70a261e46be227ecc3c93b4aab6e8a4223e7aefda9
     mysql.katazuke.dev/spec-hash: 2b872d8208acb98d92660812e5a138a80acecb94180445b9eb38eb7bce1580c4
     mysql.katazuke.dev/template: '3'
   labels:
