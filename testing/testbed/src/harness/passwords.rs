@@ -50,7 +50,6 @@ impl Drop for AgentPasswordWatcher {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
         if let Some(thread) = self.thread.take() {
-            // It has nothing to say.
             let _ = thread.join();
         }
     }
@@ -91,7 +90,7 @@ fn init_file(agent: i32) -> PathBuf {
 fn parse_password(statements: &str) -> Option<String> {
     let line = statements
         .lines()
-        .find(|line| line.starts_with("ALTER USER katazuke_agent@"))?;
+        .find(|line| line.starts_with("ALTER USER ") && line.contains("katazuke_agent"))?;
     let (_, rest) = line.split_once(" BY '")?;
     rest.split_once('\'')
         .map(|(password, _)| password.to_owned())
@@ -105,6 +104,8 @@ mod tests {
     fn the_password_is_found_in_the_init_file() {
         let file = "SET SESSION sql_log_bin=0;\nALTER USER katazuke_agent@localhost IDENTIFIED WITH caching_sha2_password BY 'p-1' REQUIRE NONE;\n";
         assert_eq!(parse_password(file).as_deref(), Some("p-1"));
+        let quoted = "ALTER USER 'katazuke_agent'@'localhost' IDENTIFIED BY 'p-2';";
+        assert_eq!(parse_password(quoted).as_deref(), Some("p-2"));
         assert_eq!(parse_password("ALTER USER katazuke_agent@local"), None);
         assert_eq!(parse_password("GRANT ALL ON *.* TO x"), None);
     }
