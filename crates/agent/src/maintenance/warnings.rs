@@ -31,10 +31,11 @@ pub(super) async fn run(agent: &Agent, running: &RunningMysqld) {
     let mut session = Session::lazy(running.login.clone());
     let mut next_scan = Instant::now();
     loop {
-        sleep(CHECK_INTERVAL).await;
+        // Log in at startup, because a waiting account statement can block later logins (fact 7).
         if let Err(error) = check_channels(agent, &mut session).await {
             tracing::warn!(%error, "failed to check replication channels");
         }
+        sleep(CHECK_INTERVAL).await;
         let started = Instant::now();
         if started < next_scan {
             continue;
