@@ -77,7 +77,7 @@ async fn cluster_after_switchover(seed: u64) -> (TestEnv, OperatorProcess, Value
 /// While status.ha is older than what the agents know nothing becomes of it, and
 /// clients are served.
 async fn assert_no_action(env: &TestEnv) {
-    env.wait_until("it is told", WAIT_TIMEOUT, |env| {
+    env.wait_until("the report", WAIT_TIMEOUT, |env| {
         is_status_behind(env) && offered_adoption(env).is_some()
     })
     .await;

@@ -381,7 +381,7 @@ async fn reclaims_role_label_and_emits_event() {
             .iter()
             .any(|note| note.contains("argocd"))
     };
-    env.wait_until("that is told", WAIT_TIMEOUT, heard).await;
+    env.wait_until("the report", WAIT_TIMEOUT, heard).await;
 }
 
 #[tokio::test(start_paused = true)]

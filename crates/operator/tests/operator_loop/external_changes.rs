@@ -150,7 +150,7 @@ async fn restores_removed_field_and_names_spec_field() {
             ],
         )
     };
-    env.wait_until("that is told", WAIT_TIMEOUT, said).await;
+    env.wait_until("the report", WAIT_TIMEOUT, said).await;
     assert_idle(&env).await;
 }
 
@@ -217,7 +217,7 @@ async fn update_loop_is_reported_and_rate_limited() {
     };
     env.wait_until("it is as wanted once that ends", WAIT_TIMEOUT, right)
         .await;
-    env.wait_until("that is told", WAIT_TIMEOUT, |env| unstable(env, "False"))
+    env.wait_until("the report", WAIT_TIMEOUT, |env| unstable(env, "False"))
         .await;
     assert_idle(&env).await;
 }

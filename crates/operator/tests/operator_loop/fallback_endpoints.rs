@@ -63,7 +63,7 @@ async fn fallback_slice_routes_to_primary_until_controller_catches_up() {
         let events = env.api.all("events");
         events.iter().any(|event| event["reason"] == "WritersLed")
     };
-    env.wait_until("it is told", WAIT_TIMEOUT, is_told).await;
+    env.wait_until("the report", WAIT_TIMEOUT, is_told).await;
     env.advance(Duration::from_mins(1)).await;
     assert_eq!(target_pods(&env, "theirs"), Some(vec!["shop-9".to_owned()]));
 

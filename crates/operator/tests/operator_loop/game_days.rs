@@ -108,6 +108,6 @@ async fn removes_externally_restored_certificate() {
         all.iter()
             .any(|note| note.contains(".data.gameday.crt of Secret shop-tls-1"))
     };
-    env.wait_until("that is told", WAIT_TIMEOUT, heard).await;
+    env.wait_until("the report", WAIT_TIMEOUT, heard).await;
     assert_idle(&env).await;
 }

@@ -86,7 +86,7 @@ async fn label_repair_is_logged_with_its_own_pass() {
     });
     let is_it = |event: &Value| event["reason"] == "FieldPutBack";
     let told = |env: &TestEnv| env.api.all("events").iter().any(is_it);
-    env.wait_until("it is told", WAIT_TIMEOUT, told).await;
+    env.wait_until("the report", WAIT_TIMEOUT, told).await;
     let lines = log::take_lines();
     let line = lines_with_message(&lines, "event published")
         .find(|line| is_it(line))

@@ -95,7 +95,7 @@ async fn fenced_replica_keeps_pod_and_pvc_and_rejoins() {
     assert_eq!(env.violation(), None);
 }
 
-/// V2: a word of the annotation that nobody can carry out is told and counted, once.
+/// A rejected annotation value is reported and counted once (V2).
 #[tokio::test(start_paused = true)]
 async fn rejected_fence_is_reported_in_status_event_and_metric() {
     let env = TestEnv::new(23, &[("shop", 3)]);
@@ -103,7 +103,7 @@ async fn rejected_fence_is_reported_in_status_event_and_metric() {
     env.advance(SETTLE_TIME).await;
     fence(&env, &json!("shop-7"));
     let is_told = |env: &TestEnv| !cluster_event_messages(env, "FenceRefused").is_empty();
-    env.wait_until("it is told", WAIT_TIMEOUT, is_told).await;
+    env.wait_until("the report", WAIT_TIMEOUT, is_told).await;
     assert_idle(&env).await;
     let why = env.status("shop")["why"].clone();
     let names_it =
@@ -121,7 +121,7 @@ async fn rejected_fence_is_reported_in_status_event_and_metric() {
     env.wait_until("the misspelt key is told", WAIT_TIMEOUT, is_told)
         .await;
 
-    // Another leader reads in the status that it was told.
+    // A new leader sees in the status that the Event was already published.
     drop(process);
     let _next = OperatorProcess::start(&env, "operator-b", 0);
     assert_idle(&env).await;

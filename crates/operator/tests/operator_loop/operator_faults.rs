@@ -159,7 +159,7 @@ async fn fault_ends_when_another_cluster_needs_failover() {
     env.wait_until("it says why it ends", soon, is_refused)
         .await;
     assert!(!is_broken(&env));
-    env.wait_until("mall is mended", WAIT_TIMEOUT / 2, is_healthy)
+    env.wait_until("mall recovers", WAIT_TIMEOUT / 2, is_healthy)
         .await;
 }
 

@@ -77,7 +77,7 @@ async fn restores_owner_references_and_reconnects_to_agents() {
     }
     let words = ["Secret shop-ca", ".metadata.ownerReferences"];
     let said = |env: &TestEnv| has_event(env, "FieldPutBack", &words);
-    env.wait_until("that is told", WAIT_TIMEOUT, said).await;
+    env.wait_until("the report", WAIT_TIMEOUT, said).await;
     assert_idle(&env).await;
     env.api.delete("mysqlclusters", "shop");
     let gone = |env: &TestEnv| env.api.all("secrets").is_empty();
@@ -142,7 +142,7 @@ async fn keeps_orphaned_pod_with_terminating_pvc() {
     let pod = get(&env, "pods", "shop-1")["metadata"]["uid"].clone();
     create_adopting_cluster(&env);
     let said = |env: &TestEnv| env.condition("shop", "Reconciled")["reason"] == "ClaimDeleted";
-    env.wait_until("that is told", WAIT_TIMEOUT, said).await;
+    env.wait_until("the report", WAIT_TIMEOUT, said).await;
     let message = env.condition("shop", "Reconciled")["message"].to_string();
     assert!(
         message.contains("its PVC data-shop-1-0 is terminating"),
@@ -259,5 +259,5 @@ async fn replaced_ca_emits_event() {
     let _next = OperatorProcess::start(&env, "operator-b", 0);
     let words = ["Secret shop-app", "must reload it"];
     let said = |env: &TestEnv| has_event(env, "CertificateRenewed", &words);
-    env.wait_until("that is told", WAIT_TIMEOUT, said).await;
+    env.wait_until("the report", WAIT_TIMEOUT, said).await;
 }

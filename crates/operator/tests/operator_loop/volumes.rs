@@ -44,7 +44,7 @@ async fn applies_deletion_policy_despite_rejected_expansion() {
     update_spec(&env, &json!({"storage": {"size": "9Gi"}}));
     let reason = |env: &TestEnv| env.condition("shop", "Reconciled")["reason"].clone();
     let refused = |env: &TestEnv| reason(env) == "VolumeCannotGrow";
-    env.wait_until("that is told", WAIT_TIMEOUT, refused).await;
+    env.wait_until("the report", WAIT_TIMEOUT, refused).await;
 
     let policy = json!({"policy": "Retain", "protection": true});
     update_spec(&env, &json!({"deletion": policy}));
@@ -222,7 +222,7 @@ async fn reports_protected_pvc_after_cluster_deletion() {
     env.api.delete("mysqlclusters", "shop");
     let notes = |env: &TestEnv| event_messages(env, "VolumeStillProtected");
     let is_told = |env: &TestEnv| !notes(env).is_empty();
-    env.wait_until("it is told", WAIT_TIMEOUT, is_told).await;
+    env.wait_until("the report", WAIT_TIMEOUT, is_told).await;
     let way_out = "kubectl --namespace db label pvc data-shop-0-0 mysql.katazuke.dev/protected-";
     let notes = notes(&env);
     assert!(notes[0].ends_with(way_out), "{notes:?}");

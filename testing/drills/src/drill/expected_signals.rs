@@ -31,7 +31,7 @@ pub(super) enum ExpectedSignals {
     },
     /// Repaired without affecting the cluster: an event, its log line and an API write metric.
     Repaired {
-        /// It is told.
+        /// The reason of the expected Event.
         event: &'static str,
         /// What is written for it.
         writes: &'static str,
@@ -40,7 +40,7 @@ pub(super) enum ExpectedSignals {
     Rejected {
         /// It is in the status.
         condition: ExpectedCondition,
-        /// It is told.
+        /// The reason of the expected Event.
         event: &'static str,
     },
     /// The fault affects only the operator and appears only in its log.

@@ -44,7 +44,7 @@ pub(super) struct DrillObservers<'a> {
     pub(super) pvcs: BTreeSet<(String, String)>,
     pub(super) logs: &'a mut LogScan,
     pub(super) recorder: SignalRecorder,
-    /// What must be heard; `None`: faults by chance.
+    /// The expected signals; `None` for random faults.
     pub(super) expected_signals: Option<&'a ExpectedSignals>,
 }
 

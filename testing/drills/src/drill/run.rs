@@ -190,7 +190,7 @@ impl<'a> DrillRunner<'a> {
 pub(super) struct RunSpec {
     /// Which table the writer fills; what is kept of a failure has its name as well.
     pub(super) table: String,
-    /// What must be heard; `None`: faults by chance.
+    /// The expected signals; `None` for random faults.
     pub(super) expected_signals: Option<&'static ExpectedSignals>,
 }
 

@@ -221,8 +221,8 @@ fn scaling_down_with_policy_delete_removes_only_unused_pvcs() {
     };
     assert!(secrets(0).is_ok() && secrets(1).is_err() && secrets(2).is_err());
     scale(&cluster, &spec(3), 3);
-    let anew = ["data-shop-0-0", "data-shop-1-1", "data-shop-2-1"];
-    assert_eq!(pvc_names(&cluster), anew, "on new generations");
+    let new_pvcs = ["data-shop-0-0", "data-shop-1-1", "data-shop-2-1"];
+    assert_eq!(pvc_names(&cluster), new_pvcs, "on new generations");
     wait_for_retained_volumes(&cluster, &[]);
     cluster.stop_and_verify(writer);
     let uid = cluster.uid();
