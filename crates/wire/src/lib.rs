@@ -5,6 +5,7 @@
 //! types can change freely. Section numbers and rule IDs refer to docs/clustering.md, and fact
 //! numbers to docs/mysql-facts.md.
 
+pub mod backup;
 pub mod archive_exit;
 mod command;
 mod config_validation;

@@ -1,0 +1,142 @@
+//! What the operator, the agents and the `katazuke backup` commands must agree on. Times are Unix
+//! timestamps in seconds.
+
+use gtid::GtidSet;
+use serde::{Deserialize, Serialize};
+
+/// The MySQL account of the archiver and of backup Jobs. It authenticates with a certificate.
+pub const BACKUP_USER: &str = "katazuke_backup";
+/// Mounted credentials Secret of the store.
+pub const STORE_SECRET_DIR: &str = "/etc/katazuke/store";
+/// Mount point of a PVC that serves as the store.
+pub const STORE_VOLUME_DIR: &str = "/var/lib/katazuke/store";
+/// Mount point of a backup Job's scratch volume.
+pub const SCRATCH_DIR: &str = "/var/lib/katazuke/scratch";
+/// A completed restore, inside the agent's directory. It becomes the first data directory.
+pub const RESTORED_DIR_NAME: &str = "restored";
+/// ConfigMap key that exists if the first data directory must come from a restore.
+pub const RESTORE_FILE: &str = "restore";
+/// ConfigMap key with the archiver's `host:port`. It exists while binlogs are archived.
+pub const ARCHIVER_FILE: &str = "archiver";
+/// HTTP route on the probe port: [`ArchiverStatus`] from the archiver, [`JobProgress`] from a Job.
+pub const PATH_STATUS: &str = "/status";
+/// The exit code of a Job that would fail in the same way if it were retried.
+pub const EXIT_PERMANENT: u8 = 3;
+
+/// The common name of the certificate for [`BACKUP_USER`]. Its organization is that of instances.
+pub fn backup_common_name(cluster: &str) -> String {
+    format!("{cluster}-backup")
+}
+
+/// A failure, with a message that gives the cause and the action.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Problem {
+    /// A condition reason, such as `StoreUnavailable`.
+    pub reason: String,
+    /// At most 1,500 bytes.
+    pub message: String,
+}
+
+/// The state of the archiver and of the bucket.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ArchiverStatus {
+    /// The transactions that need no further archiving. `None` until the bucket has been read.
+    pub archived: Option<GtidSet>,
+    /// When the archive last had every acknowledged transaction.
+    pub caught_up_at: Option<i64>,
+    /// Why archiving is failing, and since when. Cleared by the next successful round.
+    pub failure: Option<(Problem, i64)>,
+    /// `None` until the list of backups has been read.
+    pub catalog: Option<CatalogStatus>,
+}
+
+/// The backups in the bucket. Refreshed every 15 seconds.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct CatalogStatus {
+    /// When this list was read.
+    pub read_at: i64,
+    /// The newest 100 backups, newest first.
+    pub backups: Vec<BackupSummary>,
+    /// The earliest time from which every later archived time can be restored.
+    pub restorable_from: Option<i64>,
+    /// Set if no backup can restore the latest transactions. The reason is `NoBackup`,
+    /// `ArchiveGap`, `HistoryForked` or `VersionChanged`.
+    pub backup_needed: Option<Problem>,
+}
+
+/// One backup in the bucket.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct BackupSummary {
+    /// Its identifier in the bucket.
+    pub id: String,
+    /// The name of the MySQLBackup that requested it.
+    pub name: String,
+    /// When the copy of the data was complete.
+    pub taken_at: i64,
+    /// Its compressed size.
+    pub size_bytes: u64,
+    /// The version of the server that it was copied from.
+    pub mysql_version: String,
+    /// `None` if it was not verified.
+    pub verification: Option<Verification>,
+}
+
+/// The result of restoring a backup and comparing table checksums.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Verification {
+    /// When it finished.
+    pub finished_at: i64,
+    /// How long the test restore took.
+    pub restore_seconds: u64,
+    /// The number of tables compared.
+    pub tables: u64,
+    /// The earlier backup that was rolled forward to this one, which also tests the archive.
+    pub replayed_from: Option<String>,
+    /// Set if it failed.
+    pub problem: Option<Problem>,
+}
+
+/// What a Job is doing.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct JobProgress {
+    /// `Starting`, `Cloning`, `Uploading`, `Verifying`, `Pruning`, `Downloading`, `Replaying` or
+    /// `Finishing`.
+    pub stage: String,
+    /// Progress within the stage, if known.
+    pub percent: Option<u8>,
+}
+
+/// A Job's termination message. It fits in the 4,096 bytes that Kubernetes keeps.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum JobResult {
+    /// The backup is in the bucket. Its verification may still have failed.
+    BackedUp(BackupSummary),
+    /// The restored data directory is on the volume.
+    Restored(RestoreSummary),
+    /// Nothing was published or restored.
+    Failed(Problem),
+}
+
+/// A completed restore.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct RestoreSummary {
+    /// The backup that it started from.
+    pub backup: String,
+    /// The restored GTID set, shortened if it is long.
+    pub gtids: String,
+    /// The number of transactions replayed after the backup.
+    pub replayed_transactions: u64,
+    /// The commit time of the last replayed transaction, or else the time of the backup.
+    pub recovered_until: i64,
+    /// How long it took.
+    pub seconds: u64,
+    /// What needs attention: disabled scheduled events, prepared XA transactions, damaged backups.
+    pub warnings: Vec<String>,
+}
