@@ -31,6 +31,8 @@ use crate::sql::session::{Session, SqlError, column_text};
 use plan::{AppliedGtids, Hold, Pressure, excess_files, plan_purge};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// How often the free space is read between checks.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Limits the headers read and the duration of one `PURGE`.
 const BATCH_FILES_MAX: usize = 64;
 /// `PURGE` rewrites the binlog index, which needs space itself.
@@ -52,8 +54,9 @@ pub(crate) async fn monitor_log_space(agent: Arc<Agent>) {
         agent,
         warning_expiry: BTreeMap::new(),
     };
+    let mut free_bytes = 0;
     loop {
-        sleep(CHECK_INTERVAL).await;
+        free_bytes = wait_for_check(&purger.agent.options, free_bytes).await;
         purger.expire_warnings();
         let (Some(running), MysqldState::Running { server }) =
             (purger.agent.running(), purger.agent.state().mysqld)
@@ -74,6 +77,21 @@ pub(crate) async fn monitor_log_space(agent: Arc<Agent>) {
         }
         if let Err(error) = purger.check(&running, &server).await {
             tracing::warn!(%error, "failed to purge binlogs");
+        }
+    }
+}
+
+/// Ends the interval early if an eighth of the previous free space is gone, as when a replica
+/// catches up. Binlogs cannot be purged once the volume is full. Returns the free space.
+async fn wait_for_check(options: &Options, previous_free_bytes: u64) -> u64 {
+    let deadline = Instant::now() + CHECK_INTERVAL;
+    loop {
+        sleep(POLL_INTERVAL).await;
+        let datadir = options.datadir.clone();
+        let disk = tokio::task::spawn_blocking(move || read_disk_space(&datadir)).await;
+        let free_bytes = disk.unwrap_or_default().free_bytes;
+        if free_bytes < previous_free_bytes / 8 * 7 || Instant::now() >= deadline {
+            return free_bytes;
         }
     }
 }
@@ -248,6 +266,8 @@ fn read_excess(options: &Options) -> io::Result<ExcessBinlogs> {
         return Ok(ExcessBinlogs::default());
     }
     let free_bytes = free_bytes.saturating_add(ballast_before.max(ballast()));
+    // The applier will copy the relay logs to the binlogs while the receiver refills them.
+    let free_bytes = free_bytes.saturating_sub(relay_log_bytes(options));
     let paths =
         read_log_index(&options.datadir, layout::BINLOG_BASENAME).map_err(io::Error::other)?;
     let sizes: Vec<u64> = paths
@@ -268,6 +288,12 @@ fn read_excess(options: &Options) -> io::Result<ExcessBinlogs> {
         gtids,
         critical,
     })
+}
+
+fn relay_log_bytes(options: &Options) -> u64 {
+    let paths = read_log_index(&options.datadir, layout::RELAY_LOG_BASENAME).unwrap_or_default();
+    let files = paths.iter().filter_map(|path| fs::metadata(path).ok());
+    files.map(|file| file.len()).sum()
 }
 
 async fn query_applied(options: &Options, server: &ServerState, stored: Topology) -> AppliedGtids {

@@ -78,7 +78,11 @@ async fn five_volumes_of_binlogs_stop_neither_writes_nor_failover() {
     wait_until_applied(&cluster, 1, 0).await;
     cluster.execute(2, Command::Fence).await;
     let backlog = (cluster.state(1).await.disk.free_bytes >> 20) * 11 / 10;
-    write_binlogs(&cluster, 0, backlog).await;
+    // Unapplied relay logs on instance 1 would leave less room for the binlogs that 2 needs.
+    for written in (0..backlog).step_by(8) {
+        write_binlogs(&cluster, 0, (backlog - written).min(8)).await;
+        wait_until_applied(&cluster, 1, 0).await;
+    }
     let written = cluster.query_server(0).await.executed;
     let VolumeState::Data { on_disk } = cluster.kill_mysqld(0).await.volume else {
         panic!("the volume has no data")
