@@ -56,8 +56,12 @@ pub fn write_mysqld_wrapper(directory: &Path, user: User) -> PathBuf {
     };
     let program = directory.join("mysqld");
     let root = root.display();
-    // A test account with privileges that Katazuke's accounts lack.
-    let auditor = "CREATE USER IF NOT EXISTS auditor@localhost IDENTIFIED BY 'auditor'; GRANT SELECT ON *.* TO auditor@localhost; CREATE USER IF NOT EXISTS hand@localhost IDENTIFIED BY 'hand'; GRANT ALL ON *.* TO hand@localhost WITH GRANT OPTION;";
+    // Test accounts with privileges that Katazuke's accounts lack. MySQL 8.4 logs a syntax error
+    // if a line of the init file has several statements.
+    let auditor = "CREATE USER IF NOT EXISTS auditor@localhost IDENTIFIED BY 'auditor';\n\
+                   GRANT SELECT ON *.* TO auditor@localhost;\n\
+                   CREATE USER IF NOT EXISTS hand@localhost IDENTIFIED BY 'hand';\n\
+                   GRANT ALL ON *.* TO hand@localhost WITH GRANT OPTION;";
     let script = format!(
         "#!/bin/sh\nfor word in \"$@\"; do case $word in \
          --init-file=*) echo \"{auditor}\" >>\"${{word#--init-file=}}\";; esac; done\nexec {root}/lib64/ld-linux-x86-64.so.2 --library-path \
