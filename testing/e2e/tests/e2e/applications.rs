@@ -2,8 +2,6 @@
 
 mod credentials;
 
-use std::time::Instant;
-
 use e2e::{BackgroundClient, ClusterFixture, SharedCluster, Undo, test_bed};
 use serde_json::{Value, json};
 use testbed::harness::{Signal, pod_is_ready};
@@ -110,7 +108,7 @@ fn lagging_replica_leaves_the_read_service_unless_it_is_the_last() {
 }
 
 #[test]
-fn writes_return_when_the_primary_is_deleted_after_a_large_keyless_delete() {
+fn deleted_primary_resumes_while_replicas_apply_a_large_keyless_delete() {
     SHARED.run(|topology| {
         let (cluster, primary) = (topology.cluster, &topology.primary);
         let replicas = &topology.replicas;
@@ -127,14 +125,35 @@ fn writes_return_when_the_primary_is_deleted_after_a_large_keyless_delete() {
             cluster.wait_for_rows(&cluster.pod_client(replica), count, "150000");
         }
 
+        // The row locks keep the appliers from finishing, and the cordon keeps the primary from
+        // returning, so the order of events does not depend on the machine's speed.
+        let lock_last_row = |replica: &String| {
+            let mut session = topology.admin(replica);
+            for statement in [
+                "SET TRANSACTION ISOLATION LEVEL READ COMMITTED",
+                "BEGIN",
+                "SELECT n FROM app.keyless WHERE n = 150000 FOR SHARE",
+            ] {
+                session.run(statement).unwrap();
+            }
+            session
+        };
+        let locks: Vec<_> = replicas.iter().map(lock_last_row).collect();
+        let node = cluster.kubectl(&["get", "pod", primary, "-o=jsonpath={.spec.nodeName}"]);
+        let cordon = Undo(|| drop(test_bed().cluster.kubectl(["uncordon", &node])));
+        cluster.kubectl(&["cordon", &node]);
+
         cluster.app_sql("DELETE FROM keyless");
-        let started = Instant::now();
         cluster.kubectl(&["delete", "pod", primary]);
-        let rows = cluster.app_sql(&format!("INSERT INTO keyless VALUES (0, ''); {count}"));
-        let seconds = started.elapsed().as_secs();
-        println!("writes returned {seconds} s after the Pod was deleted");
-        assert_eq!(rows, "1");
-        assert!(seconds < 60);
+        cluster.wait_for_explanation(&["Progress: ", "rows changed in the current one"]);
+        drop(cordon);
+        cluster.app_sql("INSERT INTO keyless VALUES (0, '')");
+        assert_eq!(cluster.pod_client(primary).sql("SELECT @@read_only").unwrap(), "0");
+        for mut session in locks {
+            let rows = session.query_value("SELECT COUNT(*) FROM app.keyless");
+            assert_eq!(rows.unwrap(), "150000");
+        }
+        assert_eq!(cluster.app_sql(count), "1");
         cluster.app_sql("DROP TABLE keyless");
     });
 }
