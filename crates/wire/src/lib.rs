@@ -5,8 +5,8 @@
 //! types can change freely. Section numbers and rule IDs refer to docs/clustering.md, and fact
 //! numbers to docs/mysql-facts.md.
 
-pub mod backup;
 pub mod archive_exit;
+pub mod backup;
 mod command;
 mod config_validation;
 mod display;
@@ -15,6 +15,7 @@ pub mod layout;
 mod notice;
 pub mod operator_fault;
 mod peer;
+pub mod quote;
 mod rollback_archive;
 mod state;
 pub mod variables;

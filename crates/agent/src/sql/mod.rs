@@ -3,5 +3,6 @@
 pub(crate) mod accounts;
 pub(crate) mod connection_reserve;
 pub(crate) mod observe;
-pub(crate) mod quote;
 pub(crate) mod session;
+
+pub(crate) use wire::quote;

@@ -1,13 +1,13 @@
-//! Quotes names and values for the agent's SQL. Requires the `sql_mode` and character set of
-//! [`super::session::SESSION_SETTINGS`].
+//! Quotes names and values for SQL. The session must use utf8mb4, and its `sql_mode` must not
+//! include `NO_BACKSLASH_ESCAPES`.
 
 /// Quotes the name of a schema, table, event or variable.
-pub(crate) fn identifier(name: &str) -> String {
+pub fn identifier(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 
 /// Quotes a string. The result has no line breaks, so it is also valid in an init file.
-pub(crate) fn literal(text: &str) -> String {
+pub fn literal(text: &str) -> String {
     let escaped = text
         .replace('\\', "\\\\")
         .replace('\'', "''")
@@ -18,7 +18,7 @@ pub(crate) fn literal(text: &str) -> String {
 }
 
 /// Quotes strings for an `IN` list.
-pub(crate) fn literals(texts: impl IntoIterator<Item = impl AsRef<str>>) -> String {
+pub fn literals(texts: impl IntoIterator<Item = impl AsRef<str>>) -> String {
     let quoted: Vec<String> = texts
         .into_iter()
         .map(|text| literal(text.as_ref()))
@@ -27,7 +27,7 @@ pub(crate) fn literals(texts: impl IntoIterator<Item = impl AsRef<str>>) -> Stri
 }
 
 /// Quotes an account name.
-pub(crate) fn account(user: &str, host: &str) -> String {
+pub fn account(user: &str, host: &str) -> String {
     format!("{}@{}", literal(user), literal(host))
 }
 
