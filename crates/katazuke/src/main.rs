@@ -16,6 +16,9 @@ enum Command {
     /// Run the mysqld supervisor or its tools.
     #[command(subcommand)]
     Agent(Agent),
+    /// Archive binary logs, and create, list or restore backups.
+    #[command(subcommand)]
+    Backup(Box<backup::Command>),
     /// Run the game day controller, which injects scheduled faults and reports the results.
     Gameday(Box<gameday_controller::Options>),
     /// Write to a MySQL endpoint during a failure test and check for lost writes.
@@ -48,6 +51,7 @@ fn main() -> ExitCode {
         Command::Operator(options) => operator::main(*options),
         Command::Explain(args) => operator::cluster::explain::print_explanation(&args),
         Command::LogLevel(args) => logs::run_log_level(&args),
+        Command::Backup(command) => backup::main(&command),
         Command::Gameday(options) => gameday_controller::main(*options),
         Command::Verify(options) => verify::main(&options),
         Command::Agent(Agent::Run(options)) => agent::main(*options),

@@ -1,0 +1,140 @@
+//! Compresses transactions into a segment and uploads it.
+
+use std::io::Write;
+
+use bytes::Bytes;
+use jiff::{SignedDuration, Timestamp};
+
+use crate::{
+    BackupError,
+    binlog::Transaction,
+    format::{
+        encode,
+        segment::{Body, HEADER_BYTES_MAX, LARGE_DIR, SegmentHeader, segment_key, segment_name},
+        sha256,
+    },
+    store::{
+        Creation, Store,
+        pieces::{PIECE_BYTES, upload_piece},
+    },
+};
+
+/// A segment ends with the transaction that exceeds this uncompressed size.
+const SEGMENT_BYTES: usize = 32 << 20;
+/// The reason of the error for a segment that already exists.
+pub(super) const CONFLICT: &str = "SegmentConflict";
+
+/// A segment that has not been published yet.
+pub(super) struct SegmentWriter {
+    store: Store,
+    header: SegmentHeader,
+    pub(super) source: String,
+    encoder: zstd::Encoder<'static, Vec<u8>>,
+    written_bytes: usize,
+    /// Where the pieces of a large segment go. It is unique, because another archiver may be
+    /// writing a segment with the same number.
+    directory: String,
+    pieces: Vec<String>,
+}
+
+impl SegmentWriter {
+    pub(super) fn new(
+        store: &Store,
+        previous: &SegmentHeader,
+        source: String,
+    ) -> Result<Self, BackupError> {
+        let header = previous.successor();
+        let (name, unique) = (segment_name(header.sequence), uuid::Uuid::new_v4());
+        Ok(Self {
+            store: store.clone(),
+            header,
+            source,
+            encoder: zstd::Encoder::new(Vec::new(), 1).map_err(compression_failed)?,
+            written_bytes: 0,
+            directory: format!("{LARGE_DIR}/{name}-{}", unique.simple()),
+            pieces: Vec::new(),
+        })
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.written_bytes >= SEGMENT_BYTES
+    }
+
+    pub(super) async fn write(&mut self, bytes: &[u8]) -> Result<(), BackupError> {
+        self.encoder.write_all(bytes).map_err(compression_failed)?;
+        self.written_bytes += bytes.len();
+        let compressed = self.encoder.get_mut();
+        if compressed.len() > PIECE_BYTES {
+            let rest = compressed.split_off(PIECE_BYTES);
+            let piece = std::mem::replace(compressed, rest).into();
+            let uploaded = upload_piece(&self.store, &self.directory, self.pieces.len(), piece);
+            self.pieces.push(uploaded.await?);
+        }
+        Ok(())
+    }
+
+    /// Records a transaction that has been written completely.
+    pub(super) fn record(&mut self, transaction: Transaction) {
+        // A restore to any earlier time stops at or before this transaction.
+        let just_before = transaction.committed_at - SignedDuration::from_micros(1);
+        self.header.complete_until = self.header.complete_until.max(just_before);
+        self.header.gtids.insert(transaction.gtid.clone());
+        self.header.last_transaction = Some((transaction.gtid, transaction.committed_at));
+    }
+
+    /// Publishes the segment. `caught_up_at` is a time at which no later transaction had been
+    /// acknowledged.
+    pub(super) async fn finish(
+        mut self,
+        caught_up_at: Option<Timestamp>,
+    ) -> Result<SegmentHeader, BackupError> {
+        let mut inline = self.encoder.finish().map_err(compression_failed)?;
+        let is_large = !self.pieces.is_empty() || inline.len() > PIECE_BYTES;
+        if is_large {
+            for piece in std::mem::take(&mut inline).chunks(PIECE_BYTES) {
+                let (index, piece) = (self.pieces.len(), Bytes::copy_from_slice(piece));
+                let uploaded = upload_piece(&self.store, &self.directory, index, piece);
+                self.pieces.push(uploaded.await?);
+            }
+        } else {
+            self.pieces.push(sha256(&inline));
+        }
+        self.header.body = Some(Body {
+            source: self.source,
+            pieces: self.pieces,
+            directory: is_large.then_some(self.directory),
+        });
+        if let Some(time) = caught_up_at {
+            self.header.complete_until = self.header.complete_until.max(time);
+        }
+        publish(&self.store, self.header, &inline).await
+    }
+}
+
+/// Creates a segment. This is the archive's only lock: of two archivers, one gets a conflict.
+pub(super) async fn publish(
+    store: &Store,
+    header: SegmentHeader,
+    inline: &[u8],
+) -> Result<SegmentHeader, BackupError> {
+    let (key, mut object) = (segment_key(header.sequence), encode(&header)?);
+    if object.len() > HEADER_BYTES_MAX {
+        let message = format!(
+            "the header of segment {key} would exceed {HEADER_BYTES_MAX} bytes because \
+             gtid_executed has too many intervals. Fill its gaps with empty transactions"
+        );
+        return Err(BackupError::other("GtidSetTooLarge", message));
+    }
+    object.extend_from_slice(inline);
+    match store.create(&key, object.into()).await? {
+        Creation::Created => Ok(header),
+        Creation::AlreadyExists => {
+            let message = format!("segment {key} already exists. Another archiver may be running");
+            Err(BackupError::other(CONFLICT, message))
+        }
+    }
+}
+
+fn compression_failed(error: std::io::Error) -> BackupError {
+    BackupError::io("compress a segment")(error)
+}

@@ -1,0 +1,244 @@
+//! Splits a binary log into transactions. A GTID event states its transaction's length, so no other
+//! event needs to be parsed or held in memory.
+
+use std::io::{self, Read, Write};
+
+use gtid::{Gtid, Uuid};
+use jiff::Timestamp;
+use mysql_common::{
+    binlog::{
+        BinlogCtx,
+        consts::BinlogVersion,
+        events::{FormatDescriptionEvent, GtidEvent},
+    },
+    io::ParseBuf,
+};
+
+const MAGIC: &[u8; 4] = b"\xfebin";
+pub(crate) const HEADER_BYTES: usize = 19;
+/// The limit for events that are buffered: format descriptions, rotations and GTID events.
+const SMALL_EVENT_BYTES_MAX: usize = 4096;
+/// The CRC-32 of any event that ends in its own correct CRC-32.
+pub(crate) const CRC_RESIDUE: u32 = 0x2144_df1c;
+const IGNORABLE_FLAG: u8 = 0x80;
+
+/// Event types, as numbered in the file format.
+pub(crate) mod kind {
+    pub(crate) const STOP: u8 = 3;
+    pub(crate) const ROTATE: u8 = 4;
+    pub(crate) const FORMAT_DESCRIPTION: u8 = 15;
+    pub(crate) const HEARTBEAT: u8 = 27;
+    pub(crate) const GTID: u8 = 33;
+    pub(crate) const PREVIOUS_GTIDS: u8 = 35;
+    pub(crate) const HEARTBEAT_V2: u8 = 41;
+    pub(crate) const GTID_TAGGED: u8 = 42;
+}
+
+pub(crate) fn invalid(problem: impl Into<String>) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, problem.into())
+}
+
+/// The common header of an event.
+pub(crate) struct EventHeader(pub(crate) [u8; HEADER_BYTES]);
+
+impl EventHeader {
+    pub(crate) fn kind(&self) -> u8 {
+        self.0[4]
+    }
+
+    pub(crate) fn body_bytes(&self) -> io::Result<usize> {
+        let size = u32::from_le_bytes([self.0[9], self.0[10], self.0[11], self.0[12]]);
+        let body = (size as usize).checked_sub(HEADER_BYTES);
+        body.ok_or_else(|| invalid("an event is shorter than its header"))
+    }
+
+    /// Returns a buffer for the whole event, with the header filled in.
+    pub(crate) fn small_event_buffer(&self) -> io::Result<Vec<u8>> {
+        let size = HEADER_BYTES + self.body_bytes()?;
+        if size > SMALL_EVENT_BYTES_MAX {
+            let kind = self.kind();
+            return Err(invalid(format!("an event of type {kind} has {size} bytes")));
+        }
+        let mut event = self.0.to_vec();
+        event.resize(size, 0);
+        Ok(event)
+    }
+}
+
+/// The start of a transaction.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Transaction {
+    pub(crate) gtid: Gtid,
+    /// The commit time on the server where it originated.
+    pub(crate) committed_at: Timestamp,
+    pub(crate) gtid_event: Vec<u8>,
+    /// The length of the events after the GTID event.
+    pub(crate) remaining_bytes: u64,
+}
+
+impl Transaction {
+    pub(crate) fn parse(gtid_event: Vec<u8>) -> io::Result<Self> {
+        let malformed = || invalid("a transaction does not begin with a valid GTID event");
+        let (header, body) = gtid_event
+            .split_at_checked(HEADER_BYTES)
+            .ok_or_else(malformed)?;
+        // The parser does not check every length.
+        let padded = [body, &[0; 32]].concat();
+        let format = FormatDescriptionEvent::new(BinlogVersion::Version4);
+        let context = BinlogCtx::new(padded.len(), &format, header[4]);
+        let event: GtidEvent = ParseBuf(&padded).parse(context).map_err(|_| malformed())?;
+        let tag = event.tag().map(|tag| tag.as_str().parse());
+        let tag = tag.transpose().map_err(|_| malformed())?;
+        let microseconds = i64::try_from(event.original_commit_timestamp()).ok();
+        let committed_at = microseconds.and_then(|it| Timestamp::from_microsecond(it).ok());
+        let remaining_bytes = event.tx_length().checked_sub(gtid_event.len() as u64);
+        let gtid = Gtid::new(Uuid::from_bytes(event.sid()), tag, event.gno());
+        Ok(Self {
+            gtid: gtid.ok_or_else(malformed)?,
+            committed_at: committed_at.ok_or_else(malformed)?,
+            remaining_bytes: remaining_bytes.ok_or_else(malformed)?,
+            gtid_event,
+        })
+    }
+}
+
+/// Whether the events of a file with this format description end in a CRC-32.
+pub(crate) fn has_checksums(format_description: &[u8]) -> bool {
+    format_description.iter().nth_back(4) == Some(&1)
+}
+
+/// The start of a log file: magic number, format description and an empty Previous_gtids event,
+/// without which MySQL 8.4 rejects a relay log.
+pub(crate) fn file_preamble(format_description: &[u8]) -> Vec<u8> {
+    let mut previous = vec![0; HEADER_BYTES + 8];
+    previous[4] = kind::PREVIOUS_GTIDS;
+    previous[17] = IGNORABLE_FLAG;
+    if has_checksums(format_description) {
+        previous[9] = 31;
+        previous.extend(crc32fast::hash(&previous).to_le_bytes());
+    } else {
+        previous[9] = 27;
+    }
+    [MAGIC, format_description, &previous].concat()
+}
+
+/// Reads the body of a segment.
+pub(crate) struct LogReader<R> {
+    input: R,
+    pub(crate) preamble: Vec<u8>,
+}
+
+impl<R: Read> LogReader<R> {
+    pub(crate) fn open(mut input: R) -> io::Result<Self> {
+        let mut magic = [0; 4];
+        input.read_exact(&mut magic)?;
+        if magic != *MAGIC {
+            return Err(invalid("the content is not a binary log"));
+        }
+        let mut preamble = magic.to_vec();
+        for expected in [kind::FORMAT_DESCRIPTION, kind::PREVIOUS_GTIDS] {
+            let event = read_small_event(&mut input)?.filter(|event| event[4] == expected);
+            preamble.extend(event.ok_or_else(|| invalid("the binary log has no valid header"))?);
+        }
+        Ok(Self { input, preamble })
+    }
+
+    /// Returns the next transaction, which must then be passed to [`Self::copy`].
+    pub(crate) fn next_transaction(&mut self) -> io::Result<Option<Transaction>> {
+        let event = read_small_event(&mut self.input)?;
+        event.map(Transaction::parse).transpose()
+    }
+
+    pub(crate) fn copy(
+        &mut self,
+        transaction: &Transaction,
+        output: &mut impl Write,
+    ) -> io::Result<()> {
+        output.write_all(&transaction.gtid_event)?;
+        let mut events = self.input.by_ref().take(transaction.remaining_bytes);
+        if io::copy(&mut events, output)? < transaction.remaining_bytes {
+            let gtid = &transaction.gtid;
+            return Err(invalid(format!("transaction {gtid} is truncated")));
+        }
+        Ok(())
+    }
+}
+
+fn read_small_event(input: &mut impl Read) -> io::Result<Option<Vec<u8>>> {
+    let mut header = EventHeader([0; HEADER_BYTES]);
+    if input.read(&mut header.0[..1])? == 0 {
+        return Ok(None);
+    }
+    input.read_exact(&mut header.0[1..])?;
+    let mut event = header.small_event_buffer()?;
+    input.read_exact(&mut event[HEADER_BYTES..])?;
+    Ok(Some(event))
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::format::tests::seeded;
+
+    fn event(kind: u8, body: &[u8]) -> Vec<u8> {
+        let mut event = vec![0; HEADER_BYTES];
+        event[4] = kind;
+        event[9] = u8::try_from(HEADER_BYTES + body.len()).unwrap();
+        [&event, body].concat()
+    }
+
+    /// Returns a log and the offsets at which its preamble and its transactions end.
+    fn log(payloads: &[Vec<u8>]) -> (Vec<u8>, Vec<usize>) {
+        let mut log = file_preamble(&event(kind::FORMAT_DESCRIPTION, &[1, 0, 0, 0, 0]));
+        let mut ends = vec![log.len()];
+        for (number, payload) in (1_u64..).zip(payloads) {
+            let length = u8::try_from(HEADER_BYTES + 54 + payload.len()).unwrap();
+            let (source, clock) = ([7; 17], [2; 17]);
+            let rest = [1, 0, 0, 0, 0, 0, 0, length, 0, 0, 0, 0];
+            let body = [&source[..], &number.to_le_bytes(), &clock, &rest].concat();
+            log.extend(event(kind::GTID, &body));
+            log.extend(payload);
+            ends.push(log.len());
+        }
+        (log, ends)
+    }
+
+    fn copy_all(log: &[u8]) -> io::Result<Vec<u8>> {
+        let mut reader = LogReader::open(log)?;
+        let mut copy = reader.preamble.clone();
+        while let Some(transaction) = reader.next_transaction()? {
+            reader.copy(&transaction, &mut copy)?;
+        }
+        Ok(copy)
+    }
+
+    proptest! {
+        #![proptest_config(seeded())]
+
+        #[test]
+        fn only_whole_transactions_are_read(
+            payloads in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..100), 0..5),
+            position: prop::sample::Index,
+            byte: u8,
+        ) {
+            let (mut log, ends) = log(&payloads);
+            prop_assert_eq!(&copy_all(&log).unwrap(), &log);
+            let position = position.index(log.len());
+            prop_assert_eq!(copy_all(&log[..position]).is_ok(), ends.contains(&position));
+            log[position] = byte;
+            prop_assert!(copy_all(&log).ok().is_none_or(|copy| copy == log));
+        }
+
+        #[test]
+        fn a_parsed_gtid_event_is_within_its_transaction(
+            kind in prop::sample::select(vec![kind::GTID, kind::GTID_TAGGED]),
+            body in prop::collection::vec(prop_oneof![Just(2_u8), Just(0), any::<u8>()], 0..90),
+        ) {
+            if let Ok(transaction) = Transaction::parse(event(kind, &body)) {
+                prop_assert_eq!(transaction.gtid_event, event(kind, &body));
+            }
+        }
+    }
+}

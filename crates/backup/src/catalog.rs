@@ -1,0 +1,201 @@
+//! What a cluster's directory in the store contains.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+use serde::de::DeserializeOwned;
+use wire::backup::{BackupSummary, Verification};
+
+use crate::{
+    BackupError,
+    format::{
+        ClusterName, decode,
+        manifest::{
+            DOCUMENT_BYTES_MAX, MANIFEST_DIR, Manifest, VERIFICATION_DIR, manifest_key,
+            verification_key,
+        },
+        segment::{LOG_DIR, SegmentHeader, parse_sequence, read_header, segment_name},
+    },
+    store::Store,
+};
+
+/// A backup. Its manifest's list of pieces is left out to save memory.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Backup {
+    pub(crate) manifest: Manifest,
+    pub(crate) verification: Option<Verification>,
+}
+
+impl Backup {
+    pub(crate) fn is_verified(&self) -> bool {
+        let verification = self.verification.as_ref();
+        verification.is_some_and(|verification| verification.problem.is_none())
+    }
+
+    pub(crate) fn summary(&self) -> BackupSummary {
+        BackupSummary {
+            id: self.manifest.id.clone(),
+            name: self.manifest.name.clone(),
+            taken_at: self.manifest.taken_at.as_second(),
+            size_bytes: self.manifest.size_bytes,
+            mysql_version: self.manifest.mysql_version.clone(),
+            verification: self.verification.clone(),
+        }
+    }
+}
+
+/// The backups of one cluster.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Catalog {
+    /// Oldest first.
+    pub(crate) backups: Vec<Backup>,
+    /// The IDs of unreadable manifests, with the error.
+    pub(crate) damaged: BTreeMap<String, String>,
+}
+
+impl Catalog {
+    pub(crate) async fn read(store: &Store) -> Result<Self, BackupError> {
+        Self::default().refreshed(store).await
+    }
+
+    /// Reads the catalog again. Objects are immutable, so only new ones are downloaded.
+    pub(crate) async fn refreshed(&self, store: &Store) -> Result<Self, BackupError> {
+        let verified = list_ids(store, VERIFICATION_DIR).await?;
+        let mut catalog = Self::default();
+        for id in list_ids(store, MANIFEST_DIR).await? {
+            let known = self.backups.iter().find(|backup| backup.manifest.id == id);
+            let mut backup = match known {
+                Some(backup) => backup.clone(),
+                None => match read_manifest(store, &id).await {
+                    Ok(mut manifest) => {
+                        manifest.pieces = Vec::new();
+                        Backup {
+                            manifest,
+                            verification: None,
+                        }
+                    }
+                    Err(error @ BackupError::Damaged { .. }) => {
+                        catalog.damaged.insert(id, error.to_string());
+                        continue;
+                    }
+                    Err(error) => return Err(error),
+                },
+            };
+            if backup.verification.is_none() && verified.contains(&id) {
+                backup.verification = Some(read_verification(store, &id).await?);
+            }
+            catalog.backups.push(backup);
+        }
+        catalog
+            .backups
+            .sort_by_key(|backup| backup.manifest.taken_at);
+        Ok(catalog)
+    }
+
+    /// Returns the header of the newest segment, or `None` if the archive is empty.
+    pub(crate) async fn read_archive_end(
+        &self,
+        store: &Store,
+    ) -> Result<Option<SegmentHeader>, BackupError> {
+        let known = self
+            .backups
+            .iter()
+            .map(|it| it.manifest.first_segment)
+            .max();
+        let mut last = known;
+        for_each_segment(store, known.unwrap_or(0), |it| last = last.max(Some(it))).await?;
+        match last {
+            Some(sequence) => Ok(Some(read_header(store, sequence).await?)),
+            None => Ok(None),
+        }
+    }
+
+    /// The earliest time from which the archive reaches `end` without a gap.
+    pub(crate) fn restorable_from(&self, end: &SegmentHeader) -> Option<Timestamp> {
+        let archived = end.after();
+        let mut manifests = self.backups.iter().map(|backup| &backup.manifest);
+        let oldest =
+            manifests.find(|it| it.gtids.contains(&end.base) && archived.contains(&it.gtids));
+        oldest.map(|manifest| manifest.taken_at)
+    }
+}
+
+/// Passes the numbers of the existing segments from `first` on, in any order.
+pub(crate) async fn for_each_segment(
+    store: &Store,
+    first: u64,
+    mut visit: impl FnMut(u64),
+) -> Result<(), BackupError> {
+    let after = first.checked_sub(1).map(segment_name).unwrap_or_default();
+    let visit = |name: &str| parse_sequence(name).into_iter().for_each(&mut visit);
+    store.for_each_name(LOG_DIR, &after, visit).await
+}
+
+/// Returns the clusters with this name that have a backup.
+pub(crate) async fn find_clusters(
+    root: &Store,
+    name: &ClusterName,
+) -> Result<Vec<ClusterName>, BackupError> {
+    let uids = match &name.uid {
+        Some(uid) => vec![uid.clone()],
+        None => root.directories(&name.directory()).await?,
+    };
+    let mut clusters = Vec::new();
+    for uid in uids {
+        let cluster = ClusterName {
+            uid: Some(uid),
+            ..name.clone()
+        };
+        let store = root.child(&cluster.directory());
+        if !list_ids(&store, MANIFEST_DIR).await?.is_empty() {
+            clusters.push(cluster);
+        }
+    }
+    Ok(clusters)
+}
+
+/// Opens the directory of a cluster that writes to the store.
+pub(crate) fn open_own_directory(
+    options: &crate::cli::StoreOptions,
+    cluster: &str,
+) -> Result<Store, BackupError> {
+    let name = ClusterName::parse(cluster)?;
+    if name.uid.is_none() {
+        return Err(BackupError::InvalidOption(format!(
+            "the cluster {cluster:?} is not of the form NAMESPACE/NAME/UID"
+        )));
+    }
+    Ok(Store::open(options)?.child(&name.directory()))
+}
+
+pub(crate) async fn read_manifest(store: &Store, id: &str) -> Result<Manifest, BackupError> {
+    let key = manifest_key(id);
+    let manifest: Manifest = read_document(store, &key).await?;
+    if manifest.id != id {
+        return Err(store.damaged(&key, format!("describes backup {}", manifest.id)));
+    }
+    Ok(manifest)
+}
+
+/// A damaged record counts as a failed verification.
+async fn read_verification(store: &Store, id: &str) -> Result<Verification, BackupError> {
+    match read_document(store, &verification_key(id)).await {
+        Err(error @ BackupError::Damaged { .. }) => Ok(Verification {
+            problem: Some(error.to_problem()),
+            ..Verification::default()
+        }),
+        other => other,
+    }
+}
+
+async fn read_document<T: DeserializeOwned>(store: &Store, key: &str) -> Result<T, BackupError> {
+    let content = store.read(key, DOCUMENT_BYTES_MAX).await?;
+    decode(&content).map_err(|problem| store.damaged(key, problem))
+}
+
+async fn list_ids(store: &Store, directory: &str) -> Result<BTreeSet<String>, BackupError> {
+    let mut ids = BTreeSet::new();
+    let collect = |name: &str| ids.extend(name.strip_suffix(".json").map(str::to_owned));
+    store.for_each_name(directory, "", collect).await?;
+    Ok(ids)
+}

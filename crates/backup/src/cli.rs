@@ -1,0 +1,187 @@
+//! The command line of `katazuke backup`.
+
+use std::{net::SocketAddr, path::PathBuf};
+
+use clap::{Args, Subcommand, ValueEnum};
+use wire::{backup::SCRATCH_DIR, layout};
+
+use crate::instance::Address;
+
+/// A subcommand of `katazuke backup`.
+#[derive(Debug, Subcommand)]
+pub enum Command {
+    /// Continuously copy the primary's acknowledged transactions to the store.
+    Archive(ArchiveOptions),
+    /// Clone an instance, upload and verify the copy, and delete expired backups.
+    Create(CreateOptions),
+    /// Restore into the empty volume of a new cluster.
+    Restore(RestoreOptions),
+    /// Show the clusters, backups and restorable times in a store.
+    List(ListOptions),
+}
+
+/// Selects a store and its credentials.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct StoreOptions {
+    /// s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX or file:///DIRECTORY.
+    #[arg(long = "store-url")]
+    pub(crate) url: String,
+    /// Directory with one file per credential, such as AWS_ACCESS_KEY_ID, and optionally ca.crt.
+    #[arg(long = "store-secret-dir")]
+    pub(crate) secret_dir: Option<PathBuf>,
+    /// Authenticate with the Pod's workload identity instead of keys.
+    #[arg(long)]
+    pub(crate) workload_identity: bool,
+    /// URL of a compatible service, such as https://minio.example.com:9000.
+    #[arg(long = "store-endpoint")]
+    pub(crate) endpoint: Option<String>,
+    /// Region of an S3 bucket.
+    #[arg(long = "store-region")]
+    pub(crate) region: Option<String>,
+    /// Server-side encryption of new S3 objects.
+    #[arg(long = "store-encryption")]
+    pub(crate) encryption: Option<Encryption>,
+    /// The key for KMS encryption.
+    #[arg(long = "store-kms-key-id")]
+    pub(crate) kms_key_id: Option<String>,
+}
+
+/// A kind of S3 server-side encryption.
+#[derive(Debug, Clone, Copy, ValueEnum)]
+pub(crate) enum Encryption {
+    #[value(name = "AES256")]
+    Aes256,
+    #[value(name = "KMS")]
+    Kms,
+}
+
+/// Options of the commands that run in a Pod.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct PodOptions {
+    /// Address for /status and the probes. Defaults to port 8080 on all interfaces.
+    #[arg(long)]
+    pub(crate) listen: Option<SocketAddr>,
+    /// A Job writes its result to this file, if it exists.
+    #[arg(long, default_value = "/dev/termination-log")]
+    pub(crate) termination_log: PathBuf,
+    #[command(flatten)]
+    pub(crate) log: logs::LogOptions,
+}
+
+/// How to run temporary servers.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct MysqldOptions {
+    /// The mysqld executable.
+    #[arg(long = "mysqld", default_value = "mysqld")]
+    pub(crate) program: PathBuf,
+    /// A private directory for mysqld's socket.
+    #[arg(long, default_value = layout::RUN_DIR)]
+    pub(crate) run_dir: PathBuf,
+    /// mysqld's temporary directory.
+    #[arg(long, default_value = layout::TMP_DIR)]
+    pub(crate) tmp_dir: PathBuf,
+    /// The container's memory limit, or else its request. Sizes the buffer pool.
+    #[arg(long)]
+    pub(crate) memory_bytes: Option<u64>,
+}
+
+/// Arguments of `backup archive`.
+#[derive(Debug, Clone, Args)]
+pub struct ArchiveOptions {
+    #[command(flatten)]
+    pub(crate) store: StoreOptions,
+    /// The cluster, as NAMESPACE/NAME/UID.
+    #[arg(long)]
+    pub(crate) cluster: String,
+    /// HOST:PORT of the primary's Service.
+    #[arg(long)]
+    pub(crate) primary: Address,
+    /// HOST:PORT of an instance that may still have binary logs that the primary lacks. Repeatable.
+    #[arg(long = "instance")]
+    pub(crate) instances: Vec<Address>,
+    /// Time between uploads.
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=3600))]
+    pub(crate) interval_seconds: u64,
+    /// Directory that contains the backup account's TLS certificate.
+    #[arg(long, default_value = layout::TLS_DIR)]
+    pub(crate) tls_dir: PathBuf,
+    #[command(flatten)]
+    pub(crate) pod: PodOptions,
+}
+
+/// Arguments of `backup create`.
+#[derive(Debug, Clone, Args)]
+pub struct CreateOptions {
+    #[command(flatten)]
+    pub(crate) store: StoreOptions,
+    /// The cluster, as NAMESPACE/NAME/UID.
+    #[arg(long)]
+    pub(crate) cluster: String,
+    /// The name of the backup.
+    #[arg(long)]
+    pub(crate) name: String,
+    /// HOST:PORT of an instance to clone. Repeat it to give alternatives, in order of preference.
+    #[arg(long = "donor", required = true)]
+    pub(crate) donors: Vec<Address>,
+    /// How far back a restore must remain possible.
+    #[arg(long, default_value_t = 14 * 24 * 3600)]
+    pub(crate) keep_for_seconds: u32,
+    /// Skip verification if a backup of less than this age was verified.
+    #[arg(long, default_value_t = 0)]
+    pub(crate) verify_every_seconds: u32,
+    /// Directory that contains the backup account's TLS certificate.
+    #[arg(long, default_value = layout::TLS_DIR)]
+    pub(crate) tls_dir: PathBuf,
+    /// Directory with room for one copy of the data.
+    #[arg(long, default_value = SCRATCH_DIR)]
+    pub(crate) scratch_dir: PathBuf,
+    #[command(flatten)]
+    pub(crate) mysqld: MysqldOptions,
+    #[command(flatten)]
+    pub(crate) pod: PodOptions,
+}
+
+/// Arguments of `backup restore`.
+#[derive(Debug, Clone, Args)]
+pub struct RestoreOptions {
+    #[command(flatten)]
+    pub(crate) store: StoreOptions,
+    /// The backed-up cluster, as NAMESPACE/NAME or NAMESPACE/NAME/UID.
+    #[arg(long)]
+    pub(crate) cluster: String,
+    /// The ID or name of a backup. Without --time or --before-gtid, nothing is replayed.
+    #[arg(long)]
+    pub(crate) backup: Option<String>,
+    /// Restore to this time, in RFC 3339 format with a zone.
+    #[arg(long, conflicts_with = "before_gtid")]
+    pub(crate) time: Option<String>,
+    /// Restore to just before this transaction.
+    #[arg(long)]
+    pub(crate) before_gtid: Option<String>,
+    /// Keep only this database. Repeatable.
+    #[arg(long = "database")]
+    pub(crate) databases: Vec<String>,
+    /// The instance's data directory, which must be empty.
+    #[arg(long, default_value = layout::DATADIR)]
+    pub(crate) datadir: PathBuf,
+    /// The agent's directory, which receives the restored data.
+    #[arg(long, default_value = layout::AGENT_DIR)]
+    pub(crate) agent_dir: PathBuf,
+    /// Directory that contains the new cluster's my.cnf.
+    #[arg(long, default_value = layout::CONFIG_DIR)]
+    pub(crate) config_dir: PathBuf,
+    #[command(flatten)]
+    pub(crate) mysqld: MysqldOptions,
+    #[command(flatten)]
+    pub(crate) pod: PodOptions,
+}
+
+/// Arguments of `backup list`.
+#[derive(Debug, Clone, Args)]
+pub struct ListOptions {
+    #[command(flatten)]
+    pub(crate) store: StoreOptions,
+    /// Show only this cluster, as NAMESPACE/NAME or NAMESPACE/NAME/UID.
+    #[arg(long)]
+    pub(crate) cluster: Option<String>,
+}

@@ -1,0 +1,122 @@
+//! Copies an instance with the clone plugin and starts the copy.
+
+use std::{collections::BTreeMap, fs, time::Duration};
+
+use gtid::GtidSet;
+use jiff::{SignedDuration, Timestamp};
+use mysql_async::prelude::Queryable;
+use tokio::time::{Instant, sleep};
+use wire::{backup::BACKUP_USER, layout, quote};
+
+use crate::{
+    BackupError, CreateOptions, datadir,
+    format::manifest::Series,
+    instance::{self, Address, read_state},
+    mysqld::{self, DATA_SETTINGS, Workspace, path_option},
+};
+
+const DONOR_CATCH_UP_TIMEOUT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The donor's variables that apply to the recipient: one that must match, and the user's limits.
+const RECIPIENT_SETTINGS: [&str; 5] = [
+    "character_set_filesystem",
+    "clone_max_concurrency",
+    "clone_max_data_bandwidth",
+    "clone_max_network_bandwidth",
+    "clone_enable_compression",
+];
+
+/// A clone that has not been started yet.
+pub(super) struct ClonedData<'a> {
+    pub(super) workspace: Workspace<'a>,
+    pub(super) version: String,
+    pub(super) taken_at: Timestamp,
+}
+
+/// Clones `donor` once it has applied `required`.
+pub(super) async fn clone_donor<'a>(
+    options: &'a CreateOptions,
+    donor: &Address,
+    required: &GtidSet,
+) -> Result<ClonedData<'a>, BackupError> {
+    let version = wait_for_donor(options, donor, required).await?;
+    let own_version = mysqld::version(&options.mysqld).await?;
+    if Series::of(&version) != Series::of(&own_version) {
+        let message =
+            format!("{donor} runs MySQL {version}, but the Job's image has {own_version}");
+        return Err(BackupError::other("VersionMismatch", message));
+    }
+    let mut settings = read_settings(options, donor).await?;
+    let mut arguments = vec!["--innodb-redo-log-capacity=32M".to_owned()];
+    for name in RECIPIENT_SETTINGS {
+        arguments.extend(settings.remove(name).map(|it| format!("--{name}={it}")));
+    }
+    let tls = [
+        ("clone-ssl-ca", layout::TLS_CA),
+        ("clone-ssl-cert", layout::TLS_CERT),
+        ("clone-ssl-key", layout::TLS_KEY),
+    ];
+    arguments.extend(tls.map(|(name, file)| path_option(name, &options.tls_dir.join(file))));
+    arguments.push(format!("--clone-valid-donor-list={donor}"));
+    let [recipient, workspace] = ["recipient", "copy"].map(|name| Workspace {
+        options: &options.mysqld,
+        directory: super::work_dir(options).join(name),
+        settings: settings.clone(),
+    });
+    datadir::recreate(&workspace.directory).await?;
+    let target = fs::canonicalize(&workspace.directory);
+    let target = target.map_err(BackupError::file("resolve", &workspace.directory))?;
+    recipient.initialize().await?;
+    let mut server = recipient.start(&arguments).await?;
+    let statement = format!(
+        "CLONE INSTANCE FROM {}:{} IDENTIFIED BY '' DATA DIRECTORY={} REQUIRE SSL",
+        quote::account(BACKUP_USER, &donor.host),
+        donor.port,
+        quote::literal(&target.join("data").to_string_lossy())
+    );
+    let cloned = server.execute(&statement).await;
+    let taken_at = Timestamp::from_second(Timestamp::now().as_second()).unwrap_or_default();
+    server.discard().await?;
+    datadir::remove(&recipient.directory).await?;
+    cloned.map(|()| ClonedData {
+        workspace,
+        version,
+        taken_at: taken_at + SignedDuration::from_secs(1),
+    })
+}
+
+/// Returns the donor's version.
+async fn wait_for_donor(
+    options: &CreateOptions,
+    donor: &Address,
+    required: &GtidSet,
+) -> Result<String, BackupError> {
+    let deadline = Instant::now() + DONOR_CATCH_UP_TIMEOUT;
+    loop {
+        let state = read_state(donor, &options.tls_dir).await?;
+        let missing = required.subtract(&state.executed);
+        if missing.is_empty() {
+            return Ok(state.version);
+        }
+        if Instant::now() > deadline {
+            let message = format!("{donor} has not applied the archived transactions {missing}");
+            return Err(BackupError::other("DonorLagging", message));
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+async fn read_settings(
+    options: &CreateOptions,
+    donor: &Address,
+) -> Result<BTreeMap<String, String>, BackupError> {
+    let names = [DATA_SETTINGS.as_slice(), &RECIPIENT_SETTINGS].concat();
+    let statement = format!(
+        "SELECT variable_name, variable_value FROM performance_schema.global_variables \
+         WHERE variable_name IN ({}) LIMIT 100",
+        quote::literals(names)
+    );
+    let read = async |connection: &mut mysql_async::Conn| connection.query(statement).await;
+    let rows: Vec<(String, String)> = instance::query(donor, &options.tls_dir, read).await?;
+    Ok(rows.into_iter().collect())
+}

@@ -1,0 +1,273 @@
+//! `backup create`: clones an instance, uploads the copy, verifies it and applies retention.
+
+mod clone;
+mod retention;
+mod verify;
+
+use std::{path::PathBuf, time::Duration};
+
+use gtid::GtidSet;
+use jiff::{SignedDuration, Timestamp};
+use tokio::time::{Instant, sleep};
+use wire::backup::{BackupSummary, Verification};
+
+use crate::{
+    BackupError, CreateOptions, Progress,
+    catalog::{Backup, Catalog, open_own_directory},
+    datadir,
+    format::{
+        encode,
+        manifest::{
+            DOCUMENT_BYTES_MAX, Manifest, data_directory, id_prefix, manifest_key, verification_key,
+        },
+        segment::SegmentHeader,
+    },
+    instance::{Address, read_state},
+    mysqld::Workspace,
+    store::Store,
+};
+use verify::{Checksums, Verifier};
+
+/// Longer than the longest interval between the archiver's rounds.
+const ARCHIVE_TIMEOUT: Duration = Duration::from_mins(6);
+const ARCHIVE_POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Creates a backup. A failed verification of the archive is reported in the summary.
+pub async fn create(
+    options: &CreateOptions,
+    progress: &Progress,
+) -> Result<BackupSummary, BackupError> {
+    let store = open_own_directory(&options.store, &options.cluster)?;
+    let job = BackupJob {
+        options,
+        progress,
+        catalog: Catalog::read(&store).await?,
+        store,
+    };
+    let result = job.run().await;
+    if let Err(error) = datadir::remove(&work_dir(options)).await {
+        tracing::warn!(%error, "failed to clean the scratch volume");
+    }
+    result
+}
+
+fn work_dir(options: &CreateOptions) -> PathBuf {
+    options.scratch_dir.join("backup")
+}
+
+struct BackupJob<'a> {
+    options: &'a CreateOptions,
+    progress: &'a Progress,
+    store: Store,
+    /// The backups from before this one.
+    catalog: Catalog,
+}
+
+/// A stopped copy of an instance. The archive contains all its transactions.
+struct Snapshot<'a> {
+    workspace: Workspace<'a>,
+    manifest: Manifest,
+    archive_end: SegmentHeader,
+    /// Present if the backup is to be verified.
+    checksums: Option<Checksums>,
+}
+
+impl<'a> BackupJob<'a> {
+    async fn run(&self) -> Result<BackupSummary, BackupError> {
+        let mut snapshot = self.take_snapshot().await?;
+        let first_check = match self.upload(&mut snapshot).await {
+            Ok(duration) => duration,
+            Err(error) => {
+                let directory = data_directory(&snapshot.manifest.id);
+                if let Err(error) = self.store.delete_matching(&directory, |_| true).await {
+                    tracing::warn!(%error, "failed to delete the incomplete backup");
+                }
+                return Err(error);
+            }
+        };
+        let id = &snapshot.manifest.id;
+        let manifest = encode(&snapshot.manifest)?;
+        self.store
+            .create(&manifest_key(id), manifest.into())
+            .await?;
+        tracing::info!(id, gtids = %snapshot.manifest.gtids, "published the backup");
+        let mut verification = None;
+        if let Some(checksums) = &snapshot.checksums {
+            let result = self.verify_archive(&snapshot, checksums, first_check).await;
+            let record = encode(&result)?.into();
+            self.store.create(&verification_key(id), record).await?;
+            verification = Some(result);
+        }
+        let backup = Backup {
+            manifest: snapshot.manifest,
+            verification,
+        };
+        if backup.is_verified() {
+            self.progress.begin("Pruning");
+            let keep_for = SignedDuration::from_secs(self.options.keep_for_seconds.into());
+            // The backup is usable, and write-protected buckets never allow deletion.
+            if let Err(error) = retention::prune(&self.store, keep_for).await {
+                tracing::error!(%error, "failed to delete expired backups");
+            }
+        }
+        Ok(backup.summary())
+    }
+
+    /// Tries the donors in order.
+    async fn take_snapshot(&self) -> Result<Snapshot<'a>, BackupError> {
+        let mut failures = Vec::new();
+        for donor in &self.options.donors {
+            let start = self.wait_for_archive(&GtidSet::default()).await?;
+            match self.snapshot_donor(donor, &start).await {
+                Ok(snapshot) => return Ok(snapshot),
+                Err(error) => {
+                    tracing::warn!(%error, %donor, "failed to copy the instance");
+                    failures.push(error.to_problem().message);
+                }
+            }
+        }
+        let message = format!("no instance could be copied. {}", failures.join(" "));
+        Err(BackupError::other("CloneFailed", message))
+    }
+
+    async fn snapshot_donor(
+        &self,
+        donor: &Address,
+        start: &SegmentHeader,
+    ) -> Result<Snapshot<'a>, BackupError> {
+        self.progress.begin("Cloning");
+        let started_at = Timestamp::now();
+        let cloned = clone::clone_donor(self.options, donor, &start.after()).await?;
+        self.progress.begin("Uploading");
+        // A clone's GTID set is known only after its recovery.
+        let small_redo_log = ["--innodb-redo-log-capacity=32M".to_owned()];
+        let mut server = cloned.workspace.start(&small_redo_log).await?;
+        let gtids = server.executed_gtids().await?;
+        let interval = SignedDuration::from_secs(self.options.verify_every_seconds.into());
+        let checksums = match verify::is_due(&self.catalog, interval, started_at) {
+            true => Some(verify::read_checksums(&mut server).await?),
+            false => None,
+        };
+        server.shut_down().await?;
+        self.reject_errant(donor, &gtids).await?;
+        let unique = uuid::Uuid::new_v4().as_fields().0;
+        Ok(Snapshot {
+            archive_end: self.wait_for_archive(&gtids).await?,
+            manifest: Manifest {
+                id: format!("{}-{unique:08x}", id_prefix(started_at)),
+                name: self.options.name.clone(),
+                taken_at: cloned.taken_at,
+                gtids,
+                first_segment: start.sequence,
+                mysql_version: cloned.version,
+                settings: cloned.workspace.settings.clone(),
+                size_bytes: 0,
+                pieces: Vec::new(),
+            },
+            workspace: cloned.workspace,
+            checksums,
+        })
+    }
+
+    /// Avoids waiting for transactions that will never be archived, because they originated on a
+    /// replica and the primary does not have them.
+    async fn reject_errant(&self, donor: &Address, gtids: &GtidSet) -> Result<(), BackupError> {
+        for address in self.options.donors.iter().rev().filter(|it| *it != donor) {
+            let primary = match read_state(address, &self.options.tls_dir).await {
+                Ok(state) if state.is_writable => state,
+                Ok(_) | Err(_) => continue,
+            };
+            let mut errant = gtids.subtract(&primary.executed);
+            if let Ok(uuid) = primary.uuid.parse() {
+                errant = errant.subtract(&errant.only(uuid));
+            }
+            if !errant.is_empty() {
+                let message = format!("{donor} has transactions that the primary lacks: {errant}");
+                return Err(BackupError::other("DonorErrant", message));
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until the archive exists and contains `gtids`, which proves that they were
+    /// acknowledged.
+    async fn wait_for_archive(&self, gtids: &GtidSet) -> Result<SegmentHeader, BackupError> {
+        let deadline = Instant::now() + ARCHIVE_TIMEOUT;
+        loop {
+            let missing = match self.catalog.read_archive_end(&self.store).await? {
+                Some(end) if end.after().contains(gtids) => return Ok(end),
+                Some(end) => format!("the transactions {}", gtids.subtract(&end.after())),
+                None => "its first segment".to_owned(),
+            };
+            if Instant::now() > deadline {
+                let message = format!(
+                    "the archive is not receiving {missing}. Check the cluster's Archiving \
+                     condition, and the instance for errant transactions"
+                );
+                return Err(BackupError::other("ArchiveBehind", message));
+            }
+            sleep(ARCHIVE_POLL_INTERVAL).await;
+        }
+    }
+
+    /// Uploads the snapshot and, if verification is due, restores it. Returns the restore's duration.
+    async fn upload(&self, snapshot: &mut Snapshot<'_>) -> Result<Duration, BackupError> {
+        let (manifest, source) = (&mut snapshot.manifest, snapshot.workspace.datadir());
+        (manifest.pieces, manifest.size_bytes) =
+            datadir::upload(&self.store, &manifest.id, &source).await?;
+        if encode(manifest)?.len() > DOCUMENT_BYTES_MAX {
+            let message = "the backup exceeds the limit of 3 TiB after compression";
+            return Err(BackupError::InvalidOption(message.to_owned()));
+        }
+        let started = Instant::now();
+        if let Some(checksums) = &snapshot.checksums {
+            self.progress.begin("Verifying");
+            self.verifier(snapshot, checksums).check_download().await?;
+        }
+        Ok(started.elapsed())
+    }
+
+    async fn verify_archive(
+        &self,
+        snapshot: &Snapshot<'_>,
+        checksums: &Checksums,
+        mut duration: Duration,
+    ) -> Verification {
+        let end = &snapshot.archive_end;
+        let base = verify::replay_base(&self.catalog, end, &snapshot.manifest);
+        let mut failure = None;
+        if let Some(base) = base {
+            let (started, verifier) = (Instant::now(), self.verifier(snapshot, checksums));
+            failure = verifier
+                .check_replay(&base.manifest, end.sequence)
+                .await
+                .err();
+            duration = started.elapsed();
+        }
+        let replayed_from = base.map(|base| base.manifest.id.clone());
+        // A manifest that was damaged since the previous backup is reported once.
+        let previous = self.catalog.backups.last().map(|it| &it.manifest.id);
+        let damaged = self
+            .catalog
+            .damaged
+            .iter()
+            .rfind(|(id, _)| Some(*id) > previous);
+        let damaged = damaged.map(|(_, error)| BackupError::other("ObjectDamaged", error));
+        Verification {
+            finished_at: Timestamp::now().as_second(),
+            restore_seconds: duration.as_secs(),
+            tables: checksums.len() as u64,
+            replayed_from,
+            problem: failure.or(damaged).map(|error| error.to_problem()),
+        }
+    }
+
+    fn verifier<'b>(&'b self, snapshot: &'b Snapshot<'b>, expected: &'b Checksums) -> Verifier<'b> {
+        Verifier {
+            store: &self.store,
+            workspace: &snapshot.workspace,
+            manifest: &snapshot.manifest,
+            expected,
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! Proves a backup by restoring it from the store and comparing table checksums with the clone's.
+
+use std::collections::BTreeMap;
+
+use jiff::{SignedDuration, Timestamp};
+use wire::quote;
+
+use crate::{
+    BackupError, Progress,
+    catalog::{Backup, Catalog},
+    datadir,
+    format::{
+        manifest::{Manifest, Series},
+        segment::SegmentHeader,
+    },
+    mysqld::{SYSTEM_SCHEMAS, Server, Workspace},
+    restore::replay::replay,
+    store::Store,
+};
+
+/// The checksum of each InnoDB table, by quoted name.
+pub(super) type Checksums = BTreeMap<String, u64>;
+
+/// A tenth of the interval is tolerance, so that daily backups with a daily interval are all
+/// verified. A failed verification is repeated with the next backup.
+pub(super) fn is_due(catalog: &Catalog, interval: SignedDuration, now: Timestamp) -> bool {
+    let last = catalog.backups.iter().rfind(|it| it.verification.is_some());
+    last.is_none_or(|backup| {
+        let age = now.duration_since(backup.manifest.taken_at);
+        interval.is_zero() || !backup.is_verified() || age >= interval - interval / 10
+    })
+}
+
+pub(super) async fn read_checksums(server: &mut Server) -> Result<Checksums, BackupError> {
+    let statement = format!(
+        "SELECT table_schema, table_name FROM information_schema.tables \
+         WHERE engine='InnoDB' AND table_schema NOT IN {SYSTEM_SCHEMAS}"
+    );
+    let mut checksums = Checksums::new();
+    for (schema, table) in server.query::<(String, String)>(&statement).await? {
+        let name = format!(
+            "{}.{}",
+            quote::identifier(&schema),
+            quote::identifier(&table)
+        );
+        let statement = format!("CHECKSUM TABLE {name}");
+        let rows: Vec<(String, Option<u64>)> = server.query(&statement).await?;
+        let Some((_, Some(checksum))) = rows.first() else {
+            let message = format!("table {name} is unreadable. Run CHECK TABLE on the instances");
+            return Err(BackupError::other("TableUnreadable", message));
+        };
+        checksums.insert(name, *checksum);
+    }
+    Ok(checksums)
+}
+
+/// Compares a new backup with restores of it.
+pub(super) struct Verifier<'a> {
+    pub(super) store: &'a Store,
+    pub(super) workspace: &'a Workspace<'a>,
+    pub(super) manifest: &'a Manifest,
+    pub(super) expected: &'a Checksums,
+}
+
+impl Verifier<'_> {
+    /// Restores the new backup.
+    pub(super) async fn check_download(&self) -> Result<(), BackupError> {
+        let (target, unreported) = (self.workspace.datadir(), Progress::default());
+        datadir::download(self.store, self.manifest, &target, &unreported).await?;
+        let server = self.workspace.start(&[]).await?;
+        self.compare(server, "the uploaded backup").await
+    }
+
+    /// Restores an earlier backup and replays the archive up to the new one. This tests the archive
+    /// and finds a donor whose data has drifted from the binary log.
+    pub(super) async fn check_replay(
+        &self,
+        earlier: &Manifest,
+        last_segment: u64,
+    ) -> Result<(), BackupError> {
+        let (target, unreported) = (self.workspace.datadir(), Progress::default());
+        datadir::download_by_id(self.store, &earlier.id, &target, &unreported).await?;
+        let mut server = self.workspace.start(&[]).await?;
+        let (segments, gtids) = (earlier.first_segment..=last_segment, &self.manifest.gtids);
+        replay(self.store, &mut server, segments, gtids, &unreported).await?;
+        let subject = format!("backup {} with the archived binary logs", earlier.id);
+        self.compare(server, &subject).await
+    }
+
+    async fn compare(&self, mut server: Server, subject: &str) -> Result<(), BackupError> {
+        let gtids = server.executed_gtids().await?;
+        let actual = read_checksums(&mut server).await?;
+        server.discard().await?;
+        let mut names = self.expected.keys().chain(actual.keys());
+        let difference = match names.find(|it| self.expected.get(*it) != actual.get(*it)) {
+            Some(table) => format!("table {table}"),
+            None if gtids != self.manifest.gtids => "gtid_executed".to_owned(),
+            None => return Ok(()),
+        };
+        let message = format!(
+            "{difference} differs between the new clone and a restore of {subject}. An instance \
+             may have been changed without binary logging. Compare the table on all instances"
+        );
+        Err(BackupError::other("ChecksumMismatch", message))
+    }
+}
+
+/// Selects the newest earlier backup that the archive can roll forward to `new`.
+pub(super) fn replay_base<'a>(
+    catalog: &'a Catalog,
+    end: &SegmentHeader,
+    new: &Manifest,
+) -> Option<&'a Backup> {
+    catalog.backups.iter().rfind(|backup| {
+        let earlier = &backup.manifest;
+        Series::of(&earlier.mysql_version) == Series::of(&new.mysql_version)
+            && earlier.gtids.contains(&end.base)
+            && new.gtids.contains(&earlier.gtids)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::restore::plan::tests::{at, backup};
+
+    #[test]
+    fn verification_is_due_after_the_interval_or_a_failure() {
+        let mut catalog = Catalog::default();
+        let is_due_at =
+            |catalog: &Catalog, now| is_due(catalog, SignedDuration::from_secs(100), at(now));
+        assert!(is_due_at(&catalog, 0));
+        catalog.backups = vec![backup("one", 0, "a:1", 0), backup("two", 50, "a:1", 0)];
+        catalog.backups[1].verification = None;
+        assert_eq!([80, 95].map(|now| is_due_at(&catalog, now)), [false, true]);
+        let problem = BackupError::other("ChecksumMismatch", "x").to_problem();
+        catalog.backups[0].verification.as_mut().unwrap().problem = Some(problem);
+        assert!(is_due_at(&catalog, 60));
+    }
+}

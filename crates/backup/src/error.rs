@@ -1,0 +1,166 @@
+//! Failures of the backup commands, each with a condition reason.
+
+use std::{io, path::Path};
+
+use wire::backup::Problem;
+
+const MESSAGE_BYTES_MAX: usize = 1500;
+const ER_ACCESS_DENIED: u16 = 1045;
+
+/// A failure of a backup command.
+#[derive(Debug, thiserror::Error)]
+pub enum BackupError {
+    /// An option is wrong, so a retry would fail too.
+    #[error("{0}")]
+    InvalidOption(String),
+    /// Credentials are missing, or the store rejects them.
+    #[error("{0}")]
+    Credentials(String),
+    /// A request to the store failed.
+    #[error("{0}")]
+    Store(String),
+    /// An object is missing or does not match its checksum.
+    #[error("object {object} {problem}")]
+    Damaged {
+        /// The object's URL.
+        object: String,
+        /// What is wrong with it.
+        problem: String,
+    },
+    /// The store's contents cannot produce the requested state.
+    #[error("{0}")]
+    Unrestorable(String),
+    /// A statement or connection failed.
+    #[error("failed to {operation}: {source}")]
+    Sql {
+        /// What was attempted.
+        operation: String,
+        /// The driver's error.
+        source: Box<mysql_async::Error>,
+    },
+    /// A file or stream operation failed.
+    #[error("failed to {operation}: {source}")]
+    Io {
+        /// What was attempted.
+        operation: String,
+        /// The system's error.
+        source: io::Error,
+    },
+    /// Another failure, which a retry may overcome.
+    #[error("{message}")]
+    Other {
+        /// The condition reason.
+        reason: &'static str,
+        /// The problem and the action.
+        message: String,
+    },
+}
+
+impl BackupError {
+    pub(crate) fn other(reason: &'static str, message: impl Into<String>) -> Self {
+        let message = message.into();
+        Self::Other { reason, message }
+    }
+
+    pub(crate) fn io(operation: impl Into<String>) -> impl FnOnce(io::Error) -> Self {
+        move |source| Self::Io {
+            operation: operation.into(),
+            source,
+        }
+    }
+
+    pub(crate) fn file(verb: &str, path: &Path) -> impl FnOnce(io::Error) -> Self + use<> {
+        Self::io(format!("{verb} {}", path.display()))
+    }
+
+    pub(crate) fn sql(operation: impl Into<String>) -> impl FnOnce(mysql_async::Error) -> Self {
+        move |source| Self::Sql {
+            operation: operation.into(),
+            source: Box::new(source),
+        }
+    }
+
+    /// Whether a retry would fail in the same way.
+    pub(crate) fn is_permanent(&self) -> bool {
+        matches!(
+            self,
+            Self::InvalidOption(_) | Self::Damaged { .. } | Self::Unrestorable(_)
+        )
+    }
+
+    /// Describes the failure for a status.
+    pub fn to_problem(&self) -> Problem {
+        let (reason, action) = match self {
+            Self::InvalidOption(_) => ("InvalidOption", ""),
+            Self::Credentials(_) => (
+                "StoreAccessDenied",
+                ". Check the store's Secret or service account and its permissions",
+            ),
+            Self::Store(_) => (
+                "StoreUnavailable",
+                ". Check the store's URL, endpoint and availability",
+            ),
+            Self::Damaged { .. } => (
+                "ObjectDamaged",
+                ". Recover the object, or use a backup and target that do not need it",
+            ),
+            Self::Unrestorable(_) => ("TargetUnreachable", ""),
+            Self::Sql { source, .. } if server_code(source) == Some(ER_ACCESS_DENIED) => (
+                "BackupAccountRejected",
+                ". Pods that an older operator created have no backup account. Delete the \
+                 instance Pods one at a time, the primary last",
+            ),
+            Self::Sql { .. } => ("MySQLError", ""),
+            Self::Io { source, .. } if source.kind() == io::ErrorKind::StorageFull => {
+                ("VolumeFull", ". Increase the size of the volume")
+            }
+            Self::Io { .. } => ("IOError", ""),
+            Self::Other { reason, .. } => (*reason, ""),
+        };
+        let cause = shorten(&self.to_string(), MESSAGE_BYTES_MAX - action.len() - 1);
+        let mut letters = cause.trim_end_matches(['.', ' ', '\n']).chars();
+        let first = letters.next().unwrap_or_default().to_ascii_uppercase();
+        Problem {
+            reason: reason.to_owned(),
+            message: format!("{first}{}{action}.", letters.as_str()),
+        }
+    }
+}
+
+fn server_code(error: &mysql_async::Error) -> Option<u16> {
+    if let mysql_async::Error::Server(error) = error {
+        Some(error.code)
+    } else {
+        None
+    }
+}
+
+/// Cuts `text` to at most `bytes_max`. Control characters become spaces, so that the JSON form is
+/// at most twice as long.
+pub(crate) fn shorten(text: &str, bytes_max: usize) -> String {
+    let text = text.replace(char::is_control, " ");
+    if text.len() <= bytes_max {
+        return text;
+    }
+    format!("{}…", &text[..text.floor_char_boundary(bytes_max - 3)])
+}
+
+/// Runs file and compression work off the async threads.
+pub(crate) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
+    tokio::task::spawn_blocking(work).await?
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_problem_keeps_its_action_and_fits_in_a_termination_message() {
+        let problem = BackupError::Store("é\u{1}\"".repeat(5000)).to_problem();
+        assert!(problem.message.ends_with("endpoint and availability."));
+        assert!(problem.message.len() <= MESSAGE_BYTES_MAX);
+        assert!(serde_json::to_vec(&problem).unwrap().len() < 4000);
+    }
+}

@@ -1,0 +1,67 @@
+//! The objects of a backup. `data/<id>/` holds a compressed tar file in pieces, and
+//! `backups/<id>.json` is written last: the backup exists once its manifest does.
+
+use std::{collections::BTreeMap, fmt};
+
+use gtid::GtidSet;
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+pub(crate) const MANIFEST_DIR: &str = "backups";
+pub(crate) const DATA_DIR: &str = "data";
+pub(crate) const VERIFICATION_DIR: &str = "verified";
+/// Room for the checksums of 3 TiB of compressed data.
+pub(crate) const DOCUMENT_BYTES_MAX: usize = 32 << 20;
+
+/// Describes one backup.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Manifest {
+    pub(crate) id: String,
+    pub(crate) name: String,
+    /// No transaction in the backup was committed after this time.
+    pub(crate) taken_at: Timestamp,
+    pub(crate) gtids: GtidSet,
+    /// The transactions that follow the backup are in this segment or later ones.
+    pub(crate) first_segment: u64,
+    pub(crate) mysql_version: String,
+    /// The donor's values of the variables that affect how data is stored.
+    pub(crate) settings: BTreeMap<String, String>,
+    pub(crate) size_bytes: u64,
+    /// The SHA-256 of each piece.
+    pub(crate) pieces: Vec<String>,
+}
+
+/// Backup IDs begin with their start time in this form, so that they sort by age.
+pub(crate) fn id_prefix(time: Timestamp) -> String {
+    time.strftime("%Y%m%dT%H%M%SZ").to_string()
+}
+
+pub(crate) fn manifest_key(id: &str) -> String {
+    format!("{MANIFEST_DIR}/{id}.json")
+}
+
+pub(crate) fn verification_key(id: &str) -> String {
+    format!("{VERIFICATION_DIR}/{id}.json")
+}
+
+pub(crate) fn data_directory(id: &str) -> String {
+    format!("{DATA_DIR}/{id}")
+}
+
+/// A release series such as 8.4. Clones and restores work only within one.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Series(u32, u32);
+
+impl Series {
+    pub(crate) fn of(version: &str) -> Self {
+        let mut numbers = version.split('.').map(|part| part.parse().unwrap_or(0));
+        Self(numbers.next().unwrap_or(0), numbers.next().unwrap_or(0))
+    }
+}
+
+impl fmt::Display for Series {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}.{}", self.0, self.1)
+    }
+}

@@ -1,0 +1,155 @@
+//! Bucket format 1. Objects are created once and never modified. Readers ignore unknown fields and
+//! refuse unknown formats.
+
+pub(crate) mod manifest;
+pub(crate) mod segment;
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde_json::value::RawValue;
+use sha2::{Digest, Sha256};
+
+use crate::BackupError;
+
+const FORMAT: u32 = 1;
+/// The directory below the store's URL that holds all clusters.
+pub(crate) const ROOT: &str = "v1";
+
+pub(crate) fn sha256(content: &[u8]) -> String {
+    format!("{:x}", Sha256::digest(content))
+}
+
+/// JSON with a checksum of the exact text of `content`.
+#[derive(Serialize, Deserialize)]
+struct Envelope<'a> {
+    format: u32,
+    sha256: String,
+    #[serde(borrow)]
+    content: &'a RawValue,
+}
+
+/// Encodes a document as one line.
+pub(crate) fn encode(content: &impl Serialize) -> Result<Vec<u8>, BackupError> {
+    let line = serde_json::value::to_raw_value(content).and_then(|content| {
+        serde_json::to_vec(&Envelope {
+            format: FORMAT,
+            sha256: sha256(content.get().as_bytes()),
+            content: &content,
+        })
+    });
+    let mut line = line.map_err(|error| BackupError::io("encode a document")(error.into()))?;
+    line.push(b'\n');
+    Ok(line)
+}
+
+/// Decodes a document. The error completes the sentence "object X …".
+pub(crate) fn decode<T: DeserializeOwned>(line: &[u8]) -> Result<T, String> {
+    #[derive(Deserialize)]
+    struct Version {
+        format: u32,
+    }
+    let invalid = |error| format!("is truncated or invalid ({error})");
+    let Version { format } = serde_json::from_slice(line).map_err(invalid)?;
+    if format != FORMAT {
+        return Err(format!(
+            "has format {format}, but this version of Katazuke reads only format {FORMAT}"
+        ));
+    }
+    let envelope: Envelope<'_> = serde_json::from_slice(line).map_err(invalid)?;
+    if sha256(envelope.content.get().as_bytes()) != envelope.sha256 {
+        return Err("does not match its checksum".to_owned());
+    }
+    serde_json::from_str(envelope.content.get()).map_err(invalid)
+}
+
+/// Identifies a cluster in a store. Without a UID, it matches every cluster of that name.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct ClusterName {
+    pub(crate) namespace: String,
+    pub(crate) name: String,
+    pub(crate) uid: Option<String>,
+}
+
+impl ClusterName {
+    pub(crate) fn parse(text: &str) -> Result<Self, BackupError> {
+        let is_valid = |part: &&str| {
+            let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '.';
+            part.starts_with(|c: char| c.is_ascii_alphanumeric()) && part.chars().all(is_allowed)
+        };
+        let parts: Vec<&str> = text.split('/').collect();
+        match parts[..] {
+            [namespace, name, ref uid @ ..] if uid.len() <= 1 && parts.iter().all(is_valid) => {
+                Ok(Self {
+                    namespace: namespace.to_owned(),
+                    name: name.to_owned(),
+                    uid: uid.first().map(|uid| (*uid).to_owned()),
+                })
+            }
+            _ => Err(BackupError::InvalidOption(format!(
+                "the cluster {text:?} is not of the form NAMESPACE/NAME or NAMESPACE/NAME/UID"
+            ))),
+        }
+    }
+
+    /// The cluster's directory below the store's URL.
+    pub(crate) fn directory(&self) -> String {
+        format!("{ROOT}/{self}")
+    }
+}
+
+impl fmt::Display for ClusterName {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}/{}", self.namespace, self.name)?;
+        self.uid
+            .iter()
+            .try_for_each(|uid| write!(formatter, "/{uid}"))
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use proptest::{prelude::*, test_runner::RngSeed};
+
+    use super::*;
+
+    pub(crate) fn seeded() -> ProptestConfig {
+        ProptestConfig {
+            rng_seed: RngSeed::Fixed(1),
+            failure_persistence: None,
+            ..ProptestConfig::default()
+        }
+    }
+
+    proptest! {
+        #![proptest_config(seeded())]
+
+        #[test]
+        fn an_altered_or_truncated_document_never_decodes_differently(
+            content: Vec<String>, position: prop::sample::Index, byte: u8,
+        ) {
+            let mut line = encode(&content).unwrap();
+            prop_assert_eq!(line.iter().filter(|byte| **byte == b'\n').count(), 1);
+            prop_assert_eq!(decode::<Vec<String>>(&line), Ok(content.clone()));
+            let position = position.index(line.len() - 1);
+            prop_assert!(decode::<Vec<String>>(&line[..position]).is_err());
+            line[position] = byte;
+            prop_assert!(decode::<Vec<String>>(&line).ok().is_none_or(|read| read == content));
+        }
+    }
+
+    #[test]
+    fn a_newer_format_is_refused_by_number() {
+        let problem = decode::<u8>(br#"{"format":2,"other":[]}"#).unwrap_err();
+        assert!(problem.starts_with("has format 2,"), "{problem}");
+    }
+
+    #[test]
+    fn a_cluster_name_cannot_leave_its_directory() {
+        for text in ["db", "db/", "db/../x", "../shop", "a/b/c/d", "a/b c"] {
+            assert!(ClusterName::parse(text).is_err(), "{text}");
+        }
+        let name = ClusterName::parse("db/shop/5b1f").unwrap();
+        assert_eq!(name.directory(), "v1/db/shop/5b1f");
+    }
+}

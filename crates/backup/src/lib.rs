@@ -1,0 +1,30 @@
+//! Backups, binary log archiving and restores. The bucket is the only catalog: these commands need
+//! neither Kubernetes nor an agent. See docs/backup-format.md for the format and its invariants.
+
+mod archive;
+mod binlog;
+mod catalog;
+mod cli;
+mod create;
+mod datadir;
+mod error;
+mod format;
+mod instance;
+mod list;
+mod mysqld;
+mod process;
+mod restore;
+mod store;
+
+pub use archive::archive;
+pub use cli::{ArchiveOptions, Command, CreateOptions, ListOptions, RestoreOptions};
+pub use create::create;
+pub use error::BackupError;
+pub use list::list;
+pub use process::{Progress, main};
+pub use restore::restore;
+
+/// Selects the TLS provider for mysql_async and reqwest. An error means it is already installed.
+fn install_crypto_provider() {
+    let _already_installed = rustls::crypto::ring::default_provider().install_default();
+}

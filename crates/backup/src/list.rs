@@ -1,0 +1,67 @@
+//! `backup list`: shows what a store can restore, without Kubernetes.
+
+use crate::{
+    BackupError, ListOptions,
+    catalog::{Catalog, find_clusters},
+    format::{ClusterName, ROOT},
+    restore::plan::describe_window,
+    store::Store,
+};
+
+/// Describes the clusters in a store.
+pub async fn list(options: &ListOptions) -> Result<String, BackupError> {
+    let root = Store::open(&options.store)?;
+    let names = match &options.cluster {
+        Some(text) => vec![ClusterName::parse(text)?],
+        None => all_names(&root).await?,
+    };
+    let mut lines = Vec::new();
+    for name in &names {
+        for cluster in find_clusters(&root, name).await? {
+            lines.push(format!("Cluster {cluster}"));
+            let details = describe_cluster(&root.child(&cluster.directory())).await?;
+            lines.extend(details.iter().map(|line| format!("  {line}")));
+        }
+    }
+    if lines.is_empty() {
+        lines.push(format!("No backups found in {}.", root.url()));
+    }
+    Ok(lines.join("\n") + "\n")
+}
+
+async fn all_names(root: &Store) -> Result<Vec<ClusterName>, BackupError> {
+    let mut names = Vec::new();
+    for namespace in root.directories(ROOT).await? {
+        for name in root.directories(&format!("{ROOT}/{namespace}")).await? {
+            names.extend(ClusterName::parse(&format!("{namespace}/{name}")));
+        }
+    }
+    Ok(names)
+}
+
+async fn describe_cluster(store: &Store) -> Result<Vec<String>, BackupError> {
+    let catalog = Catalog::read(store).await?;
+    let mut lines = vec![match catalog.read_archive_end(store).await {
+        Ok(end) => format!("{}.", describe_window(&catalog, end.as_ref())),
+        Err(error @ BackupError::Damaged { .. }) => format!("Damaged: {error}"),
+        Err(error) => return Err(error),
+    }];
+    for backup in catalog.backups.iter().rev() {
+        let verification = match &backup.verification {
+            None => "not verified",
+            Some(_) if backup.is_verified() => "verified",
+            Some(_) => "verification failed",
+        };
+        let manifest = &backup.manifest;
+        lines.push(format!(
+            "{}  {}  MySQL {}  {} MiB  {verification}  {}",
+            manifest.id,
+            manifest.taken_at,
+            manifest.mysql_version,
+            manifest.size_bytes.div_ceil(1 << 20),
+            manifest.name.escape_debug(),
+        ));
+    }
+    lines.extend(catalog.damaged.values().map(|it| format!("Damaged: {it}")));
+    Ok(lines)
+}

@@ -1,0 +1,187 @@
+//! Runs a command as a container's main process: status server, signals, result and exit code.
+
+use std::{
+    fs,
+    future::Future,
+    io,
+    net::{Ipv4Addr, Ipv6Addr},
+    process::ExitCode,
+};
+
+use axum::{Json, Router, routing::get};
+use serde::Serialize;
+use tokio::{
+    net::TcpListener,
+    signal::unix::{SignalKind, signal},
+    sync::watch,
+};
+use wire::{
+    backup::{ArchiverStatus, EXIT_PERMANENT, JobProgress, JobResult, PATH_STATUS},
+    layout::PROBE_PORT,
+};
+
+use crate::{
+    BackupError, Command,
+    cli::{ArchiveOptions, PodOptions},
+};
+
+/// Publishes and logs what a Job is doing.
+#[derive(Debug, Clone, Default)]
+pub struct Progress(watch::Sender<JobProgress>);
+
+impl Progress {
+    /// Returns a receiver of the updates.
+    pub fn subscribe(&self) -> watch::Receiver<JobProgress> {
+        self.0.subscribe()
+    }
+
+    pub(crate) fn begin(&self, stage: &str) {
+        tracing::info!(stage, "stage started");
+        self.0.send_replace(JobProgress {
+            stage: stage.to_owned(),
+            percent: None,
+        });
+    }
+
+    pub(crate) fn advance(&self, done: u128, total: u128) {
+        let percent = (done.min(total) * 100).checked_div(total);
+        let percent = percent.and_then(|percent| u8::try_from(percent).ok());
+        self.0.send_modify(|progress| progress.percent = percent);
+    }
+}
+
+/// Runs a subcommand of `katazuke backup`.
+pub fn main(command: &Command) -> ExitCode {
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    let runtime = match builder.worker_threads(2).enable_all().build() {
+        Ok(runtime) => runtime,
+        Err(error) => {
+            eprintln!("katazuke: failed to start the async runtime: {error}");
+            return ExitCode::FAILURE;
+        }
+    };
+    let code = runtime.block_on(Box::pin(run(command)));
+    runtime.shutdown_background();
+    code
+}
+
+async fn run(command: &Command) -> ExitCode {
+    let progress = Progress::default();
+    match command {
+        Command::Archive(options) => {
+            logs::init(&options.pod.log);
+            match run_archiver(options).await {
+                Ok(()) => ExitCode::SUCCESS,
+                Err(error) => {
+                    tracing::error!(%error, "the archiver cannot start");
+                    ExitCode::FAILURE
+                }
+            }
+        }
+        Command::Create(options) => {
+            let job = crate::create(options, &progress);
+            run_job(&options.pod, &progress, job, JobResult::BackedUp).await
+        }
+        Command::Restore(options) => {
+            let job = crate::restore(options, &progress);
+            run_job(&options.pod, &progress, job, JobResult::Restored).await
+        }
+        Command::List(options) => match crate::list(options).await {
+            Ok(text) => {
+                print!("{text}");
+                ExitCode::SUCCESS
+            }
+            Err(error) => {
+                eprintln!("{}", error.to_problem().message);
+                ExitCode::FAILURE
+            }
+        },
+    }
+}
+
+async fn run_archiver(options: &ArchiveOptions) -> Result<(), BackupError> {
+    let status = watch::Sender::new(ArchiverStatus::default());
+    let shutdown = termination()?;
+    serve(&options.pod, status.subscribe()).await?;
+    crate::archive(options, &status, shutdown).await;
+    Ok(())
+}
+
+async fn run_job<T>(
+    pod: &PodOptions,
+    progress: &Progress,
+    job: impl Future<Output = Result<T, BackupError>>,
+    to_result: fn(T) -> JobResult,
+) -> ExitCode {
+    logs::init(&pod.log);
+    progress.begin("Starting");
+    let outcome = async {
+        let shutdown = termination()?;
+        serve(pod, progress.subscribe()).await?;
+        tokio::select! {
+            outcome = job => outcome,
+            () = shutdown => Err(BackupError::other("Interrupted", "the Job's Pod was terminated")),
+        }
+    };
+    let (result, code) = match outcome.await {
+        Ok(summary) => (to_result(summary), 0),
+        Err(error) => {
+            let code = if error.is_permanent() {
+                EXIT_PERMANENT
+            } else {
+                1
+            };
+            (JobResult::Failed(error.to_problem()), code)
+        }
+    };
+    let result = serde_json::to_string(&result).unwrap_or_default();
+    if code == 0 {
+        tracing::info!(result, "the Job finished");
+    } else {
+        tracing::error!(result, "the Job failed");
+    }
+    if pod.termination_log.exists()
+        && let Err(error) = fs::write(&pod.termination_log, result)
+    {
+        tracing::error!(%error, "failed to write the termination message");
+    }
+    ExitCode::from(code)
+}
+
+/// PID 1 ignores signals for which it has no handler.
+fn termination() -> Result<impl Future<Output = ()>, BackupError> {
+    let listen = |kind| signal(kind).map_err(BackupError::io("install a signal handler"));
+    let mut terminate = listen(SignalKind::terminate())?;
+    let mut interrupt = listen(SignalKind::interrupt())?;
+    Ok(async move {
+        tokio::select! {
+            _ = terminate.recv() => {}
+            _ = interrupt.recv() => {}
+        }
+    })
+}
+
+async fn serve<T: Serialize + Clone + Send + Sync + 'static>(
+    pod: &PodOptions,
+    status: watch::Receiver<T>,
+) -> Result<(), BackupError> {
+    let listener = bind(pod).await;
+    let listener = listener.map_err(BackupError::io("listen for status requests"))?;
+    let current = move || std::future::ready(Json(status.borrow().clone()));
+    let router = Router::new()
+        .route(PATH_STATUS, get(current))
+        .route("/livez", get(async || "ok"))
+        .route("/readyz", get(async || "ok"));
+    tokio::spawn(async { axum::serve(listener, router).await });
+    Ok(())
+}
+
+async fn bind(pod: &PodOptions) -> io::Result<TcpListener> {
+    if let Some(address) = pod.listen {
+        return TcpListener::bind(address).await;
+    }
+    match TcpListener::bind((Ipv6Addr::UNSPECIFIED, PROBE_PORT)).await {
+        Ok(listener) => Ok(listener),
+        Err(_) => TcpListener::bind((Ipv4Addr::UNSPECIFIED, PROBE_PORT)).await,
+    }
+}

@@ -1,0 +1,203 @@
+//! Finds a restore target in the store, before anything is written to the volume.
+
+use std::{collections::BTreeSet, io, ops::RangeInclusive};
+
+use gtid::GtidSet;
+
+use super::plan::{Target, describe_window, select_base};
+use crate::{
+    BackupError,
+    binlog::LogReader,
+    catalog::{Backup, Catalog, find_clusters, for_each_segment},
+    format::{
+        ClusterName,
+        manifest::Series,
+        segment::{Segment, SegmentHeader, read_header, segment_key},
+    },
+    store::{Store, pieces},
+};
+
+/// A backup and what to replay on top of it.
+#[derive(Debug)]
+pub(super) struct RestorePlan {
+    pub(super) backup: Backup,
+    /// `None` if the backup is the target.
+    pub(super) segments: Option<RangeInclusive<u64>>,
+    /// The exact value of `gtid_executed` after the restore.
+    pub(super) gtids: GtidSet,
+}
+
+/// Opens the directory of the only cluster that matches `name`.
+pub(super) async fn open_source(root: &Store, name: &ClusterName) -> Result<Store, BackupError> {
+    let clusters = find_clusters(root, name).await?;
+    if let [cluster] = clusters.as_slice() {
+        return Ok(root.child(&cluster.directory()));
+    }
+    let mut choices = Vec::new();
+    for cluster in &clusters {
+        let catalog = Catalog::read(&root.child(&cluster.directory())).await?;
+        let newest = catalog.backups.last().map(|it| it.manifest.taken_at);
+        let newest = newest.map_or_else(|| "unreadable".to_owned(), |time| time.to_string());
+        choices.push(format!("{cluster} (newest backup: {newest})"));
+    }
+    Err(BackupError::Unrestorable(match choices.is_empty() {
+        true => format!(
+            "the store {} has no backup of cluster {name}. Check the URL and the cluster's \
+             original namespace and name",
+            root.url()
+        ),
+        false => format!(
+            "the store has several clusters named {name}. Specify one of {}",
+            choices.join(", ")
+        ),
+    }))
+}
+
+/// Plans a restore. A named backup with the target `Latest` is restored without a replay.
+pub(super) async fn locate(
+    store: &Store,
+    catalog: &Catalog,
+    named: Option<&str>,
+    target: &Target,
+    series: Series,
+) -> Result<RestorePlan, BackupError> {
+    let candidates = candidates(catalog, named)?;
+    if let (Some(_), Target::Latest, [.., backup]) = (named, target, candidates.as_slice()) {
+        return Ok(RestorePlan {
+            backup: (*backup).clone(),
+            segments: None,
+            gtids: backup.manifest.gtids.clone(),
+        });
+    }
+    let mut existing = BTreeSet::new();
+    for_each_segment(store, 0, |sequence| existing.extend([sequence])).await?;
+    // A backup proves that its first segment was written.
+    let newest_known = catalog
+        .backups
+        .iter()
+        .map(|it| it.manifest.first_segment)
+        .max();
+    let last = existing.last().copied().max(newest_known).unwrap_or(0);
+    let end = read_header(store, last).await;
+    let window = describe_window(catalog, end.as_ref().ok());
+    let refuse = |problem: &str| BackupError::Unrestorable(format!("{target} {problem}. {window}"));
+    let segment = match (target, end) {
+        (Target::Latest, end) => end?,
+        (_, Ok(end)) if !target.is_reached_by(&end) => {
+            // The source cluster may still be archiving, so a retry can succeed.
+            let message = format!("{target} is not in the archive. {window}");
+            return Err(BackupError::other("TargetNotArchived", message));
+        }
+        _ => bisect(store, &Vec::from_iter(existing.iter().copied()), target).await?,
+    };
+    if !target.is_within(&segment) {
+        return Err(refuse("is before the archive's start or in a gap"));
+    }
+    let gtids = gtids_at_target(store, &segment, target).await?;
+    let Some(backup) = select_base(&candidates, &segment, &gtids, series) else {
+        return Err(refuse(match named {
+            Some(_) => "cannot be reached from the named backup",
+            None => "cannot be reached from any backup",
+        }));
+    };
+    let segments = backup.manifest.first_segment..=segment.sequence;
+    if let Some(missing) = segments.clone().find(|it| !existing.contains(it)) {
+        return Err(store.damaged(&segment_key(missing), "is missing"));
+    }
+    Ok(RestorePlan {
+        backup: backup.clone(),
+        segments: Some(segments),
+        gtids,
+    })
+}
+
+fn candidates<'a>(
+    catalog: &'a Catalog,
+    named: Option<&str>,
+) -> Result<Vec<&'a Backup>, BackupError> {
+    let matches = |backup: &&Backup| {
+        named.is_none_or(|name| backup.manifest.id == name || backup.manifest.name == name)
+    };
+    let candidates: Vec<&Backup> = catalog.backups.iter().filter(matches).collect();
+    if !candidates.is_empty() {
+        return Ok(candidates);
+    }
+    let mut message = match named {
+        Some(name) => format!("no readable backup has the ID or name {name:?}"),
+        None => "there is no readable backup".to_owned(),
+    };
+    for error in catalog.damaged.values().rev().take(2) {
+        message.extend(["; ", error]);
+    }
+    for (index, backup) in catalog.backups.iter().rev().take(5).enumerate() {
+        let separator = if index == 0 {
+            ". The newest are "
+        } else {
+            ", "
+        };
+        message.extend([separator, &backup.manifest.id]);
+    }
+    Err(BackupError::Unrestorable(message))
+}
+
+/// Returns the first of `sequences` that reaches the target. A damaged header matters only if the
+/// target could be in its segment.
+async fn bisect(
+    store: &Store,
+    sequences: &[u64],
+    target: &Target,
+) -> Result<SegmentHeader, BackupError> {
+    let (mut open, mut found, mut damaged) = (sequences.to_vec(), None, Vec::new());
+    while !open.is_empty() {
+        let middle = open.len() / 2;
+        match read_header(store, open[middle]).await {
+            Ok(header) if target.is_reached_by(&header) => {
+                open.truncate(middle);
+                found = Some(header);
+            }
+            Ok(header) => {
+                open.drain(..=middle);
+                damaged.retain(|(sequence, _)| *sequence > header.sequence);
+            }
+            Err(error @ BackupError::Damaged { .. }) => damaged.push((open.remove(middle), error)),
+            Err(error) => return Err(error),
+        }
+    }
+    let limit = found.as_ref().map_or(u64::MAX, |header| header.sequence);
+    let suspect = damaged.into_iter().find(|(sequence, _)| *sequence < limit);
+    match (found, suspect) {
+        (Some(header), _) if target.is_within(&header) => Ok(header),
+        (_, Some((_, error))) => Err(error),
+        (Some(header), None) => Ok(header),
+        (None, None) => Err(BackupError::Unrestorable(format!(
+            "{target} is not in the archive"
+        ))),
+    }
+}
+
+async fn gtids_at_target(
+    store: &Store,
+    header: &SegmentHeader,
+    target: &Target,
+) -> Result<GtidSet, BackupError> {
+    if header.body.is_none() || *target == Target::Latest {
+        return Ok(header.after());
+    }
+    let content = Segment::read(store, header.sequence)
+        .await?
+        .into_pieces(store);
+    let (mut gtids, target) = (header.before.clone(), target.clone());
+    let operation = format!("read segment {}", segment_key(header.sequence));
+    pieces::decompress(content, &operation, move |input| {
+        let mut reader = LogReader::open(input)?;
+        while let Some(next) = reader
+            .next_transaction()?
+            .filter(|it| !target.stops_before(it))
+        {
+            reader.copy(&next, &mut io::sink())?;
+            gtids.insert(next.gtid);
+        }
+        Ok(gtids)
+    })
+    .await
+}

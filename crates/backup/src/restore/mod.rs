@@ -1,0 +1,168 @@
+//! `backup restore`: builds the first data directory of a new cluster from the store alone.
+//!
+//! The result is renamed into a staging directory, which the agent installs when the operator
+//! initializes the cluster. A partial restore therefore never becomes a data directory.
+
+mod finish;
+mod locate;
+pub(crate) mod plan;
+pub(crate) mod replay;
+
+use std::{
+    fs::{self, File},
+    io,
+    path::Path,
+    time::Instant,
+};
+
+use wire::{
+    backup::{RESTORED_DIR_NAME, RestoreSummary},
+    layout,
+};
+
+use crate::{
+    BackupError, Progress, RestoreOptions,
+    catalog::Catalog,
+    datadir,
+    error::{blocking, shorten},
+    format::{ClusterName, manifest::Series},
+    mysqld::{self, Workspace},
+    store::Store,
+};
+use locate::RestorePlan;
+use plan::Target;
+
+const WORK_DIR_NAME: &str = "restoring";
+const TEXT_BYTES_MAX: usize = 350;
+
+/// Restores into an empty volume. A repeated call starts again and replaces the staged data.
+pub async fn restore(
+    options: &RestoreOptions,
+    progress: &Progress,
+) -> Result<RestoreSummary, BackupError> {
+    let started = Instant::now();
+    let target = Target::parse(options.time.as_deref(), options.before_gtid.as_deref())?;
+    let name = ClusterName::parse(&options.cluster)?;
+    let store = locate::open_source(&Store::open(&options.store)?, &name).await?;
+    let catalog = Catalog::read(&store).await?;
+    let series = Series::of(&mysqld::version(&options.mysqld).await?);
+    let plan = locate::locate(&store, &catalog, options.backup.as_deref(), &target, series).await?;
+    plan::check_compatible(&plan.backup, series, &read_my_cnf(options)?)?;
+    tracing::info!(backup = plan.backup.manifest.id, gtids = %plan.gtids, "planned the restore");
+
+    let _lock = lock_empty_volume(options)?;
+    let staged = options.agent_dir.join(RESTORED_DIR_NAME);
+    let directory = options.agent_dir.join(WORK_DIR_NAME);
+    let workspace = Workspace {
+        options: &options.mysqld,
+        directory: std::path::absolute(&directory).unwrap_or(directory),
+        settings: plan.backup.manifest.settings.clone(),
+    };
+    datadir::recreate(&workspace.directory).await?;
+    if staged.exists() {
+        // Renamed first, because a partly deleted directory must not look complete.
+        rename_durably(&staged, &workspace.datadir()).await?;
+    }
+    let mut result = build(&store, &plan, &workspace, &options.databases, progress).await;
+    if result.is_ok()
+        && let Err(error) = rename_durably(&workspace.datadir(), &staged).await
+    {
+        result = Err(error);
+    }
+    let removed = datadir::remove(&workspace.directory).await;
+    let mut summary = result?;
+    removed?;
+    summary.warnings.extend(store_warnings(&catalog, &plan));
+    summary.seconds = started.elapsed().as_secs();
+    Ok(summary)
+}
+
+async fn build(
+    store: &Store,
+    plan: &RestorePlan,
+    workspace: &Workspace<'_>,
+    databases: &[String],
+    progress: &Progress,
+) -> Result<RestoreSummary, BackupError> {
+    let manifest = &plan.backup.manifest;
+    progress.begin("Downloading");
+    datadir::download_by_id(store, &manifest.id, &workspace.datadir(), progress).await?;
+    let mut server = workspace.start(&[]).await?;
+    if server.executed_gtids().await? != manifest.gtids {
+        return Err(BackupError::Unrestorable(format!(
+            "gtid_executed of backup {} differs from its manifest. Use another backup",
+            manifest.id
+        )));
+    }
+    let mut last_commit = None;
+    if let Some(segments) = plan.segments.clone() {
+        progress.begin("Replaying");
+        last_commit = replay::replay(store, &mut server, segments, &plan.gtids, progress).await?;
+    }
+    progress.begin("Finishing");
+    finish::keep_only(&mut server, databases).await?;
+    let mut warnings = Vec::from_iter(finish::disable_events(&mut server).await?);
+    warnings.extend(finish::describe_prepared_transactions(&mut server).await?);
+    server.shut_down().await?;
+    let replayed = plan.gtids.subtract(&manifest.gtids).count();
+    Ok(RestoreSummary {
+        backup: manifest.id.clone(),
+        gtids: shorten(&plan.gtids.to_string(), TEXT_BYTES_MAX),
+        replayed_transactions: u64::try_from(replayed).unwrap_or(u64::MAX),
+        recovered_until: last_commit.unwrap_or(manifest.taken_at).as_second(),
+        seconds: 0,
+        warnings,
+    })
+}
+
+fn store_warnings(catalog: &Catalog, plan: &RestorePlan) -> Vec<String> {
+    let verification = plan.backup.verification.as_ref();
+    let failed = verification.and_then(|it| it.problem.as_ref());
+    let failed = failed.map(|it| format!("The backup's verification failed: {}", it.message));
+    let damaged = catalog.damaged.values().next_back();
+    let damaged = damaged.map(|error| format!("A backup was ignored: {error}."));
+    let warnings = failed.into_iter().chain(damaged);
+    warnings.map(|it| shorten(&it, TEXT_BYTES_MAX)).collect()
+}
+
+fn read_my_cnf(options: &RestoreOptions) -> Result<String, BackupError> {
+    let path = options.config_dir.join(layout::MY_CNF_FILE);
+    match fs::read_to_string(&path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(String::new()),
+        other => other.map_err(BackupError::file("read", &path)),
+    }
+}
+
+/// Takes the agent's volume lock, then checks that the volume has no data.
+fn lock_empty_volume(options: &RestoreOptions) -> Result<File, BackupError> {
+    let path = options.agent_dir.join("lock");
+    let opened = fs::create_dir_all(&options.agent_dir)
+        .and_then(|()| File::options().create(true).append(true).open(&path));
+    let lock = opened.map_err(BackupError::file("open", &path))?;
+    lock.try_lock().map_err(|error| {
+        let message = format!("the volume is in use by an agent or another restore: {error}");
+        BackupError::other("VolumeInUse", message)
+    })?;
+    match fs::read_dir(&options.datadir).map(|mut entries| entries.next().is_some()) {
+        Ok(false) => Ok(lock),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(lock),
+        Ok(true) => Err(BackupError::InvalidOption(format!(
+            "the data directory {} is not empty, and a restore never overwrites data. Restore \
+             into a cluster with another name",
+            options.datadir.display()
+        ))),
+        Err(error) => Err(BackupError::file("read", &options.datadir)(error)),
+    }
+}
+
+/// Flushes the volume before and after the rename.
+async fn rename_durably(from: &Path, to: &Path) -> Result<(), BackupError> {
+    let (source, target) = (from.to_owned(), to.to_owned());
+    let renamed = blocking(move || {
+        let directory = File::open(&source)?;
+        nix::unistd::syncfs(&directory)?;
+        fs::rename(source, target)?;
+        Ok(nix::unistd::syncfs(&directory)?)
+    });
+    renamed.await.map_err(BackupError::file("rename", from))
+}
