@@ -152,6 +152,18 @@ impl Agent {
             .collect()
     }
 
+    /// The account of the archiver and of backup Jobs. It exists even without `spec.backup`, so that
+    /// enabling backups needs no restart.
+    pub(crate) fn backup_account(&self) -> ReplicationAccount {
+        let instance = &self.options.instance;
+        let cluster = instance.rsplit_once('-').map_or("", |(cluster, _)| cluster);
+        let common_name = wire::backup::backup_common_name(cluster);
+        ReplicationAccount {
+            user: wire::backup::BACKUP_USER.to_owned(),
+            subject: self.subjects.subject_for(&common_name),
+        }
+    }
+
     pub(crate) fn reset_failed_starts(&self) {
         self.failed_starts.store(0, Ordering::Relaxed);
     }

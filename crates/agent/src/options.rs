@@ -133,6 +133,11 @@ impl Options {
         self.agent_dir.join("incoming")
     }
 
+    /// The data that a restore Job has prepared for initialization.
+    pub(crate) fn restored_dir(&self) -> PathBuf {
+        self.agent_dir.join(wire::backup::RESTORED_DIR_NAME)
+    }
+
     /// The file that fills the volume during a disk-full fault.
     pub(crate) fn ballast_path(&self) -> PathBuf {
         self.agent_dir.join("ballast")

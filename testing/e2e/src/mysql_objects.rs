@@ -7,10 +7,11 @@ use testbed::harness::AgentPasswordWatcher;
 use crate::{ClusterFixture, test_bed};
 
 /// MySQL's reserved accounts and those that the agent creates, except replication accounts.
-const ACCOUNTS: [&str; 7] = [
+const ACCOUNTS: [&str; 8] = [
     "app",
     "katazuke_admin",
     "katazuke_agent",
+    "katazuke_backup",
     "mysql.infoschema",
     "mysql.session",
     "mysql.sys",

@@ -1,9 +1,9 @@
 //! Creates a new data directory. It is initialized in advance under a temporary name, fsynced and
-//! then renamed, so a partial directory is never used.
+//! then renamed, so a partial directory is never used. Data from a restore Job takes its place.
 
 use std::{fs, sync::Arc};
 
-use wire::{CommandOutcome, JobKind, VolumeState};
+use wire::{CommandOutcome, JobKind, VolumeState, backup::RESTORE_FILE};
 
 use super::{CommandError, is_job_running, require_stopped};
 use crate::{
@@ -44,6 +44,23 @@ pub(crate) fn require_empty_volume(agent: &Agent) -> Result<(), CommandError> {
 }
 
 async fn initialize_datadir(agent: &Agent) -> Result<(), CommandError> {
+    let io = |operation| move |source| CommandError::Io { operation, source };
+    let restored = agent.options.restored_dir();
+    if fs::exists(&restored).map_err(io("look for restored data"))? {
+        let mut preinitialized = agent.preinitialized.lock().await;
+        *preinitialized = false;
+        install_datadir(agent, &restored)?;
+        return durable::remove_directory(&agent.options.preinitialized_dir())
+            .map_err(io("remove the unused empty data directory"));
+    }
+    let marker = agent.options.config_dir.join(RESTORE_FILE);
+    if fs::exists(marker).map_err(io("read the configuration"))? {
+        return Err(CommandError::Failed(
+            "spec.restore is set, but this volume has no restored data, so it is not initialized. \
+             Delete the MySQLCluster and its PVCs, and create it again"
+                .to_owned(),
+        ));
+    }
     ensure_preinitialized_dir(agent).await?;
     let mut preinitialized = agent.preinitialized.lock().await;
     *preinitialized = false;

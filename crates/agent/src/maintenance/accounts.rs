@@ -209,6 +209,7 @@ impl AccountMonitor<'_> {
             source,
         })?;
         let mut statements = init_file::agent_account_statements(&self.running.login.password);
+        statements.extend(self.agent.backup_account().enable_statements());
         statements.extend(init_file::admin_account_statements(&admin_password));
         let mut context = CommandSession::acquire(self.agent, self.running).await?;
         // A writable primary does not change `super_read_only`, and its commits may be stalled

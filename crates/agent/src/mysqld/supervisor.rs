@@ -52,6 +52,7 @@ pub(crate) fn start_mysqld(agent: &Arc<Agent>, version: u64) -> Result<(), Comma
     };
     let mut statements =
         init_file::account_statements(&login.password, &agent.replication_accounts(&record.peers));
+    statements.extend(agent.backup_account().enable_statements());
     let administrator = generate_password();
     statements.extend(init_file::admin_account_statements(&administrator));
     let file = agent.options.run_dir.join("init.sql");

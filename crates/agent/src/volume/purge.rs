@@ -1,6 +1,7 @@
 //! Purges binlogs before they fill the volume. Each agent asks its peers what they have applied, so
 //! this also works without an operator. Relay logs are bounded by `relay_log_space_limit`.
 
+mod archiver;
 mod plan;
 
 use std::{
@@ -133,7 +134,7 @@ impl BinlogPurger {
             Some(Hold::NotOnReplicas) => {
                 self.warn_blocked("too few semi-sync replicas have applied them");
             }
-            None => {}
+            Some(Hold::NotArchived) | None => {}
         }
         if count == 0 {
             return Ok(());
@@ -322,6 +323,7 @@ async fn query_applied(options: &Options, server: &ServerState, stored: Topology
             .max(topology.instances.saturating_sub(1) as usize),
         replicas: replicas.into_iter().flatten().collect(),
         required_acks: topology.k as usize,
+        archived: archiver::query_archived(options).await,
     }
 }
 

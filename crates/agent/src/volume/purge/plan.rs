@@ -26,6 +26,8 @@ pub(super) struct AppliedGtids {
     /// The number of replicas, including absent and joining ones.
     pub(super) expected_replicas: usize,
     pub(super) required_acks: usize,
+    /// `None` if binlogs are not archived. Empty if the archiver does not respond.
+    pub(super) archived: Option<GtidSet>,
 }
 
 /// Why a binlog must be kept.
@@ -35,10 +37,12 @@ pub(super) enum Hold {
     NotOnPrimary,
     /// A replica needs it from the primary, or from this instance after a failover.
     NotOnReplicas,
+    /// Point-in-time recovery needs it. Ignored under critical pressure.
+    NotArchived,
 }
 
-/// Every reason to keep the binlogs that contain `gtids` belongs here. An archiver adds its own,
-/// and must also disable `binlog_expire_logs_auto_purge`, because mysqld's expiry ignores holds.
+/// Every reason to keep the binlogs that contain `gtids` belongs here. mysqld's own expiry
+/// ignores these holds.
 fn find_hold(gtids: &GtidSet, applied: &AppliedGtids, pressure: Pressure) -> Option<Hold> {
     if !applied
         .primary
@@ -46,6 +50,13 @@ fn find_hold(gtids: &GtidSet, applied: &AppliedGtids, pressure: Pressure) -> Opt
         .is_some_and(|set| set.contains(gtids))
     {
         return Some(Hold::NotOnPrimary);
+    }
+    let is_archived = applied
+        .archived
+        .as_ref()
+        .is_none_or(|set| set.contains(gtids));
+    if pressure == Pressure::High && !is_archived {
+        return Some(Hold::NotArchived);
     }
     let required = match pressure {
         Pressure::High => applied.expected_replicas.max(applied.required_acks),
@@ -115,13 +126,27 @@ mod tests {
         assert_eq!(excess(&[], 0), [0, 0]);
     }
 
+    fn through(last: u32) -> GtidSet {
+        format!("11111111-1111-1111-1111-111111111111:1-{last}")
+            .parse()
+            .unwrap()
+    }
+
+    #[test]
+    fn keeps_unarchived_binlogs_until_the_pressure_is_critical() {
+        let applied = AppliedGtids {
+            primary: Some(through(9)),
+            replicas: Vec::new(),
+            expected_replicas: 0,
+            required_acks: 0,
+            archived: Some(through(1)),
+        };
+        let plan = |critical| plan_purge(&[1, 2, 3, 4].map(through), critical, &applied);
+        assert_eq!([plan(0), plan(3)], [(1, None), (3, None)]);
+    }
+
     #[test]
     fn purges_only_what_enough_instances_have_applied() {
-        let through = |last: u32| -> GtidSet {
-            format!("11111111-1111-1111-1111-111111111111:1-{last}")
-                .parse()
-                .unwrap()
-        };
         let plan = |critical, primary: Option<u32>, replicas: &[u32]| {
             let applied = AppliedGtids {
                 primary: primary.map(through),
@@ -131,6 +156,7 @@ mod tests {
                     .collect(),
                 expected_replicas: 2,
                 required_acks: 1,
+                archived: None,
             };
             plan_purge(&[1, 2, 3, 4].map(through), critical, &applied)
         };

@@ -18,7 +18,12 @@ const MAX_DATABASE_LENGTH: usize = 64;
 const MAX_PASSWORD_LENGTH: usize = 256;
 const SYSTEM_DATABASES: [&str; 4] = ["mysql", "sys", "information_schema", "performance_schema"];
 /// Accounts reserved by MySQL and Katazuke (docs/clustering.md, section 14).
-const RESERVED_ACCOUNTS: [&str; 3] = ["root", "katazuke_agent", "katazuke_admin"];
+const RESERVED_ACCOUNTS: [&str; 4] = [
+    "root",
+    "katazuke_agent",
+    "katazuke_admin",
+    wire::backup::BACKUP_USER,
+];
 const RESERVED_ACCOUNT_PREFIXES: [&str; 2] = ["mysql.", "kz_"];
 
 /// Returns the user, password and database, or `None` if one is missing.
