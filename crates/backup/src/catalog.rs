@@ -19,6 +19,9 @@ use crate::{
     store::Store,
 };
 
+/// The reason of a verification that found different data.
+pub(crate) const CHECKSUM_MISMATCH: &str = "ChecksumMismatch";
+
 /// A backup. Its manifest's list of pieces is left out to save memory.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Backup {
@@ -30,6 +33,15 @@ impl Backup {
     pub(crate) fn is_verified(&self) -> bool {
         let verification = self.verification.as_ref();
         verification.is_some_and(|verification| verification.problem.is_none())
+    }
+
+    /// Whether its data differed from what the binary logs produce.
+    pub(crate) fn has_drifted(&self) -> bool {
+        let problem = self
+            .verification
+            .as_ref()
+            .and_then(|it| it.problem.as_ref());
+        problem.is_some_and(|problem| problem.reason == CHECKSUM_MISMATCH)
     }
 
     pub(crate) fn summary(&self) -> BackupSummary {

@@ -120,7 +120,7 @@ pub struct CreateOptions {
     /// The name of the backup.
     #[arg(long)]
     pub(crate) name: String,
-    /// HOST:PORT of an instance to clone. Repeat it to give alternatives, in order of preference.
+    /// HOST:PORT of an instance to clone. Repeatable, in order of preference, the primary last.
     #[arg(long = "donor", required = true)]
     pub(crate) donors: Vec<Address>,
     /// How far back a restore must remain possible.

@@ -61,6 +61,8 @@ pub struct CatalogStatus {
     pub backups: Vec<BackupSummary>,
     /// The earliest time from which every later archived time can be restored.
     pub restorable_from: Option<i64>,
+    /// When the archive last recorded a gap or a fork.
+    pub last_gap_at: Option<i64>,
     /// Set if no backup can restore the latest transactions. The reason is `NoBackup`,
     /// `ArchiveGap`, `HistoryForked` or `VersionChanged`.
     pub backup_needed: Option<Problem>,

@@ -22,6 +22,7 @@ use wire::backup::{ArchiverStatus, CatalogStatus};
 use crate::{
     ArchiveOptions, BackupError,
     catalog::{Backup, Catalog, open_own_directory},
+    format::segment::BreakKind,
 };
 use round::{ArchiveEnd, Archiver};
 
@@ -131,6 +132,8 @@ async fn publish_catalog(
                         read_at,
                         backups: newest.map(Backup::summary).collect(),
                         restorable_from: catalog.restorable_from(header).map(Timestamp::as_second),
+                        last_gap_at: (header.last_break.kind != BreakKind::Start)
+                            .then(|| header.last_break.time.as_second()),
                         backup_needed: plan::backup_needed(&catalog, header, *series),
                     };
                     status.send_modify(|status| status.catalog = Some(summary));

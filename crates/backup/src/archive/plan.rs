@@ -1,7 +1,7 @@
 //! Decides the archiver's next step, and whether the archive needs a new backup.
 
 use gtid::GtidSet;
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use wire::backup::Problem;
 
 use crate::{
@@ -42,6 +42,10 @@ pub(super) fn next_step(end: Option<&SegmentHeader>, primary: &InstanceState) ->
             base: primary.executed.clone(),
             starts_after: primary.time,
             complete_until: primary.time,
+            last_break: Break {
+                time: primary.time,
+                ..Break::default()
+            },
             ..SegmentHeader::default()
         }));
     };
@@ -55,7 +59,7 @@ pub(super) fn next_step(end: Option<&SegmentHeader>, primary: &InstanceState) ->
             before: archived.subtract(&lost),
             base: end.base.subtract(&lost),
             abandoned: end.abandoned.union(&lost),
-            ..break_after(end, BreakKind::Fork)
+            ..break_after(end, BreakKind::Fork, primary.time)
         })),
         (true, false) if !purged.is_empty() => Step::FetchPurged(purged),
         (true, false) => Step::Copy(new),
@@ -79,16 +83,17 @@ pub(super) fn gap_after(end: &SegmentHeader, primary: &InstanceState) -> Segment
         before,
         starts_after: time,
         complete_until: time,
-        ..break_after(end, BreakKind::Gap)
+        ..break_after(end, BreakKind::Gap, primary.time)
     }
 }
 
-fn break_after(end: &SegmentHeader, kind: BreakKind) -> SegmentHeader {
+fn break_after(end: &SegmentHeader, kind: BreakKind, time: Timestamp) -> SegmentHeader {
     let next = end.successor();
     SegmentHeader {
         last_break: Break {
             sequence: next.sequence,
             kind,
+            time,
         },
         last_transaction: None,
         ..next

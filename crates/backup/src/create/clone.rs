@@ -74,7 +74,9 @@ pub(super) async fn clone_donor<'a>(
         donor.port,
         quote::literal(&target.join("data").to_string_lossy())
     );
+    tracing::info!(%donor, "clone started");
     let cloned = server.execute(&statement).await;
+    tracing::info!(%donor, succeeded = cloned.is_ok(), "clone finished");
     let taken_at = Timestamp::from_second(Timestamp::now().as_second()).unwrap_or_default();
     server.discard().await?;
     datadir::remove(&recipient.directory).await?;

@@ -113,10 +113,15 @@ impl<'a> BackupJob<'a> {
         Ok(backup.summary())
     }
 
-    /// Tries the donors in order.
+    /// Tries the donors in order. After a drifted backup it begins with the last, the primary,
+    /// because two copies of the same drifted replica would match.
     async fn take_snapshot(&self) -> Result<Snapshot<'a>, BackupError> {
         let mut failures = Vec::new();
-        for donor in &self.options.donors {
+        let mut donors = Vec::from_iter(&self.options.donors);
+        if self.catalog.backups.last().is_some_and(Backup::has_drifted) {
+            donors.rotate_right(1);
+        }
+        for donor in donors {
             let start = self.wait_for_archive(&GtidSet::default()).await?;
             match self.snapshot_donor(donor, &start).await {
                 Ok(snapshot) => return Ok(snapshot),
@@ -213,8 +218,10 @@ impl<'a> BackupJob<'a> {
     /// Uploads the snapshot and, if verification is due, restores it. Returns the restore's duration.
     async fn upload(&self, snapshot: &mut Snapshot<'_>) -> Result<Duration, BackupError> {
         let (manifest, source) = (&mut snapshot.manifest, snapshot.workspace.datadir());
+        tracing::info!(id = manifest.id, "upload started");
         (manifest.pieces, manifest.size_bytes) =
             datadir::upload(&self.store, &manifest.id, &source).await?;
+        tracing::info!(bytes = manifest.size_bytes, "upload finished");
         if encode(manifest)?.len() > DOCUMENT_BYTES_MAX {
             let message = "the backup exceeds the limit of 3 TiB after compression";
             return Err(BackupError::InvalidOption(message.to_owned()));
@@ -234,17 +241,15 @@ impl<'a> BackupJob<'a> {
         mut duration: Duration,
     ) -> Verification {
         let end = &snapshot.archive_end;
-        let base = verify::replay_base(&self.catalog, end, &snapshot.manifest);
-        let mut failure = None;
-        if let Some(base) = base {
+        let (mut failure, mut replayed_from) = (None, None);
+        for base in verify::replay_bases(&self.catalog, end, &snapshot.manifest) {
             let (started, verifier) = (Instant::now(), self.verifier(snapshot, checksums));
-            failure = verifier
-                .check_replay(&base.manifest, end.sequence)
-                .await
-                .err();
-            duration = started.elapsed();
+            failure = verifier.check_replay(base, end.sequence).await.err();
+            (duration, replayed_from) = (started.elapsed(), Some(base.id.clone()));
+            if failure.is_none() {
+                break;
+            }
         }
-        let replayed_from = base.map(|base| base.manifest.id.clone());
         // A manifest that was damaged since the previous backup is reported once.
         let previous = self.catalog.backups.last().map(|it| &it.manifest.id);
         let damaged = self

@@ -7,7 +7,7 @@ use wire::quote;
 
 use crate::{
     BackupError, Progress,
-    catalog::{Backup, Catalog},
+    catalog::{CHECKSUM_MISMATCH, Catalog},
     datadir,
     format::{
         manifest::{Manifest, Series},
@@ -101,22 +101,26 @@ impl Verifier<'_> {
             "{difference} differs between the new clone and a restore of {subject}. An instance \
              may have been changed without binary logging. Compare the table on all instances"
         );
-        Err(BackupError::other("ChecksumMismatch", message))
+        Err(BackupError::other(CHECKSUM_MISMATCH, message))
     }
 }
 
-/// Selects the newest earlier backup that the archive can roll forward to `new`.
-pub(super) fn replay_base<'a>(
+/// Selects the earlier backups to roll forward to `new`; one must match. The newest that has not
+/// drifted comes first. A newer, drifted one matches if all instances were changed in the same way.
+pub(super) fn replay_bases<'a>(
     catalog: &'a Catalog,
     end: &SegmentHeader,
     new: &Manifest,
-) -> Option<&'a Backup> {
-    catalog.backups.iter().rfind(|backup| {
+) -> Vec<&'a Manifest> {
+    let usable = catalog.backups.iter().rev().filter(|backup| {
         let earlier = &backup.manifest;
         Series::of(&earlier.mysql_version) == Series::of(&new.mysql_version)
             && earlier.gtids.contains(&end.base)
             && new.gtids.contains(&earlier.gtids)
-    })
+    });
+    let drifted = usable.clone().take(1).filter(|it| it.has_drifted());
+    let bases = usable.filter(|it| !it.has_drifted()).take(1).chain(drifted);
+    bases.map(|backup| &backup.manifest).collect()
 }
 
 #[cfg(test)]

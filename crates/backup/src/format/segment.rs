@@ -50,6 +50,8 @@ pub(crate) struct SegmentHeader {
 pub(crate) struct Break {
     pub(crate) sequence: u64,
     pub(crate) kind: BreakKind,
+    /// When the archiver noticed it.
+    pub(crate) time: Timestamp,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -92,6 +92,7 @@ impl fmt::Display for Target {
 }
 
 /// Selects the newest backup from which the archive leads to `gtids`, which end in `segment`.
+/// Avoids backups whose data had drifted from the binary logs.
 pub(super) fn select_base<'a>(
     candidates: &[&'a Backup],
     segment: &SegmentHeader,
@@ -103,10 +104,12 @@ pub(super) fn select_base<'a>(
         own.contains(&segment.base) && gtids.contains(own)
     });
     // A backup of another series is returned last, so that the refusal can name the right image.
-    usable.max_by_key(|it| {
+    usable.max_by_key(|backup| {
+        let is_same_series = Series::of(&backup.manifest.mysql_version) == series;
         (
-            Series::of(&it.manifest.mysql_version) == series,
-            it.manifest.taken_at,
+            is_same_series,
+            !backup.has_drifted(),
+            backup.manifest.taken_at,
         )
     })
 }
