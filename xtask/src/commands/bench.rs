@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use drills::bench::{BenchScenario, bench, table};
-use xtask::tests::measure_rejoin;
+use xtask::tests::{measure_backup, measure_rejoin};
 
 use super::TaskResult;
 
@@ -19,6 +19,13 @@ pub(crate) struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Benchmark {
+    /// Compare backup, restore and replay with CLONE, mysqldump and mysqlbinlog. Needs no
+    /// Kubernetes.
+    Backup {
+        /// Data size in MB. Needs six times as much disk space, plus 4 GB.
+        #[arg(long, default_value_t = 200)]
+        megabytes: u64,
+    },
     /// Compare binary log truncation and re-cloning for rejoining a former primary. Needs no
     /// Kubernetes.
     Rejoin {
@@ -29,11 +36,10 @@ enum Benchmark {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> TaskResult {
-    if let Some(Benchmark::Rejoin { megabytes }) = arguments.what {
-        measure_rejoin(megabytes)?;
-        return Ok(ExitCode::SUCCESS);
+    match arguments.what {
+        Some(Benchmark::Backup { megabytes }) => measure_backup(megabytes)?,
+        Some(Benchmark::Rejoin { megabytes }) => measure_rejoin(megabytes)?,
+        None => println!("\n{}", table(&bench(&arguments.parts)?)),
     }
-    let rows = bench(&arguments.parts)?;
-    println!("\n{}", table(&rows));
     Ok(ExitCode::SUCCESS)
 }

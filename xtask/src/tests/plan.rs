@@ -11,6 +11,7 @@ type Filters = &'static [&'static str];
 /// One test per capability of the agent.
 const QUICK_AGENT_TESTS: Filters = &[
     "autonomous::killed_primary_resumes_without_operator_or_data_loss",
+    "backups::fixture::",
     "bootstrap::runs_as_unprivileged_user_without_passwd_entry",
     "certificates::",
     "client::",
@@ -122,7 +123,11 @@ fn full(tier: Tier) -> Vec<Step> {
             step("exhaustive search", 60, Xtask("sim --exhaustive")),
         ],
         Tier::Mysqld => vec![
-            step("agent", 40, mysqld("mysqld", &[], 2)),
+            step(
+                "agent and backups",
+                60,
+                tests("mysqld", &[], 2, Fixture::MysqldAndStores),
+            ),
             step("verify", 10, mysqld("lost_writes", &[], 2)),
         ],
         Tier::Conformance => quick_and(&[step("MySQL model", 20, mysqld("model", &[], 1))]),

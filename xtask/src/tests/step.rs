@@ -5,8 +5,8 @@ use std::process::{Command, ExitStatus, Stdio};
 use super::process::run_with_timeout;
 use testbed::cluster::{self, ClusterError};
 use testbed::host::{
-    HostError, Progress, cargo_command, current_executable, go_command, local_kube, project_root,
-    run,
+    HostError, Progress, cargo_command, current_executable, go_command, local_kube, node_modules,
+    project_root, run,
 };
 use testbed::image::{ImageError, MysqlImage, mysql_root};
 
@@ -45,6 +45,8 @@ pub(super) enum Fixture {
     None,
     /// The root file system of the MySQL image.
     Mysqld,
+    /// The same, and the programs of SeaweedFS and Azurite.
+    MysqldAndStores,
     /// A new local cluster, so that a failed step cannot affect the next one.
     Cluster,
 }
@@ -87,6 +89,7 @@ pub enum StepError {
 
 /// Allows for compiling Kubernetes where no prebuilt binaries are available.
 const CLUSTER_UP_TIMEOUT_MINUTES: u64 = 60;
+const AZURITE_PACKAGE: &str = "azurite@3.35.0";
 
 impl Step {
     pub(super) fn run(&self, mysql: MysqlImage) -> Result<(), StepError> {
@@ -114,6 +117,11 @@ impl Tests {
         match self.fixture {
             Fixture::None => run_with_timeout(&mut command, minutes),
             Fixture::Mysqld => run_with_timeout(with_mysqld(&mut command, mysql)?, minutes),
+            Fixture::MysqldAndStores => {
+                let modules = node_modules(AZURITE_PACKAGE, &Progress::stderr())?;
+                with_seaweedfs(&mut command)?.env("KATAZUKE_NODE_MODULES", modules);
+                run_with_timeout(with_mysqld(&mut command, mysql)?, minutes)
+            }
             Fixture::Cluster => {
                 mysql.check_available()?;
                 command.env(MysqlImage::ENV_VAR, mysql.series());
@@ -158,6 +166,21 @@ fn in_project(mut command: Command, arguments: &str) -> Command {
 fn with_mysqld(command: &mut Command, mysql: MysqlImage) -> Result<&mut Command, StepError> {
     let root = mysql_root(mysql, &Progress::stderr())?;
     Ok(command.env("KATAZUKE_MYSQL_ROOT", root))
+}
+
+fn with_seaweedfs(command: &mut Command) -> Result<&mut Command, StepError> {
+    Ok(command.env(
+        "KATAZUKE_SEAWEEDFS",
+        testbed::object_store::seaweedfs_program()?,
+    ))
+}
+
+/// `cargo xtask bench backup`: compares backups and restores with MySQL's own tools.
+pub fn measure_backup(megabytes: u64) -> Result<(), StepError> {
+    run_with_timeout(&mut cargo("build --workspace --bin katazuke"), 30)?;
+    let mut command = cargo("bench --profile dev --workspace --bench backup -- --megabytes");
+    with_seaweedfs(&mut command)?.arg(megabytes.to_string());
+    run_with_timeout(with_mysqld(&mut command, MysqlImage::default())?, 120)
 }
 
 /// `cargo xtask bench rejoin`: compares binary log truncation with a new clone.

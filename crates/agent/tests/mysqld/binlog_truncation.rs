@@ -40,14 +40,7 @@ fn rejection_message(outcome: &CommandOutcome) -> &str {
 
 /// Decodes an archive with mysqlbinlog.
 fn mysqlbinlog(file: &Path) -> String {
-    let root = PathBuf::from(std::env::var("KATAZUKE_MYSQL_ROOT").unwrap());
-    let output = process::Command::new(root.join("lib64/ld-linux-x86-64.so.2"))
-        .arg("--library-path")
-        .arg(format!(
-            "{0}/usr/lib/x86_64-linux-gnu:{0}/usr/lib/mysql/private",
-            root.display()
-        ))
-        .arg(root.join("usr/bin/mysqlbinlog"))
+    let output = crate::tier::wrappers::client_program("mysqlbinlog")
         .args([
             "--base64-output=decode-rows",
             "-vv",

@@ -8,6 +8,7 @@
 )]
 
 mod autonomous;
+mod backups;
 mod binlog_truncation;
 mod bootstrap;
 mod certificates;

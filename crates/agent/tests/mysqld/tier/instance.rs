@@ -56,7 +56,7 @@ pub struct Instance {
 
 /// Finds a free port below the ephemeral range. An outgoing connection could take an ephemeral port
 /// before mysqld binds it, or during a restart.
-fn free_port() -> u16 {
+pub fn free_port() -> u16 {
     static NEXT_PORT_OFFSET: AtomicU16 = AtomicU16::new(0);
     // Avoid the ports of concurrently started tests.
     let first = std::process::id().wrapping_mul(97) % u32::from(PORT_COUNT);

@@ -10,11 +10,13 @@
 )]
 
 pub mod accounts;
+pub mod backup;
 mod commands;
 pub mod failed_primary;
 pub mod instance;
 pub mod pki;
-mod wrappers;
+pub mod stores;
+pub mod wrappers;
 pub mod writers;
 
 use std::{

@@ -82,3 +82,17 @@ pub fn write_mysqld_wrapper(directory: &Path, user: User) -> PathBuf {
     }
     program
 }
+
+/// Returns a command that runs a client program from the MySQL root file system.
+pub fn client_program(name: &str) -> Command {
+    let root = std::env::var("KATAZUKE_MYSQL_ROOT").unwrap();
+    let mut command = Command::new(format!("{root}/lib64/ld-linux-x86-64.so.2"));
+    command.arg("--library-path");
+    command.arg(format!(
+        "{root}/usr/lib/x86_64-linux-gnu:{root}/usr/lib/mysql/private"
+    ));
+    command
+        .arg(format!("{root}/usr/bin/{name}"))
+        .arg("--no-defaults");
+    command
+}

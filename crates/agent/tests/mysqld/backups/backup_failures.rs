@@ -1,0 +1,159 @@
+//! Bad donors, interrupted Jobs, failed verifications and retention.
+
+use std::{fs, path::Path};
+
+use backup::Progress;
+
+use super::{assert_contains, insert, restored_rows, start_archiving, time_now};
+use crate::no_op_transactions::{run_as_admin, wait_until_applied};
+use crate::tier::backup::Backups;
+
+const EXPIRE_ALL: &str = "--keep-for-seconds=0";
+
+fn names(directory: &Path) -> Vec<String> {
+    let entries = fs::read_dir(directory).into_iter().flatten();
+    let mut names =
+        Vec::from_iter(entries.map(|it| it.unwrap().file_name().into_string().unwrap()));
+    names.sort();
+    names
+}
+
+fn manifest_count(backups: &Backups) -> usize {
+    names(&backups.objects().join("backups")).len()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_drifted_errant_or_dead_donor_never_replaces_a_good_backup() {
+    let (cluster, backups, _archiver) = start_archiving(2).await;
+    let progress = Progress::default();
+    backups.create(&cluster, &[1], &["--name=good"]).await;
+    insert(&cluster, 0, 1).await;
+    wait_until_applied(&cluster, 1, 0).await;
+    let drift = "SET GLOBAL super_read_only=0; SET sql_log_bin=0; DELETE FROM shop.w; \
+                 SET GLOBAL super_read_only=1";
+    run_as_admin(&cluster, 1, drift).await;
+    let arguments = ["--name=drifted", EXPIRE_ALL];
+    let drifted = backups
+        .try_create(&cluster, &[1, 0], &arguments, &progress)
+        .await;
+    let problem = drifted.unwrap().verification.unwrap().problem.unwrap();
+    assert_contains(&problem.message, &["`shop`.`w` differs"]);
+    assert_eq!(manifest_count(&backups), 2);
+
+    assert_eq!(restored_rows(&backups, &[]).await, [1]);
+    backups
+        .create(&cluster, &[1, 0], &["--name=from-primary"])
+        .await;
+    assert_eq!(
+        restored_rows(&backups, &["--backup=from-primary"]).await,
+        [1]
+    );
+
+    let errant =
+        "SET GLOBAL super_read_only=0; CREATE DATABASE errant; SET GLOBAL super_read_only=1";
+    run_as_admin(&cluster, 1, errant).await;
+    backups
+        .create(&cluster, &[1, 0], &["--name=without-errant"])
+        .await;
+
+    let mut stages = progress.subscribe();
+    let (failed, _) = tokio::join!(
+        backups.try_create(&cluster, &[1], &["--name=dead"], &progress),
+        async {
+            stages.wait_for(|it| it.stage == "Cloning").await.unwrap();
+            cluster.kill_mysqld(1).await
+        }
+    );
+    assert_eq!(failed.unwrap_err().to_problem().reason, "CloneFailed");
+    assert_eq!(manifest_count(&backups), 4);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_verified_backup_expires_older_ones() {
+    let (cluster, backups, archiver) = start_archiving(1).await;
+    let progress = Progress::default();
+    let mut stages = progress.subscribe();
+    tokio::select! {
+        result = backups.try_create(&cluster, &[0], &["--name=killed"], &progress) => panic!("{result:?}"),
+        _ = stages.wait_for(|it| it.stage == "Verifying") => {}
+    }
+    assert_eq!(manifest_count(&backups), 0);
+    let data = backups.objects().join("data");
+    let orphan = data.join("20200101T000000Z-00000000");
+    fs::rename(data.join(&names(&data)[0]), &orphan).unwrap();
+
+    let first = backups.create(&cluster, &[0], &["--name=first"]).await;
+    assert_eq!(names(&orphan), [""; 0]);
+    let expired_time = time_now();
+    insert(&cluster, 0, 1).await;
+    archiver.wait_for_round().await;
+    let arguments = [
+        "--name=unverified",
+        "--verify-every-seconds=3600",
+        EXPIRE_ALL,
+    ];
+    let unverified = backups
+        .try_create(&cluster, &[0], &arguments, &progress)
+        .await
+        .unwrap();
+    assert_eq!(
+        (unverified.verification, manifest_count(&backups)),
+        (None, 2)
+    );
+
+    let piece = data.join(&unverified.id).join("000000");
+    fs::write(&piece, "damaged").unwrap();
+    let arguments = ["--name=reports-damage", EXPIRE_ALL];
+    let summary = backups
+        .try_create(&cluster, &[0], &arguments, &progress)
+        .await
+        .unwrap();
+    let problem = summary.verification.unwrap().problem.unwrap();
+    assert_contains(
+        &problem.message,
+        &[&unverified.id, "does not match its checksum"],
+    );
+    assert_eq!(manifest_count(&backups), 3);
+
+    insert(&cluster, 0, 2).await;
+    archiver.wait_for_round().await;
+    let last = backups
+        .create(&cluster, &[0], &["--name=last", EXPIRE_ALL])
+        .await;
+    insert(&cluster, 0, 3).await;
+    archiver.stop().await;
+    for directory in ["backups", "verified"] {
+        assert_eq!(
+            names(&backups.objects().join(directory)),
+            [format!("{}.json", last.id)]
+        );
+    }
+    assert_eq!(names(&data.join(first.id)), [""; 0]);
+    assert!(!backups.objects().join("log/000000000000").exists());
+    let refusal = backups.failed_restore(&[&expired_time]).await;
+    assert_contains(&refusal, &["TargetUnreachable", "Restorable times: from"]);
+    assert_eq!(restored_rows(&backups, &[]).await, [1, 2, 3]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_scratch_volume_fails_the_backup_with_its_cause() {
+    let (cluster, backups, _archiver) = start_archiving(1).await;
+    // Only the clone recipient sees this small file system.
+    let (wrapper, copy) = (backups.path("mysqld"), backups.path("backup/copy"));
+    fs::rename(&wrapper, backups.path("real")).unwrap();
+    fs::copy(backups.path("real"), &wrapper).unwrap();
+    let script = format!(
+        "#!/bin/sh\nmkdir -p {copy}\nexec unshare --mount --propagation=private sh -c \
+         'mount -t tmpfs -o size=8m scratch {copy} && exec \"$0\" \"$@\"' {real} \"$@\"\n",
+        copy = copy.display(),
+        real = backups.path("real").display()
+    );
+    fs::write(&wrapper, script).unwrap();
+    let progress = Progress::default();
+    let failed = backups
+        .try_create(&cluster, &[0], &["--name=full"], &progress)
+        .await;
+    assert_contains(&failed.unwrap_err().to_problem().message, &["space"]);
+    assert_eq!(manifest_count(&backups), 0);
+    assert!(!backups.path("backup").exists());
+}

@@ -1,0 +1,112 @@
+//! What a restored cluster contains, and that it works as a cluster.
+
+use wire::{Command, CommandOutcome};
+
+use super::{assert_contains, insert, select, start_archiving};
+use crate::no_op_transactions::{run_as_admin, wait_until_applied};
+use crate::tier::Cluster;
+use crate::tier::backup::{Backups, start_agent, unstarted_cluster};
+use crate::tier::instance::Instance;
+
+const BEFORE_BACKUP: &str = "CREATE DATABASE `o'ther`; CREATE TABLE `o'ther`.t (id INT PRIMARY KEY); \
+    CREATE TABLE shop.cache (id INT PRIMARY KEY, v INT) ENGINE=MEMORY; \
+    INSERT INTO shop.cache VALUES (1, 1); \
+    CREATE TABLE shop.large (id INT AUTO_INCREMENT PRIMARY KEY, content LONGBLOB); \
+    CREATE DEFINER=app@'%' EVENT shop.`né` ON SCHEDULE EVERY 1 DAY STARTS '2037-01-01' DO DELETE FROM shop.w";
+/// Has a tagged GTID, a segment of several pieces and an event of several packets.
+const AFTER_BACKUP: &str = "UPDATE shop.cache SET v=2; CREATE USER report IDENTIFIED BY 'report'; \
+    SET gtid_next='AUTOMATIC:tagged'; INSERT INTO shop.w VALUES (1); SET gtid_next='AUTOMATIC'; \
+    SET cte_max_recursion_depth=20000, group_concat_max_len=30000000; \
+    INSERT INTO shop.large (content) WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<17000) \
+      SELECT GROUP_CONCAT(RANDOM_BYTES(1024)) FROM n; \
+    XA START 'open'; INSERT INTO shop.w VALUES (99); XA END 'open'; XA PREPARE 'open'";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restored_cluster_has_every_kind_of_object_and_gets_replicas_and_its_own_archive() {
+    let (source, backups, archiver) = start_archiving(1).await;
+    run_as_admin(&source, 0, BEFORE_BACKUP).await;
+    backups.create(&source, &[0], &["--name=first"]).await;
+    run_as_admin(&source, 0, AFTER_BACKUP).await;
+    archiver.stop().await;
+    // A new dump request must encode the tagged GTID.
+    insert(&source, 0, 2).await;
+    let archiver = backups.start_archiver(&source);
+    archiver.wait_for_round().await;
+    archiver.stop().await;
+    assert!(backups.objects().join("large").is_dir());
+    let digest = "SELECT SHA2(content, 256) FROM shop.large WHERE LENGTH(content) > 17000000";
+    let expected: Vec<String> = select(&source, digest).await;
+    assert_eq!(expected.len(), 1);
+    drop(source);
+
+    let refusal = backups.failed_restore(&["--database=shpo"]).await;
+    assert_contains(&refusal, &["\"shpo\" does not exist", "o'ther, shop"]);
+    let (mut cluster, summary) = backups.restore(&["--database=shop"]).await;
+    let warnings = summary.warnings.join(" ");
+    assert_contains(
+        &warnings,
+        &["disabled: `shop`.`né`", "hold locks: 0x6F70656E"],
+    );
+    assert_eq!(select::<String>(&cluster, digest).await, expected);
+    assert_eq!(
+        select::<u64>(&cluster, "SELECT id FROM shop.w").await,
+        [1, 2]
+    );
+    assert_eq!(
+        select::<String>(&cluster, "SHOW DATABASES LIKE 'o%'").await,
+        [""; 0]
+    );
+    let events = "SELECT CONCAT(status, ' ', definer) FROM information_schema.events";
+    assert_eq!(select::<String>(&cluster, events).await, ["DISABLED app@%"]);
+    let users = "SELECT user FROM mysql.user WHERE user IN ('report', 'katazuke_temporary')";
+    assert_eq!(select::<String>(&cluster, users).await, ["report"]);
+
+    run_as_admin(&cluster, 0, "XA ROLLBACK 'open'").await;
+    add_replica(&mut cluster).await;
+    insert(&cluster, 0, 3).await;
+    wait_until_applied(&cluster, 1, 0).await;
+    let mut own = Backups::new().await;
+    (own.store, own.cluster_uid) = (backups.store.clone(), "restored");
+    own.route_to(&cluster, 0);
+    let _archiver = own.start_archiver(&cluster);
+    own.create(&cluster, &[1], &["--name=first"]).await;
+    let refusal = backups.failed_restore(&[]).await;
+    assert_contains(
+        &refusal,
+        &["several clusters", "db/shop/restored", backups.cluster_uid],
+    );
+}
+
+async fn add_replica(cluster: &mut Cluster) {
+    let instance = Instance::new(cluster.directory.path(), cluster.ca(), 1);
+    cluster.instances.push(instance);
+    start_agent(cluster, 1).await;
+    cluster.increment_version();
+    cluster.execute(0, Command::Peers).await;
+    let donor = cluster.endpoint(0).await;
+    cluster.send(1, Command::Clone { donor }).await;
+    cluster.join(1, 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_that_expects_a_restore_is_not_initialized_empty() {
+    let mut cluster = unstarted_cluster().await;
+    let refusal = Backups::new()
+        .await
+        .restore_into(&cluster.instances[0], &[])
+        .await;
+    assert_contains(
+        &refusal.unwrap_err().to_string(),
+        &["no backup of cluster db/shop"],
+    );
+    start_agent(&mut cluster, 0).await;
+    assert_eq!(
+        cluster.send(0, Command::Initialise).await.outcome,
+        CommandOutcome::Started
+    );
+    let state = cluster
+        .wait_for_state(0, "a failure", |it| it.job_failure.is_some())
+        .await;
+    assert_contains(&format!("{:?}", state.job_failure), &["no restored data"]);
+    assert_eq!(state.volume, wire::VolumeState::Empty);
+}

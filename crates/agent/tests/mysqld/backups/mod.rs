@@ -1,0 +1,57 @@
+//! Backups, binary log archiving and restores, with real servers and stores.
+
+mod archive_failures;
+mod backup_failures;
+mod contents;
+mod fixture;
+mod point_in_time;
+mod stores;
+
+use mysql_async::prelude::{FromRow, Queryable};
+
+use crate::no_op_transactions::run_as_admin;
+use crate::tier::Cluster;
+use crate::tier::backup::{Archiver, Backups};
+
+/// Starts a cluster with the empty table `shop.w`, and its archiver.
+async fn start_archiving(instances: usize) -> (Cluster, Backups, Archiver) {
+    let cluster = Cluster::start_writable(instances).await;
+    run_as_admin(&cluster, 0, "CREATE TABLE shop.w (id BIGINT PRIMARY KEY)").await;
+    let backups = Backups::new().await;
+    backups.route_to(&cluster, 0);
+    let archiver = backups.start_archiver(&cluster);
+    archiver.wait_for_round().await;
+    (cluster, backups, archiver)
+}
+
+async fn insert(cluster: &Cluster, primary: usize, id: u64) {
+    run_as_admin(
+        cluster,
+        primary,
+        &format!("INSERT INTO shop.w VALUES ({id})"),
+    )
+    .await;
+}
+
+async fn select<T: FromRow + Send + 'static>(cluster: &Cluster, query: &str) -> Vec<T> {
+    let mut client = cluster.instances[0].admin_client().await.unwrap();
+    client.query(query).await.unwrap()
+}
+
+/// Restores and returns the rows of `shop.w`.
+async fn restored_rows(backups: &Backups, arguments: &[&str]) -> Vec<u64> {
+    let (cluster, _) = backups.restore(arguments).await;
+    select(&cluster, "SELECT id FROM shop.w ORDER BY id").await
+}
+
+fn time_now() -> String {
+    format!("--time={}", jiff::Timestamp::now())
+}
+
+#[track_caller]
+fn assert_contains(text: &str, parts: &[&str]) {
+    assert!(
+        parts.iter().all(|part| text.contains(part)),
+        "{parts:?} not in: {text}"
+    );
+}

@@ -1,0 +1,201 @@
+//! Restores to random points across failovers. mysqlbinlog supplies the expected rows.
+
+use std::{collections::BTreeSet, fs};
+
+use jiff::Timestamp;
+use mysql_async::prelude::Queryable;
+use wire::{Command, CommandOutcome, MysqldState, VolumeState};
+
+use super::{select, start_archiving};
+use crate::no_op_transactions::run_as_admin;
+use crate::tier::backup::Archiver;
+use crate::tier::wrappers::client_program;
+use crate::tier::writers::{Writers, wait_for_writes};
+use crate::tier::{Cluster, backup::Backups};
+
+const TERMS: usize = 4;
+const SEED: u64 = 23;
+const TAIL_ROW: u64 = 1_000_000;
+
+/// A row: the primary's term, which names the database, and the ID.
+type Row = (usize, u64);
+
+#[derive(Debug, Default)]
+struct Logged {
+    gtid: String,
+    microseconds: i64,
+    rows: Vec<Row>,
+}
+
+fn read_history(cluster: &Cluster, ordinal: usize) -> Vec<Logged> {
+    let datadir = cluster.instances[ordinal].path("volume/data");
+    let index = fs::read_to_string(datadir.join("binlog.index")).unwrap();
+    let mut command = client_program("mysqlbinlog");
+    command
+        .args(["--base64-output=decode-rows", "-v"])
+        .args(index.lines());
+    let output = command.current_dir(datadir).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let (mut history, mut term) = (Vec::<Logged>::new(), None);
+    for line in String::from_utf8_lossy(&output.stdout).lines() {
+        if let Some(rest) = line.strip_prefix("# original_commit_timestamp=") {
+            let microseconds = rest.split(' ').next().unwrap().parse().unwrap();
+            history.push(Logged {
+                microseconds,
+                ..Logged::default()
+            });
+        } else if let Some(rest) = line.strip_prefix("SET @@SESSION.GTID_NEXT= '")
+            && rest.contains(':')
+        {
+            history.last_mut().unwrap().gtid = rest.split('\'').next().unwrap().to_owned();
+        } else if let Some(table) = line.strip_prefix("### INSERT INTO `") {
+            term = table
+                .strip_prefix("term")
+                .map(|it| it[..1].parse().unwrap());
+        } else if let (Some(id), Some(term)) = (line.strip_prefix("###   @1="), term) {
+            history
+                .last_mut()
+                .unwrap()
+                .rows
+                .push((term, id.parse().unwrap()));
+        }
+    }
+    history
+}
+
+/// One of the clients compresses its transactions.
+async fn start_writers(cluster: &Cluster, primary: usize, term: usize) -> Writers {
+    let mut clients = Vec::new();
+    for compression in ["ON", "OFF", "OFF"] {
+        let mut client = cluster.instances[primary].admin_client().await.unwrap();
+        let setup = format!("USE term{term}; SET binlog_transaction_compression={compression}");
+        client.query_drop(setup).await.unwrap();
+        clients.push(client);
+    }
+    Writers::start(clients)
+}
+
+/// Kills the primary while the archiver's stream holds an unacknowledged commit, and rolls that
+/// commit back. Returns the rolled-back GTIDs.
+async fn fail_over(
+    cluster: &Cluster,
+    backups: &Backups,
+    archiver: &Archiver,
+    term: usize,
+) -> gtid::GtidSet {
+    let (old, new, epoch) = (term % 2, (term + 1) % 2, cluster.record_version().epoch);
+    let mut client = cluster.instances[old].admin_client().await.unwrap();
+    cluster.increment_epoch();
+    cluster.execute(new, Command::Fence).await;
+    let received = cluster.query_server(new).await.received();
+    let insert = format!("INSERT INTO term{term}.w VALUES ({TAIL_ROW})");
+    let blocked = tokio::spawn(async move { client.query_drop(insert).await });
+    cluster
+        .wait_for_server(old, "an unacknowledged commit", |server| {
+            !received.contains(&server.last_binlog_gtids)
+        })
+        .await;
+    archiver.wait_for_round().await;
+    let VolumeState::Data { on_disk } = cluster.kill_mysqld(old).await.volume else {
+        panic!("the volume has no data")
+    };
+    blocked.await.unwrap().unwrap_err();
+    cluster.promote(new, 1).await;
+    backups.route_to(cluster, new);
+    archiver.wait_for_failure("NoWritablePrimary").await;
+    let kept = cluster.query_server(new).await.executed;
+    let tail = on_disk.binlog.subtract(&kept);
+    cluster.execute(old, Command::FenceSelf).await;
+    cluster.increment_version();
+    let outcome = cluster
+        .send(old, Command::Trim { epoch, kept })
+        .await
+        .outcome;
+    assert_eq!(outcome, CommandOutcome::Started);
+    let is_running = |state: &wire::AgentState| matches!(state.mysqld, MysqldState::Running { .. });
+    cluster.wait_for_state(old, "mysqld", is_running).await;
+    cluster.attach(old, new).await;
+    let acknowledges =
+        |server: &wire::ServerState| server.replication.iter().any(|it| it.semi_sync_active);
+    cluster
+        .wait_for_server(old, "acknowledgements", acknowledges)
+        .await;
+    cluster.enable_writes(new, 1).await;
+    tail
+}
+
+async fn restored(backups: &Backups, arguments: &[&str]) -> (BTreeSet<Row>, gtid::GtidSet) {
+    let (cluster, summary) = backups.restore(arguments).await;
+    eprintln!("{arguments:?}: {summary:?}");
+    let queries = (0..TERMS).map(|term| format!("SELECT {term}, id FROM term{term}.w"));
+    let rows = select(&cluster, &Vec::from_iter(queries).join(" UNION ALL ")).await;
+    (
+        rows.into_iter().collect(),
+        cluster.query_server(0).await.executed,
+    )
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn random_points_across_three_failovers_hold_exactly_the_expected_rows() {
+    let (cluster, backups, archiver) = start_archiving(2).await;
+    for term in 0..TERMS {
+        let schema = format!("CREATE DATABASE term{term}; CREATE TABLE term{term}.w LIKE shop.w");
+        run_as_admin(&cluster, 0, &schema).await;
+    }
+    let first = backups.create(&cluster, &[0], &["--name=first"]).await;
+    let (mut acknowledged, mut rolled_back) = (BTreeSet::new(), gtid::GtidSet::default());
+    for term in 0..TERMS {
+        let writers = start_writers(&cluster, term % 2, term).await;
+        wait_for_writes(&writers, 200).await;
+        if term == 2 {
+            // Its verification replays the archive across two failovers.
+            let second = backups.create(&cluster, &[1], &["--name=second"]).await;
+            assert_eq!(
+                second.verification.unwrap().replayed_from,
+                Some(first.id.clone())
+            );
+        }
+        if term + 1 < TERMS {
+            let tail = fail_over(&cluster, &backups, &archiver, term).await;
+            assert!(!tail.is_empty());
+            rolled_back = rolled_back.union(&tail);
+        }
+        acknowledged.extend(writers.finish().await.into_iter().map(|id| (term, id)));
+    }
+    archiver.stop().await;
+    let history = read_history(&cluster, 1);
+    let executed = cluster.query_server(1).await.executed;
+    drop(cluster);
+
+    let (rows, gtids) = restored(&backups, &[]).await;
+    assert!(rows.is_superset(&acknowledged) && rows.iter().all(|row| row.1 != TAIL_ROW));
+    assert_eq!(gtids, executed);
+    eprintln!(
+        "seed {SEED}: {} acknowledged rows; rolled back {rolled_back}",
+        acknowledged.len()
+    );
+    let mut random = fastrand::Rng::with_seed(SEED);
+    for point in 0..5 {
+        let in_term = |it: &usize| history[*it].rows.iter().any(|row| row.0 == point % TERMS);
+        let index = random
+            .choice(Vec::from_iter((0..history.len()).filter(in_term)))
+            .unwrap();
+        let Logged {
+            gtid, microseconds, ..
+        } = &history[index];
+        let (argument, end) = if point % 2 == 0 {
+            let time = Timestamp::from_microsecond(*microseconds).unwrap();
+            let end = history
+                .iter()
+                .position(|it| it.microseconds > *microseconds);
+            let tokyo = time.display_with_offset(jiff::tz::offset(9));
+            (format!("--time={tokyo}"), end.unwrap_or(history.len()))
+        } else {
+            (format!("--before-gtid={gtid}"), index)
+        };
+        let expected = history[..end].iter().flat_map(|it| it.rows.clone());
+        let (rows, gtids) = restored(&backups, &[&argument]).await;
+        assert_eq!(rows, expected.collect(), "{argument}");
+        assert!(gtids.intersect(&rolled_back).is_empty(), "{gtids}");
+    }
+}

@@ -1,0 +1,168 @@
+//! Object stores on loopback, with static keys.
+
+use std::{
+    fs,
+    io::{Read, Write},
+    net::TcpStream,
+    os::unix::process::CommandExt,
+    path::Path,
+    process::{Child, Command, Stdio},
+};
+
+use nix::{
+    sys::signal::{Signal, killpg},
+    unistd::Pid,
+};
+use tempfile::TempDir;
+
+use super::{backup::wait_until, instance::free_port};
+
+/// The key of the test account in Azurite, in Base64.
+const AZURE_KEY: &str = "dGVzdC1rZXk=";
+
+/// Sends a Create Container request with a Shared Key signature.
+const CREATE_CONTAINER: &str = r"
+    const [, endpoint, key] = process.argv;
+    const date = new Date().toUTCString();
+    const text = `PUT${'\n'.repeat(12)}x-ms-date:${date}\n/test/test/backups\nrestype:container`;
+    const hmac = require('crypto').createHmac('sha256', Buffer.from(key, 'base64')).update(text);
+    const headers = {'x-ms-date': date, authorization: `SharedKey test:${hmac.digest('base64')}`};
+    fetch(`${endpoint}/backups?restype=container`, {method: 'PUT', headers})
+        .then(response => process.exit(response.ok ? 0 : 1));";
+
+/// A running store with the bucket `backups`. Dropping it kills the server.
+pub struct ObjectStore {
+    directory: TempDir,
+    process: Child,
+    url: &'static str,
+    endpoint: String,
+    /// The file in the Secret that holds the secret key.
+    pub key_file: &'static str,
+}
+
+fn program(variable: &str) -> String {
+    let hint = "`cargo xtask test --full --tier mysqld` sets it";
+    std::env::var(variable).unwrap_or_else(|_| panic!("{variable} is not set; {hint}"))
+}
+
+fn spawn(command: &mut Command, directory: &Path) -> Child {
+    let log = fs::File::create(directory.join("log")).unwrap();
+    command.current_dir(directory).stdin(Stdio::null());
+    command.stderr(log.try_clone().unwrap()).stdout(log);
+    command.process_group(0).spawn().unwrap()
+}
+
+fn write_secret(directory: &Path, keys: [(&str, &str); 2]) {
+    fs::create_dir(directory.join("secret")).unwrap();
+    for (name, value) in keys {
+        fs::write(directory.join("secret").join(name), format!("{value}\n")).unwrap();
+    }
+}
+
+fn is_http_success(port: u16, request: &str) -> bool {
+    let mut response = String::new();
+    let exchange = TcpStream::connect(("127.0.0.1", port)).and_then(|mut stream| {
+        write!(stream, "{request} HTTP/1.0\r\nContent-Length: 0\r\n\r\n")?;
+        stream.read_to_string(&mut response)
+    });
+    exchange.is_ok() && response.get(9..10) == Some("2")
+}
+
+impl ObjectStore {
+    pub async fn seaweedfs() -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let identities = r#"{"identities":[{"name":"test","actions":["Admin","Read","Write","List"],
+            "credentials":[{"accessKey":"test-id","secretKey":"test-key"}]}]}"#;
+        fs::write(directory.path().join("s3.json"), identities).unwrap();
+        let keys = [
+            ("AWS_ACCESS_KEY_ID", "test-id"),
+            ("AWS_SECRET_ACCESS_KEY", "test-key"),
+        ];
+        write_secret(directory.path(), keys);
+        let mut command = Command::new(program("KATAZUKE_SEAWEEDFS"));
+        command.args(["server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1"]);
+        command.args(["-master.telemetry=false", "-master.volumeSizeLimitMB=1024"]);
+        command.args([
+            "-volume.max=50",
+            "-s3",
+            "-s3.config=s3.json",
+            "-s3.port.iceberg=0",
+        ]);
+        let [_, _, filer, s3] = ["master", "volume", "filer", "s3"].map(|service| {
+            let port = free_port();
+            command.arg(format!("-{service}.port={port}"));
+            command.arg(format!("-{service}.port.grpc={}", free_port()));
+            port
+        });
+        let store = Self {
+            process: spawn(&mut command, directory.path()),
+            directory,
+            url: "s3://backups/prod",
+            endpoint: format!("http://127.0.0.1:{s3}"),
+            key_file: "AWS_SECRET_ACCESS_KEY",
+        };
+        wait_until("the bucket", async || {
+            is_http_success(filer, "POST /buckets/backups/")
+        })
+        .await;
+        wait_until("S3", async || is_http_success(s3, "GET /status")).await;
+        store
+    }
+
+    pub async fn azurite() -> Self {
+        let (directory, port) = (tempfile::tempdir().unwrap(), free_port());
+        let keys = [
+            ("AZURE_STORAGE_ACCOUNT_NAME", "test"),
+            ("AZURE_STORAGE_ACCOUNT_KEY", AZURE_KEY),
+        ];
+        write_secret(directory.path(), keys);
+        let modules = program("KATAZUKE_NODE_MODULES");
+        let mut command = Command::new(format!("{modules}/.bin/azurite-blob"));
+        command.env("AZURITE_ACCOUNTS", format!("test:{AZURE_KEY}"));
+        command.args([
+            "--blobHost=127.0.0.1",
+            &format!("--blobPort={port}"),
+            "--location=.",
+        ]);
+        command.args(["--disableTelemetry", "--skipApiVersionCheck"]);
+        let store = Self {
+            process: spawn(&mut command, directory.path()),
+            directory,
+            url: "az://backups/prod",
+            endpoint: format!("http://127.0.0.1:{port}/test"),
+            key_file: "AZURE_STORAGE_ACCOUNT_KEY",
+        };
+        wait_until("Azurite", async || {
+            TcpStream::connect(("127.0.0.1", port)).is_ok()
+        })
+        .await;
+        let mut create = Command::new("node");
+        create.args(["--eval", CREATE_CONTAINER, &store.endpoint, AZURE_KEY]);
+        assert!(create.status().unwrap().success());
+        store
+    }
+
+    pub fn secret_dir(&self) -> std::path::PathBuf {
+        self.directory.path().join("secret")
+    }
+
+    /// The command-line options that select this store.
+    pub fn arguments(&self) -> Vec<String> {
+        vec![
+            format!("--store-url={}", self.url),
+            format!("--store-endpoint={}", self.endpoint),
+            format!("--store-secret-dir={}", self.secret_dir().display()),
+        ]
+    }
+
+    pub fn signal(&self, signal: Signal) {
+        killpg(Pid::from_raw(self.process.id().cast_signed()), signal).unwrap();
+    }
+}
+
+impl Drop for ObjectStore {
+    fn drop(&mut self) {
+        self.signal(Signal::SIGKILL);
+        let _reaped = self.process.wait();
+    }
+}
