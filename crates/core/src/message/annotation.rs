@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::command::{approval_command, promotion_offer};
-use super::{Render, terminated};
+use super::{Render, primary_name, terminated};
 use crate::observed::Observed;
 use crate::reason::{
     AnnotationProblem, ApprovalBlocker, ApprovalOffer, ApprovalSyntaxError, TargetBlocker,
@@ -11,11 +11,26 @@ use crate::reason::{
 use crate::record::Ordinal;
 use crate::requests::approval::{AnnotationKind, ApprovalKind};
 
+/// A clean shutdown blocks failover while the primary's Pod is recreated, which needs no action.
+fn restart_advice(observed: &Observed) -> String {
+    let record = &observed.record;
+    let primary = record.primary.as_ref();
+    let is_unreachable = primary.is_some_and(|primary| observed.agent(primary.ordinal).is_none());
+    match is_unreachable && record.not_strict == Some(record.epoch) {
+        true => format!(
+            "If Pod {} is restarting, wait: it resumes as primary without data loss. ",
+            primary_name(observed)
+        ),
+        false => String::new(),
+    }
+}
+
 impl Render for ApprovalOffer {
     fn render(&self, observed: &Observed) -> String {
         match self {
             Self::AcceptLoss(options) => format!(
-                "If the missing data cannot be recovered, force a promotion. {}",
+                "{}If the missing data cannot be recovered, force a promotion. {}",
+                restart_advice(observed),
                 promotion_offer(observed, ApprovalKind::AcceptLoss, options)
             ),
             Self::Choose(options) => format!(
