@@ -23,6 +23,11 @@ const WARNING: &str = "SystemAccountsDamaged";
 const CHECKS_BEFORE_WARNING: u32 = 5;
 /// Re-enabling `super_read_only` waits for the applier's current statement.
 const LAG_MAX_SECONDS: u64 = 1;
+/// Waits up to 1 s for a running applier to finish the transactions received so far.
+const BUSY_APPLIER_QUERY: &str = "SELECT WAIT_FOR_EXECUTED_GTID_SET(received_transaction_set, 1) \
+     AS timed_out FROM performance_schema.replication_connection_status \
+     JOIN performance_schema.replication_applier_status AS applier USING (channel_name) \
+     WHERE channel_name='' AND applier.service_state='ON'";
 const CHECKSUM_QUERY: &str = "CHECKSUM TABLE mysql.user, mysql.global_grants";
 /// Holds for every intact system account.
 const HAS_PRIVILEGES: &str = "repl_slave_priv='Y' AND password_expired='N' AND 2 = \
@@ -202,6 +207,17 @@ impl AccountMonitor<'_> {
         Ok(())
     }
 
+    /// The lag does not reveal a long statement that has just begun.
+    async fn is_applier_busy(&mut self) -> Result<bool, SqlError> {
+        let rows = self
+            .session
+            .query_without_timeout(BUSY_APPLIER_QUERY)
+            .await?;
+        Ok(rows
+            .iter()
+            .any(|row| column_text(row, "timed_out").as_deref() == Some("1")))
+    }
+
     async fn restore(&mut self) -> Result<(), CommandError> {
         let file = self.agent.options.run_dir.join(ADMIN_PASSWORD_FILE);
         let admin_password = fs::read_to_string(file).map_err(|source| CommandError::Io {
@@ -210,12 +226,15 @@ impl AccountMonitor<'_> {
         })?;
         let mut statements = init_file::agent_account_statements(&self.running.login.password);
         statements.extend(init_file::admin_account_statements(&admin_password));
+        // Waits before taking the command connection, so that fencing is not delayed.
+        let is_applier_busy = self.is_applier_busy().await?;
         let mut context = CommandSession::acquire(self.agent, self.running).await?;
         // A writable primary does not change `super_read_only`, and its commits may be stalled
         // until the replication accounts are restored.
         let is_writable = lock(&self.running.state).is_writable_primary();
         if !is_writable
-            && last_server_state(self.agent).is_none_or(|server| may_block_read_only(&server))
+            && (is_applier_busy
+                || last_server_state(self.agent).is_none_or(|server| may_block_read_only(&server)))
         {
             return Err(CommandError::wrong_state(
                 "the instance must finish its pending transactions first",

@@ -3,7 +3,7 @@
 use mysql_async::prelude::Queryable;
 use wire::{AgentState, Command};
 
-use super::{admin, login, run, switch_over, wait_for_replica, wait_for_rows};
+use super::{admin, login, run, switch_over, wait_for_replica, wait_for_rows, wait_for_warning};
 use crate::fence_at_source::is_locked_out;
 use crate::tier::Cluster;
 
@@ -160,4 +160,27 @@ async fn restores_passwords_under_account_policies() {
     let is_restored = |state: &AgentState| has_repair(state, "SystemAccountsRestored");
     cluster.wait_for_state(0, "the repair", is_restored).await;
     admin(&cluster, 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn repair_waits_for_ddl_that_the_applier_has_just_begun() {
+    let cluster = Cluster::start_writable(2).await;
+    let (mut primary, mut reader) = (admin(&cluster, 0).await, admin(&cluster, 1).await);
+    run(&mut primary, "CREATE TABLE shop.t (id INT PRIMARY KEY)").await;
+    wait_for_replica(&cluster, 1, 0).await;
+    let pid = cluster.instances[1].mysqld_pid();
+    run(&mut reader, "BEGIN; SELECT * FROM shop.t").await;
+    // The future timestamp keeps the reported lag at 0, as at the start of a statement.
+    let changes = "SET timestamp = UNIX_TIMESTAMP() + 3600; \
+                   ALTER USER katazuke_admin@localhost IDENTIFIED BY 'other'; \
+                   ALTER TABLE shop.t ADD c INT";
+    run(&mut primary, changes).await;
+    let warning = wait_for_warning(&cluster, 1, "SystemAccountsDamaged").await;
+    assert!(warning.contains("pending transactions"), "{warning}");
+
+    run(&mut reader, "COMMIT").await;
+    let is_restored = |state: &AgentState| has_repair(state, "SystemAccountsRestored");
+    cluster.wait_for_state(1, "the repair", is_restored).await;
+    admin(&cluster, 1).await;
+    assert_eq!(cluster.instances[1].mysqld_pid(), pid);
 }
