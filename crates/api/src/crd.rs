@@ -3,7 +3,7 @@
 use crate::game_day::{GameDay, GameDayRun};
 use crate::rules::{self, CelRule, SIZE_LIMITS, SizeLimit};
 use crate::spec::MySQLCluster;
-use crate::{RunPhase, game_day_rules};
+use crate::{BackupPhase, MySQLBackup, RunPhase, backup_rules, game_day_rules};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
     CustomResourceDefinition, JSON, JSONSchemaProps, JSONSchemaPropsOrArray, JSONSchemaPropsOrBool,
     ValidationRule,
@@ -23,9 +23,19 @@ pub fn crd() -> CustomResourceDefinition {
     });
     complete_crd(
         MySQLCluster::crd(),
-        SIZE_LIMITS,
+        &[SIZE_LIMITS, backup_rules::CLUSTER_SIZE_LIMITS].concat(),
         &rules::all(),
         &default_status,
+    )
+}
+
+/// Returns the [`MySQLBackup`] CRD as installed.
+pub fn backup_crd() -> CustomResourceDefinition {
+    complete_crd(
+        MySQLBackup::crd(),
+        backup_rules::BACKUP_SIZE_LIMITS,
+        &backup_rules::for_backup(),
+        &json!({"phase": BackupPhase::Pending, "message": NO_OPERATOR_MESSAGE}),
     )
 }
 
@@ -219,7 +229,16 @@ mod tests {
         ]
         .concat();
         vec![
-            (schema(&crd()), rules::all(), SIZE_LIMITS.to_vec()),
+            (
+                schema(&crd()),
+                rules::all(),
+                [SIZE_LIMITS, backup_rules::CLUSTER_SIZE_LIMITS].concat(),
+            ),
+            (
+                schema(&backup_crd()),
+                backup_rules::for_backup(),
+                backup_rules::BACKUP_SIZE_LIMITS.to_vec(),
+            ),
             (
                 schema(&day),
                 game_day_rules::for_game_day(),

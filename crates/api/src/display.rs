@@ -6,8 +6,8 @@ use std::fmt;
 use serde::Serialize;
 
 use crate::{
-    CrashPoint, DrillTarget, ExpectedPrimary, RestartOrder, RunPhase, Scenario, TransitionKind,
-    TransitionStep, Verdict,
+    BackupPhase, CrashPoint, DrillTarget, EncryptionType, ExpectedPrimary, RestartOrder,
+    RestorePhase, RunPhase, Scenario, TransitionKind, TransitionStep, Verdict, VerificationResult,
 };
 
 macro_rules! display_serialized_name {
@@ -21,6 +21,10 @@ macro_rules! display_serialized_name {
 }
 
 display_serialized_name!(
+    BackupPhase,
+    EncryptionType,
+    RestorePhase,
+    VerificationResult,
     CrashPoint,
     RunPhase,
     ExpectedPrimary,

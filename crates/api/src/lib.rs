@@ -4,6 +4,9 @@
 //! deserialize, or it would break the watch for all resources. `manifests::validate` checks a spec
 //! again before objects are built from it.
 
+mod backup;
+mod backup_rules;
+mod backup_status;
 mod crd;
 mod display;
 mod duration;
@@ -18,7 +21,16 @@ mod settings;
 mod spec;
 mod status;
 
-pub use crd::{crd, game_day_crds};
+pub use backup::{
+    BackupSpec, EncryptionType, MySQLBackup, MySQLBackupSpec, RestoreSpec, ScratchSpec,
+    StoreEncryption, StoreSpec,
+};
+pub use backup_status::{
+    ARCHIVING, BACKED_UP, BACKUP_COMPLETE, BackupPhase, ClusterBackupStatus, MySQLBackupStatus,
+    RESTORED, RestorePhase, RestoreResult, RestoreStatus, StoredBackup, VERIFIED,
+    VerificationResult, VerificationStatus,
+};
+pub use crd::{backup_crd, crd, game_day_crds};
 pub use duration::parse_duration_seconds;
 pub use game_day::{
     ApprovalMode, CrashPoint, Drill, DrillTarget, ExpectedPrimary, GameDay, GameDayRun,

@@ -90,7 +90,11 @@ pub(crate) fn all() -> Vec<CelRule> {
         "must be a MySQL 8.4 or 9.7 image, such as mysql:9.7",
     ));
     rules.extend(storage_rules());
-    rules.extend(resource_rules());
+    rules.extend(resource_rules([
+        "spec.resources",
+        "spec.resources.requests",
+        "spec.resources.limits",
+    ]));
     rules.extend(config_rules());
     rules.extend(pod_template_rules());
     rules.extend(service_rules(
@@ -102,6 +106,7 @@ pub(crate) fn all() -> Vec<CelRule> {
         "spec.replicaService.annotations",
     ));
     rules.extend(policy_rules());
+    rules.extend(crate::backup_rules::for_cluster());
     rules
 }
 
@@ -132,21 +137,21 @@ fn storage_rules() -> [CelRule; 2] {
     ]
 }
 
-fn resource_rules() -> [CelRule; 3] {
+pub(crate) fn resource_rules([resources, requests, limits]: [&'static str; 3]) -> [CelRule; 3] {
     let quantities = "self.all(name, isQuantity(string(self[name])))";
     [
         rule(
-            "spec.resources.requests",
+            requests,
             quantities,
             "must be quantities, such as cpu: \"1\" or memory: 2Gi",
         ),
         rule(
-            "spec.resources.limits",
+            limits,
             quantities,
             "must be quantities, such as cpu: \"2\" or memory: 2Gi",
         ),
         rule(
-            "spec.resources",
+            resources,
             "!has(self.requests) || !has(self.limits) || self.requests.all(name, !(name in self.limits) || !isQuantity(string(self.requests[name])) || !isQuantity(string(self.limits[name])) || quantity(string(self.requests[name])).compareTo(quantity(string(self.limits[name]))) <= 0)",
             "requests must not exceed limits",
         ),

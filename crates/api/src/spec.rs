@@ -5,6 +5,7 @@
     reason = "two printer columns may have the same type or priority"
 )]
 
+use crate::backup::{BackupSpec, RestoreSpec};
 use crate::duration::parse_duration_seconds;
 use crate::pod_template::PodTemplate;
 use crate::settings::SettingValue;
@@ -112,6 +113,12 @@ pub struct MySQLClusterSpec {
     /// Reuses and takes ownership of the PVCs of a deleted cluster with the same name and namespace. The last recorded primary resumes. A missing or foreign PVC blocks adoption and is named in status.why. Can only be set at creation, and removed later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub adopt: Option<AdoptionSpec>,
+    /// Scheduled backups and continuous binary log archiving, for point-in-time recovery. Changes need no restart. Removing it leaves the store unchanged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<BackupSpec>,
+    /// Initializes the cluster from another cluster's backups. Without backup, time or beforeGtid, everything archived is restored. Can only be set at creation, and removed after the restore has succeeded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore: Option<RestoreSpec>,
     /// Re-cloning of instances whose data is unusable.
     #[serde(default)]
     pub rebuild: RebuildSpec,

@@ -1,6 +1,7 @@
 //! The MySQLCluster status. Values that change with every transaction belong in metrics, so that a
 //! stable cluster causes no API writes.
 
+use crate::backup_status::{ClusterBackupStatus, RestoreStatus};
 use crate::ha::HaRecord;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use schemars::JsonSchema;
@@ -58,6 +59,12 @@ pub struct MySQLClusterStatus {
     /// Effect on the PVCs of deleting this resource now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on_deletion: Option<String>,
+    /// Backups in the store, while spec.backup is set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<ClusterBackupStatus>,
+    /// Progress and result of spec.restore, while it is set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore: Option<RestoreStatus>,
 }
 
 /// A problem that does not change the situation.

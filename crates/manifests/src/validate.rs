@@ -75,6 +75,8 @@ pub fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, Vec<InvalidF
         replica_service,
         deletion,
         adopt,
+        backup: _,
+        restore: _,
         game_days,
         rebuild,
         failover,

@@ -110,6 +110,8 @@ pub(super) fn build_status(
             .on_deletion
             .clone()
             .or_else(|| previous.on_deletion.clone()),
+        backup: previous.backup.clone(),
+        restore: previous.restore.clone(),
     }
 }
 

@@ -1,0 +1,204 @@
+//! The MySQLBackup status, and `status.backup` and `status.restore` of a MySQLCluster.
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// MySQLCluster condition: new transactions reach the store.
+pub const ARCHIVING: &str = "Archiving";
+/// MySQLCluster condition: the last backup succeeded and none is overdue.
+pub const BACKED_UP: &str = "BackedUp";
+/// MySQLCluster condition: the last test restore succeeded.
+pub const VERIFIED: &str = "Verified";
+/// MySQLCluster condition: the cluster was initialized from `spec.restore`.
+pub const RESTORED: &str = "Restored";
+/// MySQLBackup condition: the backup is in the store.
+pub const BACKUP_COMPLETE: &str = "Complete";
+
+/// The observed state of a MySQLBackup.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct MySQLBackupStatus {
+    /// Pending, Running, Succeeded or Failed. The last two are final.
+    #[serde(default)]
+    pub phase: BackupPhase,
+    /// Current step while Running: Starting, Cloning, Uploading, Verifying or Pruning.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stage: Option<String>,
+    /// Progress, result, or the problem and the action required.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
+    /// Complete is True once the backup is in the store.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]
+    pub conditions: Vec<Condition>,
+    /// UID of the cluster that was backed up.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster_uid: Option<String>,
+    /// Identifier in the store, for spec.restore.backup.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<String>,
+    /// When the Job was created.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub started_at: Option<Time>,
+    /// The point in time that the backup contains.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub taken_at: Option<Time>,
+    /// When the backup succeeded or failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub finished_at: Option<Time>,
+    /// Compressed size, rounded, such as 1.5Gi.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub size: Option<String>,
+    /// Compressed size in bytes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub size_bytes: Option<u64>,
+    /// Version of the server that was backed up.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mysql_version: Option<String>,
+    /// Result of the test restore.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verification: Option<VerificationStatus>,
+}
+
+/// The phase of a MySQLBackup.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum BackupPhase {
+    /// The Job has not been created.
+    #[default]
+    Pending,
+    /// The Job exists.
+    Running,
+    /// The backup is in the store. Its verification may have failed.
+    Succeeded,
+    /// No backup was made.
+    Failed,
+}
+
+impl BackupPhase {
+    /// Whether the phase is final.
+    pub const fn is_finished(self) -> bool {
+        matches!(self, Self::Succeeded | Self::Failed)
+    }
+}
+
+/// The result of restoring a backup and comparing table checksums.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct VerificationStatus {
+    /// Passed, Failed, or Skipped because of spec.backup.verifyEvery.
+    pub result: VerificationResult,
+    /// When the verification finished.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub finished_at: Option<Time>,
+    /// Duration of the test restore.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore_seconds: Option<u64>,
+    /// What was compared, or the problem and the action required.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
+}
+
+/// Whether a backup passed its test restore.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum VerificationResult {
+    /// The test restore succeeded.
+    Passed,
+    /// The test restore failed or produced different data.
+    Failed,
+    /// No test restore was due.
+    Skipped,
+}
+
+/// The backups of a cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ClusterBackupStatus {
+    /// Cron schedule in effect, in spec.backup.timeZone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub schedule: Option<String>,
+    /// Earliest time from which every later archived time can be restored. The latest is the metric katazuke_backup_restorable_until_timestamp_seconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restorable_from: Option<Time>,
+    /// Up to five backups in the store, newest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub newest: Vec<StoredBackup>,
+}
+
+/// A backup in the store.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct StoredBackup {
+    /// Identifier in the store, for spec.restore.backup.
+    pub id: String,
+    /// Name of the MySQLBackup that requested it.
+    pub name: String,
+    /// The point in time that the backup contains.
+    pub taken_at: Time,
+    /// Compressed size in bytes.
+    pub size_bytes: u64,
+    /// Result of the test restore: Passed, Failed or Skipped.
+    pub verification: VerificationResult,
+}
+
+/// The progress and result of `spec.restore`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RestoreStatus {
+    /// Pending, Running, Failed, Initializing (the data is on the first volume) or Succeeded. The condition Restored has the details.
+    #[serde(default)]
+    pub phase: RestorePhase,
+    /// Current step while Running: Starting, Downloading, Replaying or Finishing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stage: Option<String>,
+    /// Progress within the step, in increments of 10.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub percent: Option<u8>,
+    /// Number of Jobs that have failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failures: Option<u32>,
+    /// When the restore is tried again. Absent in the phase Failed if a retry cannot help.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retry_at: Option<Time>,
+    /// What was restored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub result: Option<RestoreResult>,
+}
+
+/// The phase of a restore.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum RestorePhase {
+    /// The Job has not started.
+    #[default]
+    Pending,
+    /// The Job is running.
+    Running,
+    /// The last Job failed.
+    Failed,
+    /// The data is on the first volume, and the first instance is starting.
+    Initializing,
+    /// The cluster was initialized with the restored data.
+    Succeeded,
+}
+
+/// A completed restore.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RestoreResult {
+    /// ID of the backup that the restore started from.
+    pub backup: String,
+    /// Restored GTID set, truncated if long.
+    pub gtids: String,
+    /// Number of transactions replayed after the backup.
+    pub replayed_transactions: u64,
+    /// Commit time of the last replayed transaction, or else the time of the backup.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovered_until: Option<Time>,
+    /// Duration of the restore.
+    pub seconds: u64,
+    /// UID of the PVC that received the data.
+    pub volume_uid: String,
+    /// What needs attention, such as disabled scheduled events or prepared XA transactions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+}
