@@ -94,3 +94,27 @@ fn schema_defaults_match_serde_defaults() {
         (3, 5)
     );
 }
+
+#[test]
+fn backup_validation_matches_case_headers() {
+    let (schema, cases) = (table::schema(&api::backup_crd()), table::cases("backups"));
+    table::assert_cases(&schema, &cases, |_| None);
+    assert_eq!(table::uncovered_messages(&schema, &cases), [""; 0]);
+}
+
+/// Not a case file, because the API server ignores the status of an applied document.
+#[test]
+fn restore_can_be_removed_only_after_it_succeeded() {
+    for (phase, errors) in [("Failed", 1), ("Initializing", 1), ("Succeeded", 0)] {
+        let mut cases = cases().into_iter();
+        let mut case = cases
+            .find(|case| case.file == "restore-removed-early.yaml")
+            .unwrap();
+        case.documents[0]["status"] = json!({"restore": {"phase": phase}});
+        assert_eq!(
+            table::validation_errors(&schema(), &case).len(),
+            errors,
+            "{phase}"
+        );
+    }
+}

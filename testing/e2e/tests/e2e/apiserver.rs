@@ -116,6 +116,11 @@ fn validates_cluster_fixtures() {
 }
 
 #[test]
+fn validates_backup_fixtures() {
+    check_fixtures("backups", "deploy/00-crd.yaml");
+}
+
+#[test]
 fn validates_game_day_fixtures() {
     let definitions = "deploy/game-days/00-crds.yaml";
     check_fixtures("game_days", definitions);

@@ -1,0 +1,11 @@
+# refused: cannot be changed
+# at: spec.cluster
+apiVersion: mysql.katazuke.dev/v1alpha1
+kind: MySQLBackup
+metadata: {name: before-migration, namespace: default}
+spec: {cluster: shop}
+---
+apiVersion: mysql.katazuke.dev/v1alpha1
+kind: MySQLBackup
+metadata: {name: before-migration, namespace: default}
+spec: {cluster: mall}

@@ -1,0 +1,11 @@
+# refused: must be between 1s and 5m
+# at: spec.backup.archiveEvery
+apiVersion: mysql.katazuke.dev/v1alpha1
+kind: MySQLCluster
+metadata: {name: shop, namespace: default}
+spec:
+  image: mysql:9.7
+  storage: {size: 20Gi}
+  backup:
+    store: {url: "s3://backups/prod", secretName: bucket}
+    archiveEvery: 301s

@@ -1,0 +1,11 @@
+# refused: must be a positive duration
+# at: spec.backup.keepFor
+apiVersion: mysql.katazuke.dev/v1alpha1
+kind: MySQLCluster
+metadata: {name: shop, namespace: default}
+spec:
+  image: mysql:9.7
+  storage: {size: 20Gi}
+  backup:
+    store: {url: "s3://backups/prod", secretName: bucket}
+    keepFor: 0d

@@ -1,0 +1,11 @@
+# refused: must be namespace/name
+# at: spec.restore.cluster
+apiVersion: mysql.katazuke.dev/v1alpha1
+kind: MySQLCluster
+metadata: {name: shop, namespace: default}
+spec:
+  image: mysql:9.7
+  storage: {size: 20Gi}
+  restore:
+    store: {url: "s3://backups/prod", secretName: bucket}
+    cluster: shop

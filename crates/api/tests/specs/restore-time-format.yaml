@@ -1,0 +1,12 @@
+# refused: must be an RFC 3339 time
+# at: spec.restore.time
+apiVersion: mysql.katazuke.dev/v1alpha1
+kind: MySQLCluster
+metadata: {name: shop, namespace: default}
+spec:
+  image: mysql:9.7
+  storage: {size: 20Gi}
+  restore:
+    store: {url: "s3://backups/prod", secretName: bucket}
+    cluster: db/shop
+    time: "24.12.2026 10:15Z"

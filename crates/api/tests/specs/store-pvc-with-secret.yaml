@@ -1,0 +1,10 @@
+# refused: secretName, endpoint and region do not apply
+# at: spec.backup.store
+apiVersion: mysql.katazuke.dev/v1alpha1
+kind: MySQLCluster
+metadata: {name: shop, namespace: default}
+spec:
+  image: mysql:9.7
+  storage: {size: 20Gi}
+  backup:
+    store: {url: "pvc://vault", secretName: bucket}
