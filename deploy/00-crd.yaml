@@ -64,6 +64,159 @@ spec:
                 required:
                 - clusterUid
                 type: object
+              backup:
+                description: Scheduled backups and continuous binary log archiving, for point-in-time recovery. Changes need no restart. Removing it leaves the store unchanged.
+                properties:
+                  archiveEvery:
+                    default: 5s
+                    description: 'How often new transactions are archived: 1s to 5m. If all volumes are lost, about this much is missing from a restore.'
+                    maxLength: 16
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be between 1s and 5m, such as 5s
+                      rule: self.matches(r'^(([1-9][0-9]?|[12][0-9][0-9]|300)s|[1-5]m)$')
+                  keepFor:
+                    default: 14d
+                    description: How far back a restore must be possible (s, m, h or d). The last verified backup and the binary logs after it are always kept.
+                    maxLength: 16
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a positive duration in s, m, h or d, such as 14d
+                      rule: self.matches(r'^[1-9][0-9]{0,4}[smhd]$')
+                  resources:
+                    description: CPU and memory of backup Jobs, which run a temporary mysqld. Unlimited by default.
+                    properties:
+                      limits:
+                        additionalProperties:
+                          description: "Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.\n\nThe serialization format is:\n\n``` <quantity>        ::= <signedNumber><suffix>\n\n\t(Note that <suffix> may be empty, from the \"\" case in <decimalSI>.)\n\n<digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= \"+\" | \"-\" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei\n\n\t(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)\n\n<decimalSI>       ::= m | \"\" | k | M | G | T | P | E\n\n\t(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)\n\n<decimalExponent> ::= \"e\" <signedNumber> | \"E\" <signedNumber> ```\n\nNo matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.\n\nWhen a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.\n\nBefore serializing, Quantity will be put in \"canonical form\". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:\n\n- No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.\n\nThe sign will be omitted unless the number is negative.\n\nExamples:\n\n- 1.5 will be serialized as \"1500m\" - 1.5Gi will be serialized as \"1536Mi\"\n\nNote that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.\n\nNon-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)\n\nThis format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation."
+                          maxLength: 32
+                          x-kubernetes-int-or-string: true
+                        description: Resource limits.
+                        maxProperties: 16
+                        type: object
+                        x-kubernetes-validations:
+                        - message: 'must be quantities, such as cpu: "2" or memory: 2Gi'
+                          rule: self.all(name, isQuantity(string(self[name])))
+                      requests:
+                        additionalProperties:
+                          description: "Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.\n\nThe serialization format is:\n\n``` <quantity>        ::= <signedNumber><suffix>\n\n\t(Note that <suffix> may be empty, from the \"\" case in <decimalSI>.)\n\n<digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= \"+\" | \"-\" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei\n\n\t(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)\n\n<decimalSI>       ::= m | \"\" | k | M | G | T | P | E\n\n\t(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)\n\n<decimalExponent> ::= \"e\" <signedNumber> | \"E\" <signedNumber> ```\n\nNo matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.\n\nWhen a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.\n\nBefore serializing, Quantity will be put in \"canonical form\". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:\n\n- No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.\n\nThe sign will be omitted unless the number is negative.\n\nExamples:\n\n- 1.5 will be serialized as \"1500m\" - 1.5Gi will be serialized as \"1536Mi\"\n\nNote that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.\n\nNon-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)\n\nThis format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation."
+                          maxLength: 32
+                          x-kubernetes-int-or-string: true
+                        description: 'Resource requests, such as memory: 2Gi.'
+                        maxProperties: 16
+                        type: object
+                        x-kubernetes-validations:
+                        - message: 'must be quantities, such as cpu: "1" or memory: 2Gi'
+                          rule: self.all(name, isQuantity(string(self[name])))
+                    type: object
+                    x-kubernetes-validations:
+                    - message: requests must not exceed limits
+                      rule: '!has(self.requests) || !has(self.limits) || self.requests.all(name, !(name in self.limits) || !isQuantity(string(self.requests[name])) || !isQuantity(string(self.limits[name])) || quantity(string(self.requests[name])).compareTo(quantity(string(self.limits[name]))) <= 0)'
+                  schedule:
+                    description: Five-field cron schedule, such as 17 2 * * *. The default is daily between 01:00 and 04:59, at a time derived from the cluster's UID. The first backup starts immediately.
+                    maxLength: 128
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a five-field cron expression, such as 17 2 * * *
+                      rule: self.matches(r'^\S+( +\S+){4}$')
+                  scratch:
+                    description: Temporary volume of a backup Job. It must hold one copy of the data.
+                    properties:
+                      size:
+                        description: Volume size. Defaults to storage.size.
+                        maxLength: 32
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: must be a positive size, such as 20Gi
+                          rule: isQuantity(string(self)) && quantity(string(self)).isGreaterThan(quantity('0'))
+                      storageClassName:
+                        description: StorageClass. Defaults to storage.storageClassName. If its reclaim policy is Retain, every backup leaves a PersistentVolume behind.
+                        maxLength: 253
+                        type: string
+                    type: object
+                  store:
+                    description: 'Where backups and binary logs are kept. Clusters can share a store: each writes only below its own namespace, name and UID.'
+                    properties:
+                      encryption:
+                        description: S3 server-side encryption. If unset, the bucket's default applies.
+                        properties:
+                          kmsKeyId:
+                            description: ID or ARN of the KMS key. Only for the type KMS.
+                            maxLength: 2048
+                            type: string
+                          type:
+                            description: AES256 for keys managed by S3, or KMS.
+                            enum:
+                            - AES256
+                            - KMS
+                            type: string
+                        required:
+                        - type
+                        type: object
+                        x-kubernetes-validations:
+                        - message: 'kmsKeyId requires type: KMS'
+                          rule: '!has(self.kmsKeyId) || self.type == ''KMS'''
+                      endpoint:
+                        description: URL of the storage service, if it is not the cloud provider's default, such as https://minio.example.com:9000.
+                        maxLength: 512
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be an HTTP or HTTPS URL without credentials, such as https://minio.example.com:9000
+                          rule: self.matches(r'^https?://[^\s@?#]+$')
+                      region:
+                        description: Region of an S3 bucket, such as eu-west-1.
+                        maxLength: 64
+                        type: string
+                      secretName:
+                        description: 'Secret in the same namespace. S3: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN. Google Cloud Storage: GOOGLE_SERVICE_ACCOUNT_KEY. Azure: AZURE_STORAGE_ACCOUNT_NAME with AZURE_STORAGE_ACCOUNT_KEY or AZURE_STORAGE_SAS_KEY. Optionally ca.crt, the CA of the endpoint. It is mounted in backup Pods; the operator does not read it.'
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be the name of a Secret in the same namespace
+                          rule: self.matches(r'^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
+                      serviceAccountName:
+                        description: ServiceAccount whose workload identity has access to the store. Without it, only the keys in the Secret are used.
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be the name of a ServiceAccount in the same namespace
+                          rule: self.matches(r'^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
+                      url:
+                        description: s3://bucket/prefix, gs://bucket/prefix, az://container/prefix, or pvc://claim/prefix for a PVC in the same namespace. The prefix is optional.
+                        maxLength: 512
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be s3://bucket/prefix, gs://bucket/prefix, az://container/prefix or pvc://claim/prefix, with letters, digits and . _ = - in the prefix
+                          rule: self.matches(r'^(s3|gs|az|pvc)://[a-z0-9][a-z0-9._-]*(/[A-Za-z0-9_=-][A-Za-z0-9._=-]*)*/?$')
+                    required:
+                    - url
+                    type: object
+                    x-kubernetes-validations:
+                    - message: a bucket needs credentials; set secretName, or serviceAccountName for workload identity
+                      rule: self.url.startsWith('pvc://') || has(self.secretName) || has(self.serviceAccountName)
+                    - message: secretName, endpoint and region do not apply to a pvc:// URL; remove them
+                      rule: '!self.url.startsWith(''pvc://'') || !(has(self.secretName) || has(self.endpoint) || has(self.region))'
+                    - message: encryption applies only to s3:// URLs; configure it on the bucket or volume instead
+                      rule: '!has(self.encryption) || self.url.startsWith(''s3://'')'
+                  timeZone:
+                    default: UTC
+                    description: IANA time zone of the schedule, such as Asia/Tokyo.
+                    maxLength: 64
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be an IANA time zone name, such as Asia/Tokyo or UTC
+                      rule: self.matches(r'^[A-Za-z][A-Za-z0-9_+/-]*$')
+                  verifyEvery:
+                    default: 0s
+                    description: Minimum time between verifications by test restore (s, m, h or d). 0s verifies every backup. Old backups are deleted only after a successful verification.
+                    maxLength: 16
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a duration in s, m, h or d, such as 7d; 0s verifies every backup
+                      rule: self.matches(r'^[0-9]{1,5}[smhd]$')
+                required:
+                - store
+                type: object
               components:
                 description: MySQL components to install, such as validate_password. Changes trigger a rolling restart. For plugins, set plugin_load_add in config.
                 items:
@@ -1025,6 +1178,120 @@ spec:
                 x-kubernetes-validations:
                 - message: requests must not exceed limits
                   rule: '!has(self.requests) || !has(self.limits) || self.requests.all(name, !(name in self.limits) || !isQuantity(string(self.requests[name])) || !isQuantity(string(self.limits[name])) || quantity(string(self.requests[name])).compareTo(quantity(string(self.limits[name]))) <= 0)'
+              restore:
+                description: Initializes the cluster from another cluster's backups. Without backup, time or beforeGtid, everything archived is restored. Can only be set at creation, and removed after the restore has succeeded.
+                properties:
+                  backup:
+                    description: Backup ID or MySQLBackup name. Alone, it restores exactly that backup. With time or beforeGtid, it selects the backup to start from.
+                    maxLength: 253
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a backup ID or the name of a MySQLBackup
+                      rule: self.matches(r'^[A-Za-z0-9][A-Za-z0-9._-]*$')
+                  beforeGtid:
+                    description: Restores the transactions before this one, such as 3e11fa47-71ca-11e1-9e33-c80aa9429562:23.
+                    maxLength: 96
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be one GTID, such as 3e11fa47-71ca-11e1-9e33-c80aa9429562:23
+                      rule: self.matches(r'^[0-9A-Fa-f]{8}(-[0-9A-Fa-f]{4}){3}-[0-9A-Fa-f]{12}(:[A-Za-z_][A-Za-z0-9_]{0,31})?:[1-9][0-9]{0,18}$')
+                  cluster:
+                    description: The backed-up cluster, as namespace/name. It need not exist any more. Append /UID if the store has several clusters with that name.
+                    maxLength: 170
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be namespace/name or namespace/name/UID of the backed-up cluster, such as db/shop
+                      rule: self.matches(r'^[a-z0-9-]+/[a-z0-9-]+(/[0-9A-Za-z-]+)?$')
+                  databases:
+                    description: Keeps only these databases. All by default.
+                    items:
+                      maxLength: 64
+                      type: string
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-validations:
+                    - message: must not contain an empty name
+                      rule: self.all(name, size(name) > 0)
+                  store:
+                    description: The store of the backed-up cluster. Read access is sufficient.
+                    properties:
+                      encryption:
+                        description: S3 server-side encryption. If unset, the bucket's default applies.
+                        properties:
+                          kmsKeyId:
+                            description: ID or ARN of the KMS key. Only for the type KMS.
+                            maxLength: 2048
+                            type: string
+                          type:
+                            description: AES256 for keys managed by S3, or KMS.
+                            enum:
+                            - AES256
+                            - KMS
+                            type: string
+                        required:
+                        - type
+                        type: object
+                        x-kubernetes-validations:
+                        - message: 'kmsKeyId requires type: KMS'
+                          rule: '!has(self.kmsKeyId) || self.type == ''KMS'''
+                      endpoint:
+                        description: URL of the storage service, if it is not the cloud provider's default, such as https://minio.example.com:9000.
+                        maxLength: 512
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be an HTTP or HTTPS URL without credentials, such as https://minio.example.com:9000
+                          rule: self.matches(r'^https?://[^\s@?#]+$')
+                      region:
+                        description: Region of an S3 bucket, such as eu-west-1.
+                        maxLength: 64
+                        type: string
+                      secretName:
+                        description: 'Secret in the same namespace. S3: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN. Google Cloud Storage: GOOGLE_SERVICE_ACCOUNT_KEY. Azure: AZURE_STORAGE_ACCOUNT_NAME with AZURE_STORAGE_ACCOUNT_KEY or AZURE_STORAGE_SAS_KEY. Optionally ca.crt, the CA of the endpoint. It is mounted in backup Pods; the operator does not read it.'
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be the name of a Secret in the same namespace
+                          rule: self.matches(r'^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
+                      serviceAccountName:
+                        description: ServiceAccount whose workload identity has access to the store. Without it, only the keys in the Secret are used.
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be the name of a ServiceAccount in the same namespace
+                          rule: self.matches(r'^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
+                      url:
+                        description: s3://bucket/prefix, gs://bucket/prefix, az://container/prefix, or pvc://claim/prefix for a PVC in the same namespace. The prefix is optional.
+                        maxLength: 512
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be s3://bucket/prefix, gs://bucket/prefix, az://container/prefix or pvc://claim/prefix, with letters, digits and . _ = - in the prefix
+                          rule: self.matches(r'^(s3|gs|az|pvc)://[a-z0-9][a-z0-9._-]*(/[A-Za-z0-9_=-][A-Za-z0-9._=-]*)*/?$')
+                    required:
+                    - url
+                    type: object
+                    x-kubernetes-validations:
+                    - message: a bucket needs credentials; set secretName, or serviceAccountName for workload identity
+                      rule: self.url.startsWith('pvc://') || has(self.secretName) || has(self.serviceAccountName)
+                    - message: secretName, endpoint and region do not apply to a pvc:// URL; remove them
+                      rule: '!self.url.startsWith(''pvc://'') || !(has(self.secretName) || has(self.endpoint) || has(self.region))'
+                    - message: encryption applies only to s3:// URLs; configure it on the bucket or volume instead
+                      rule: '!has(self.encryption) || self.url.startsWith(''s3://'')'
+                  time:
+                    description: Restores the transactions committed up to this RFC 3339 time, such as 2026-12-24T10:15:00+01:00.
+                    maxLength: 40
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be an RFC 3339 time, such as 2026-12-24T10:15:00Z
+                      rule: self.matches(r'^[0-9]{4}-(0[1-9]|1[0-2])-(0[1-9]|[12][0-9]|3[01])T([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9]([.][0-9]{1,9})?(Z|[+-]([01][0-9]|2[0-3]):[0-5][0-9])?$')
+                    - message: must end with Z or a UTC offset such as +01:00; without a time zone, the restore could stop hours before or after the intended time
+                      rule: self.matches(r'(Z|[+-][0-9]{2}:[0-9]{2})$')
+                required:
+                - cluster
+                - store
+                type: object
+                x-kubernetes-validations:
+                - message: time and beforeGtid exclude each other; remove one
+                  rule: '!has(self.time) || !has(self.beforeGtid)'
               storage:
                 description: Data volume of each instance.
                 properties:
@@ -1054,6 +1321,10 @@ spec:
               rule: self.replicas > 1 || oldSelf.replicas == 1 || self.durability.acknowledge != 'Fsynced'
             - message: adopt can only be set at creation; leave it unchanged or remove it
               rule: '!has(self.adopt) || (has(oldSelf.adopt) && self.adopt == oldSelf.adopt)'
+            - message: restore and adopt exclude each other; remove one
+              rule: '!has(self.restore) || !has(self.adopt)'
+            - message: restore can only be set at creation; to restore something else, create a new MySQLCluster
+              rule: '!has(self.restore) || (has(oldSelf.restore) && self.restore == oldSelf.restore)'
           status:
             default:
               conditions:
@@ -1067,6 +1338,52 @@ spec:
               why: 'The operator has not reconciled this resource yet. If this persists, check that it is running and watches this namespace: kubectl get deployments,pods --all-namespaces -l app.kubernetes.io/name=katazuke'
             description: The observed state of a MySQLCluster.
             properties:
+              backup:
+                description: Backups in the store, while spec.backup is set.
+                properties:
+                  newest:
+                    description: Up to five backups in the store, newest first.
+                    items:
+                      description: A backup in the store.
+                      properties:
+                        id:
+                          description: Identifier in the store, for spec.restore.backup.
+                          type: string
+                        name:
+                          description: Name of the MySQLBackup that requested it.
+                          type: string
+                        sizeBytes:
+                          description: Compressed size in bytes.
+                          format: int64
+                          minimum: 0.0
+                          type: integer
+                        takenAt:
+                          description: The point in time that the backup contains.
+                          format: date-time
+                          type: string
+                        verification:
+                          description: 'Result of the test restore: Passed, Failed or Skipped.'
+                          enum:
+                          - Passed
+                          - Failed
+                          - Skipped
+                          type: string
+                      required:
+                      - id
+                      - name
+                      - sizeBytes
+                      - takenAt
+                      - verification
+                      type: object
+                    type: array
+                  restorableFrom:
+                    description: Earliest time from which every later archived time can be restored. The latest is the metric katazuke_backup_restorable_until_timestamp_seconds.
+                    format: date-time
+                    type: string
+                  schedule:
+                    description: Cron schedule in effect, in spec.backup.timeZone.
+                    type: string
+                type: object
               conditions:
                 description: Ready, Available, Healthy, Durable, FailoverPossible and others.
                 items:
@@ -1502,6 +1819,76 @@ spec:
                 description: Number of instances with a Pod, including those being removed.
                 format: int32
                 type: integer
+              restore:
+                description: Progress and result of spec.restore, while it is set.
+                properties:
+                  failures:
+                    description: Number of Jobs that have failed.
+                    format: int64
+                    minimum: 0.0
+                    type: integer
+                  percent:
+                    description: Progress within the step, in increments of 10.
+                    format: int64
+                    maximum: 255.0
+                    minimum: 0.0
+                    type: integer
+                  phase:
+                    default: Pending
+                    description: Pending, Running, Failed, Initializing (the data is on the first volume) or Succeeded. The condition Restored has the details.
+                    enum:
+                    - Pending
+                    - Running
+                    - Failed
+                    - Initializing
+                    - Succeeded
+                    type: string
+                  result:
+                    description: What was restored.
+                    properties:
+                      backup:
+                        description: ID of the backup that the restore started from.
+                        type: string
+                      gtids:
+                        description: Restored GTID set, truncated if long.
+                        type: string
+                      recoveredUntil:
+                        description: Commit time of the last replayed transaction, or else the time of the backup.
+                        format: date-time
+                        type: string
+                      replayedTransactions:
+                        description: Number of transactions replayed after the backup.
+                        format: int64
+                        minimum: 0.0
+                        type: integer
+                      seconds:
+                        description: Duration of the restore.
+                        format: int64
+                        minimum: 0.0
+                        type: integer
+                      volumeUid:
+                        description: UID of the PVC that received the data.
+                        type: string
+                      warnings:
+                        description: What needs attention, such as disabled scheduled events or prepared XA transactions.
+                        items:
+                          type: string
+                        type: array
+                    required:
+                    - backup
+                    - gtids
+                    - replayedTransactions
+                    - seconds
+                    - volumeUid
+                    type: object
+                  retryAt:
+                    description: When the restore is tried again. Absent in the phase Failed if a retry cannot help.
+                    format: date-time
+                    type: string
+                  stage:
+                    description: 'Current step while Running: Starting, Downloading, Replaying or Finishing.'
+                    type: string
+                type: object
               retainedVolumes:
                 description: Unused PVCs that are retained.
                 items:
@@ -1567,6 +1954,8 @@ spec:
         x-kubernetes-validations:
         - message: 'metadata.name: must have at most 40 lowercase letters, digits and hyphens, start with a letter and not end with a hyphen'
           rule: size(self.metadata.name) <= 40 && self.metadata.name.matches(r'^[a-z]([a-z0-9-]*[a-z0-9])?$')
+        - message: 'spec.restore: cannot be removed before the restore has succeeded, because the cluster would start empty; to cancel the restore, delete the MySQLCluster'
+          rule: has(self.spec.restore) || !has(oldSelf.spec.restore) || (has(oldSelf.status) && has(oldSelf.status.restore) && oldSelf.status.restore.phase == 'Succeeded')
     served: true
     storage: true
     subresources:
@@ -1574,4 +1963,189 @@ spec:
         labelSelectorPath: .status.selector
         specReplicasPath: .spec.replicas
         statusReplicasPath: .status.replicas
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: mysqlbackups.mysql.katazuke.dev
+spec:
+  group: mysql.katazuke.dev
+  names:
+    kind: MySQLBackup
+    plural: mysqlbackups
+    shortNames:
+    - myb
+    singular: mysqlbackup
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - description: The cluster to back up
+      jsonPath: .spec.cluster
+      name: Cluster
+      type: string
+    - description: Current phase of the backup
+      jsonPath: .status.phase
+      name: Phase
+      type: string
+    - description: Result of the test restore
+      jsonPath: .status.verification.result
+      name: Verification
+      type: string
+    - description: Compressed size
+      jsonPath: .status.size
+      name: Size
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    - description: Identifier in the store
+      jsonPath: .status.id
+      name: ID
+      priority: 1
+      type: string
+    - description: Status message
+      jsonPath: .status.message
+      name: Message
+      priority: 1
+      type: string
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: Requests one backup of a MySQLCluster and records the result. Deleting it leaves the store unchanged, and a restore does not need it.
+        properties:
+          spec:
+            description: A request for one backup.
+            properties:
+              cluster:
+                description: MySQLCluster in this namespace. It must have spec.backup. Immutable.
+                maxLength: 40
+                type: string
+                x-kubernetes-validations:
+                - message: must be the name of a MySQLCluster in the same namespace
+                  rule: self.matches(r'^[a-z]([a-z0-9-]*[a-z0-9])?$')
+                - message: cannot be changed; create another MySQLBackup
+                  rule: self == oldSelf
+            required:
+            - cluster
+            type: object
+          status:
+            default:
+              message: 'The operator has not reconciled this resource yet. If this persists, check that it is running and watches this namespace: kubectl get deployments,pods --all-namespaces -l app.kubernetes.io/name=katazuke'
+              phase: Pending
+            description: The observed state of a MySQLBackup.
+            properties:
+              clusterUid:
+                description: UID of the cluster that was backed up.
+                type: string
+              conditions:
+                description: Complete is True once the backup is in the store.
+                items:
+                  description: Condition contains details for one aspect of the current state of this API Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: lastTransitionTime is the last time the condition transitioned from one status to another. This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: message is a human readable message indicating details about the transition. This may be an empty string.
+                      type: string
+                    observedGeneration:
+                      description: observedGeneration represents the .metadata.generation that the condition was set based upon. For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date with respect to the current state of the instance.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: reason contains a programmatic identifier indicating the reason for the condition's last transition. Producers of specific condition types may define expected values and meanings for this field, and whether the values are considered a guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              finishedAt:
+                description: When the backup succeeded or failed.
+                format: date-time
+                type: string
+              id:
+                description: Identifier in the store, for spec.restore.backup.
+                type: string
+              message:
+                description: Progress, result, or the problem and the action required.
+                type: string
+              mysqlVersion:
+                description: Version of the server that was backed up.
+                type: string
+              phase:
+                default: Pending
+                description: Pending, Running, Succeeded or Failed. The last two are final.
+                enum:
+                - Pending
+                - Running
+                - Succeeded
+                - Failed
+                type: string
+              size:
+                description: Compressed size, rounded, such as 1.5Gi.
+                type: string
+              sizeBytes:
+                description: Compressed size in bytes.
+                format: int64
+                minimum: 0.0
+                type: integer
+              stage:
+                description: 'Current step while Running: Starting, Cloning, Uploading, Verifying or Pruning.'
+                type: string
+              startedAt:
+                description: When the Job was created.
+                format: date-time
+                type: string
+              takenAt:
+                description: The point in time that the backup contains.
+                format: date-time
+                type: string
+              verification:
+                description: Result of the test restore.
+                properties:
+                  finishedAt:
+                    description: When the verification finished.
+                    format: date-time
+                    type: string
+                  message:
+                    description: What was compared, or the problem and the action required.
+                    type: string
+                  restoreSeconds:
+                    description: Duration of the test restore.
+                    format: int64
+                    minimum: 0.0
+                    type: integer
+                  result:
+                    description: Passed, Failed, or Skipped because of spec.backup.verifyEvery.
+                    enum:
+                    - Passed
+                    - Failed
+                    - Skipped
+                    type: string
+                required:
+                - result
+                type: object
+            type: object
+        required:
+        - spec
+        title: MySQLBackup
+        type: object
+    served: true
+    storage: true
+    subresources:
       status: {}

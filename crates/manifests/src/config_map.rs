@@ -8,6 +8,7 @@ use crate::validate::ValidatedCluster;
 use crate::{names, owner};
 use k8s_openapi::api::core::v1::ConfigMap;
 use std::collections::BTreeMap;
+use wire::backup::{ARCHIVER_FILE, RESTORE_FILE};
 use wire::layout;
 
 /// Overridable defaults as (name, value, comment). See docs/clustering.md, section 15.
@@ -38,15 +39,21 @@ const DEFAULTS: [(&str, &str, &str); 4] = [
 /// reworded.
 const USER_CONFIG_MARKER: &str = "# From spec.config.";
 
-/// The ConfigMap with my.cnf.
+/// The ConfigMap with my.cnf, and with the keys that tell agents about archiving and a restore.
 pub fn config_map(cluster: &ValidatedCluster) -> ConfigMap {
     let labels = labels::common_labels(cluster, Component::Configuration);
+    let mut data = BTreeMap::from([(layout::MY_CNF_FILE.to_owned(), my_cnf(cluster))]);
+    if cluster.backup.is_some() {
+        let (service, namespace) = (names::archiver(&cluster.name), &cluster.namespace);
+        let address = format!("{service}.{namespace}.svc:{}", layout::PROBE_PORT);
+        data.insert(ARCHIVER_FILE.to_owned(), address);
+    }
+    if let Some(restore) = &cluster.restore {
+        data.insert(RESTORE_FILE.to_owned(), restore.cluster.clone());
+    }
     ConfigMap {
         metadata: owner::owned_metadata(cluster, names::config_map(&cluster.name), labels),
-        data: Some(BTreeMap::from([(
-            layout::MY_CNF_FILE.to_owned(),
-            my_cnf(cluster),
-        )])),
+        data: Some(data),
         ..ConfigMap::default()
     }
 }

@@ -24,6 +24,8 @@ pub enum FieldManager {
     Config,
     /// The PodDisruptionBudget.
     Disruption,
+    /// The archiver's Deployment, backup and restore Jobs, and MySQLBackups.
+    Backups,
     /// The status of MySQLCluster.
     Status,
 }
@@ -64,6 +66,7 @@ impl FieldManager {
             Self::Secrets => "katazuke/secrets",
             Self::Config => "katazuke/config",
             Self::Disruption => "katazuke/disruption",
+            Self::Backups => "katazuke/backups",
             Self::Status => "katazuke/status",
         }
     }
@@ -214,6 +217,24 @@ pub const OWNED_FIELDS: &[OwnedFields] = &[
             ".metadata.annotations.mysql.katazuke.dev/retained-gtids",
         ],
         configured_in: "no field; describes an unused PVC",
+    },
+    OwnedFields {
+        manager: FieldManager::Backups,
+        kind: "Deployment",
+        fields: &[META[0], META[1], META[2], ".spec"],
+        configured_in: "the MySQLCluster: spec.backup, spec.podTemplate, spec.offline",
+    },
+    OwnedFields {
+        manager: FieldManager::Backups,
+        kind: "Job",
+        fields: &[META[0], META[1], META[2], ".spec"],
+        configured_in: "the MySQLCluster: spec.backup, spec.restore, spec.podTemplate; written only at Job creation",
+    },
+    OwnedFields {
+        manager: FieldManager::Backups,
+        kind: "MySQLBackup",
+        fields: &[META[0], META[1], META[2], ".spec", ".status"],
+        configured_in: "the MySQLCluster: spec.backup.schedule; in a MySQLBackup that you create, only the status is written",
     },
     OwnedFields {
         manager: FieldManager::Status,

@@ -71,8 +71,15 @@ pub fn pod(cluster: &ValidatedCluster, agent_image: &str) -> Pod {
     }
 }
 
-/// Keeps the user's labels, which admission policies may require, unless anti-affinity uses them.
 fn pod_labels(cluster: &ValidatedCluster) -> Labels {
+    let mut all = labels_without_anti_affinity(cluster);
+    all.insert(labels::MANAGED_BY.to_owned(), labels::KATAZUKE.to_owned());
+    all.insert(LABEL.to_owned(), cluster.name.clone());
+    all
+}
+
+/// Keeps the user's labels, which admission policies may require, unless anti-affinity uses them.
+pub(crate) fn labels_without_anti_affinity(cluster: &ValidatedCluster) -> Labels {
     let mut all = cluster.pod_template.labels.clone();
     let affinity = cluster.pod_template.affinity.iter();
     let selectors = affinity
@@ -87,8 +94,6 @@ fn pod_labels(cluster: &ValidatedCluster) -> Labels {
             all.remove(key);
         }
     }
-    all.insert(labels::MANAGED_BY.to_owned(), labels::KATAZUKE.to_owned());
-    all.insert(LABEL.to_owned(), cluster.name.clone());
     all
 }
 

@@ -60,6 +60,9 @@ pub(crate) enum Component {
     Configuration,
     Credentials,
     Disruption,
+    Archiver,
+    Backup,
+    Restore,
 }
 
 impl Component {
@@ -70,6 +73,9 @@ impl Component {
             Self::Configuration => "configuration",
             Self::Credentials => "credentials",
             Self::Disruption => "disruption",
+            Self::Archiver => "archiver",
+            Self::Backup => "backup",
+            Self::Restore => "restore",
         }
     }
 }

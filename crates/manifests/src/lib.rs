@@ -2,6 +2,7 @@
 //!
 //! Builders are pure and deterministic, and set only the fields that Katazuke owns.
 
+pub mod backup;
 mod config;
 mod config_map;
 mod disruption_budget;
@@ -34,7 +35,9 @@ pub use install::{
 pub use owner::reference as owner_reference;
 pub use pod::{InstanceGeneration, MYSQLD_CONTAINER, pod};
 pub use pvc::persistent_volume_claim;
-pub use secret::{AppCredentials, KeyPair, app_secret, ca_secret, game_day_secret, tls_secret};
+pub use secret::{
+    AppCredentials, KeyPair, app_secret, backup_tls_secret, ca_secret, game_day_secret, tls_secret,
+};
 pub use server_id::server_id;
 pub use service::{Services, endpoint_port, services};
 pub use validate::{InvalidField, ValidatedCluster, validate};

@@ -26,7 +26,8 @@ pub fn replica_service(cluster: &str) -> String {
 }
 
 /// Returns the cluster names that would collide with this one in a namespace, each with the Service
-/// name that both need. Only Service names can collide.
+/// name that both need. Only Service names can collide. The optional archiver's Service is checked
+/// when it is created.
 pub fn conflicting_clusters(cluster: &str) -> Vec<(String, String)> {
     let needed = [primary_service(cluster), replica_service(cluster)];
     let longer_names = needed.into_iter().map(|name| (name.clone(), name));
@@ -61,6 +62,26 @@ pub fn app_secret(cluster: &str) -> String {
 /// Secret with the game day client certificate. Absent unless game days are enabled.
 pub fn game_day_secret(cluster: &str) -> String {
     format!("{cluster}-gameday")
+}
+
+/// Secret with the client certificate of the archiver and backup Jobs.
+pub fn backup_tls_secret(cluster: &str) -> String {
+    format!("{cluster}-backup-tls")
+}
+
+/// Deployment and Service of the binlog archiver.
+pub fn archiver(cluster: &str) -> String {
+    format!("{cluster}-archiver")
+}
+
+/// Job that takes a backup.
+pub fn backup_job(cluster: &str) -> String {
+    format!("{cluster}-backup")
+}
+
+/// Job that executes `spec.restore`.
+pub fn restore_job(cluster: &str) -> String {
+    format!("{cluster}-restore")
 }
 
 /// PodDisruptionBudget.
@@ -118,6 +139,7 @@ mod tests {
             ("Secret", ca_secret(cluster)),
             ("Secret", app_secret(cluster)),
             ("Secret", game_day_secret(cluster)),
+            ("Secret", backup_tls_secret(cluster)),
             ("PodDisruptionBudget", disruption_budget(cluster)),
         ]);
         for ordinal in 0..3 {

@@ -166,7 +166,6 @@ const UNREADY_AFTER_FAILURES: i32 = 4;
 
 /// Runs the agent as PID 1, with mysqld as its child.
 fn mysqld_container(cluster: &ValidatedCluster, instance: InstanceGeneration) -> Container {
-    let api::ContainerResources { requests, limits } = cluster.resources.clone();
     Container {
         name: MYSQLD_CONTAINER.to_owned(),
         image: Some(cluster.image.clone()),
@@ -177,11 +176,7 @@ fn mysqld_container(cluster: &ValidatedCluster, instance: InstanceGeneration) ->
             port(PORT_AGENT, layout::AGENT_PORT),
             port(PORT_PROBES, layout::PROBE_PORT),
         ]),
-        resources: Some(ResourceRequirements {
-            requests: (!requests.is_empty()).then_some(requests),
-            limits: (!limits.is_empty()).then_some(limits),
-            claims: None,
-        }),
+        resources: Some(resource_requirements(&cluster.resources)),
         security_context: Some(restricted_security_context()),
         startup_probe: Some(probe("/startupz", 1, 60)),
         liveness_probe: Some(probe("/livez", 10, 6)),
@@ -196,6 +191,15 @@ fn mysqld_container(cluster: &ValidatedCluster, instance: InstanceGeneration) ->
             read_only(mount("app", layout::APP_DIR)),
         ]),
         ..Container::default()
+    }
+}
+
+pub(crate) fn resource_requirements(resources: &api::ContainerResources) -> ResourceRequirements {
+    let api::ContainerResources { requests, limits } = resources.clone();
+    ResourceRequirements {
+        requests: (!requests.is_empty()).then_some(requests),
+        limits: (!limits.is_empty()).then_some(limits),
+        claims: None,
     }
 }
 
@@ -224,7 +228,7 @@ pub(crate) fn agent_args(
         ),
     ];
     let generation = (generation > 0).then(|| (layout::args::GENERATION, generation.to_string()));
-    let memory = memory_bytes(cluster).map(|bytes| ("memory-bytes", bytes.to_string()));
+    let memory = memory_bytes(&cluster.resources).map(|bytes| ("memory-bytes", bytes.to_string()));
     let named = named.into_iter().chain(generation).chain(memory);
     let named = named.map(|(name, value)| format!("--{name}={value}"));
     to_strings(["agent", subcommand])
@@ -234,8 +238,8 @@ pub(crate) fn agent_args(
 }
 
 /// The memory from which the agent derives its defaults: the limit, or else the request.
-fn memory_bytes(cluster: &ValidatedCluster) -> Option<u64> {
-    let api::ContainerResources { requests, limits } = &cluster.resources;
+pub(crate) fn memory_bytes(resources: &api::ContainerResources) -> Option<u64> {
+    let api::ContainerResources { requests, limits } = resources;
     [limits, requests].into_iter().find_map(|amounts| {
         let bytes = quantity::to_nano_units(amounts.get("memory")?)? / 1_000_000_000;
         u64::try_from(bytes).ok().filter(|bytes| *bytes > 0)
@@ -302,7 +306,7 @@ fn empty_dir(medium: Option<&str>, size: Option<&str>) -> EmptyDirVolumeSource {
     }
 }
 
-fn secret_volume(name: String, only: Option<[&str; 3]>) -> SecretVolumeSource {
+pub(crate) fn secret_volume(name: String, only: Option<[&str; 3]>) -> SecretVolumeSource {
     let item = |key: &str| KeyToPath {
         key: key.to_owned(),
         path: key.to_owned(),

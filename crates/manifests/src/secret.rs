@@ -81,6 +81,12 @@ pub fn game_day_secret(cluster: &ValidatedCluster, client: &KeyPair) -> Secret {
     key_pair_secret(cluster, name, credential_labels(cluster), client)
 }
 
+/// Builds the Secret with which the archiver and backup Jobs authenticate to mysqld.
+pub fn backup_tls_secret(cluster: &ValidatedCluster, client: &KeyPair) -> Secret {
+    let name = names::backup_tls_secret(&cluster.name);
+    key_pair_secret(cluster, name, credential_labels(cluster), client)
+}
+
 /// Builds the Secret with the application's connection details.
 pub fn app_secret(cluster: &ValidatedCluster, credentials: &AppCredentials, trust: &str) -> Secret {
     let AppCredentials {

@@ -128,7 +128,7 @@ fn non_empty(map: &Labels) -> Option<Labels> {
     (!map.is_empty()).then(|| map.clone())
 }
 
-fn port(name: &str, number: u16) -> ServicePort {
+pub(crate) fn port(name: &str, number: u16) -> ServicePort {
     ServicePort {
         name: Some(name.to_owned()),
         port: i32::from(number),

@@ -1,6 +1,7 @@
 //! Tests that every spec field affects a generated object, and that the Pod spec hash changes
 //! exactly when a restart is required.
 
+use crate::backup;
 use crate::field_manager::OWNED_FIELDS;
 use crate::{
     AppCredentials, FieldManager, InstanceGeneration, KeyPair, SPEC_HASH, ValidatedCluster,
@@ -49,6 +50,17 @@ fn objects(cluster: &ValidatedCluster) -> Vec<(FieldManager, Value)> {
     all.push((Volumes, json!(persistent_volume_claim(cluster, INSTANCE))));
     all.push((Pods, json!(pod(cluster, INSTANCE, "katazuke:1"))));
     all
+}
+
+/// The objects that exist only with `spec.backup`.
+fn backup_objects() -> Vec<(FieldManager, Value)> {
+    let cluster = backup::tests::with_store(&json!({"url": "pvc://vault"}));
+    backup::tests::objects(&cluster)
+        .map(|object| match object["kind"] == "Service" {
+            true => (FieldManager::Services, object),
+            false => (FieldManager::Backups, object),
+        })
+        .into()
 }
 
 fn serialized_objects(cluster: &ValidatedCluster) -> String {
@@ -125,6 +137,9 @@ fn changes() -> Vec<SpecMutation> {
         protection: _,
         // Used by the operator only.
         blast_class_max: _,
+        // See `backup::tests`.
+        backup: _,
+        restore: _,
     } = shop();
     let mut changes: Vec<SpecMutation> = vec![
         ("name", |c| c.name = "other".into()),
@@ -282,7 +297,7 @@ fn ownership_table_matches_builders() {
     for row in OWNED_FIELDS {
         unused.extend(row.fields.iter().map(|field| (row.kind, *field)));
     }
-    for (manager, object) in objects(&cluster) {
+    for (manager, object) in objects(&cluster).into_iter().chain(backup_objects()) {
         let kind = object["kind"].as_str().unwrap();
         let row = OWNED_FIELDS
             .iter()

@@ -2,12 +2,14 @@
 //! [`ValidatedCluster`]. Invalid values are reported, not corrected.
 
 use api::{
-    AdoptionSpec, ConfigMapRef, ContainerResources, DeletionPolicy, FailoverSpec, MySQLCluster,
-    MySQLClusterSpec, PodTemplate, RebuildSpec, ServiceTemplate, SettingValue, StorageSpec,
-    managed_setting, parse_duration_seconds,
+    AdoptionSpec, BackupSpec, ConfigMapRef, ContainerResources, DeletionPolicy, FailoverSpec,
+    MySQLCluster, MySQLClusterSpec, PodTemplate, RebuildSpec, RestoreSpec, ServiceTemplate,
+    SettingValue, StorageSpec, StoreSpec, managed_setting, parse_duration_seconds,
 };
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
+use crate::backup::ValidatedBackup;
 use crate::config::{COMPONENTS_OPTION, check_allowed, component_list, is_component_name};
 use crate::quantity;
 
@@ -55,6 +57,10 @@ pub struct ValidatedCluster {
     pub protection: bool,
     /// The highest blast class allowed for game days; `None` disallows them.
     pub blast_class_max: Option<u32>,
+    /// Backups and binlog archiving.
+    pub backup: Option<ValidatedBackup>,
+    /// The source of the initial data.
+    pub restore: Option<RestoreSpec>,
 }
 
 /// Validates a cluster and returns all errors.
@@ -75,8 +81,8 @@ pub fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, Vec<InvalidF
         replica_service,
         deletion,
         adopt,
-        backup: _,
-        restore: _,
+        backup,
+        restore,
         game_days,
         rebuild,
         failover,
@@ -116,6 +122,8 @@ pub fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, Vec<InvalidF
             let max = allowed.blast_class_max;
             validator.validate_range("spec.gameDays.blastClassMax", max, 3)
         }),
+        backup: backup.map(|backup| validator.validate_backup(backup)),
+        restore: restore.inspect(|restore| validator.validate_restore(restore, adopt.as_ref())),
     };
     if validator.0.is_empty() {
         Ok(validated)
@@ -200,6 +208,55 @@ impl SpecValidator {
             adopt.is_none_or(|adopt| is_uid(&adopt.cluster_uid)),
             "spec.adopt.clusterUid",
             "must match the PVC label mysql.katazuke.dev/cluster-uid",
+        );
+    }
+
+    /// The controller checks the schedule, and the `katazuke backup` commands check the store.
+    fn validate_backup(&mut self, spec: BackupSpec) -> ValidatedBackup {
+        self.validate_store("spec.backup.store.url", &spec.store);
+        let mut seconds = |field, text: &str, range: RangeInclusive<u64>, message| {
+            let parsed = parse_duration_seconds(text).filter(|seconds| range.contains(seconds));
+            self.check(parsed.is_some(), field, message);
+            parsed.unwrap_or_default()
+        };
+        ValidatedBackup {
+            keep_for_seconds: seconds(
+                "spec.backup.keepFor",
+                &spec.keep_for,
+                1..=u64::MAX,
+                "must be a positive duration in s, m, h or d, such as 14d",
+            ),
+            archive_every_seconds: seconds(
+                "spec.backup.archiveEvery",
+                &spec.archive_every,
+                1..=300,
+                "must be between 1s and 5m, such as 5s",
+            ),
+            verify_every_seconds: seconds(
+                "spec.backup.verifyEvery",
+                &spec.verify_every,
+                0..=u64::MAX,
+                "must be a duration in s, m, h or d, such as 7d",
+            ),
+            spec,
+        }
+    }
+
+    fn validate_restore(&mut self, restore: &RestoreSpec, adopt: Option<&AdoptionSpec>) {
+        self.validate_store("spec.restore.store.url", &restore.store);
+        self.check(
+            adopt.is_none(),
+            "spec.restore",
+            "cannot be combined with spec.adopt",
+        );
+    }
+
+    fn validate_store(&mut self, field: &'static str, store: &StoreSpec) {
+        let scheme = store.url.split_once("://").map(|(scheme, _)| scheme);
+        self.check(
+            matches!(scheme, Some("s3" | "gs" | "az" | "pvc")),
+            field,
+            "must start with s3://, gs://, az:// or pvc://",
         );
     }
 

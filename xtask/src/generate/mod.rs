@@ -64,6 +64,7 @@ pub fn files() -> Result<Vec<GeneratedFile>, GenerateError> {
     let [game_day, run] = api::game_day_crds();
     for (name, definition) in [
         ("mysqlcluster.md", api::crd()),
+        ("mysqlbackup.md", api::backup_crd()),
         ("gameday.md", game_day),
         ("gamedayrun.md", run),
     ] {

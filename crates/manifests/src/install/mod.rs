@@ -34,7 +34,10 @@ pub struct InstallFile {
 pub fn install(image: &str) -> Result<Vec<InstallFile>, serde_json::Error> {
     let operator = operator::objects(image);
     let rbac = rbac::objects();
-    let crd = vec![to_value(protection::protected_crd())?];
+    let crd = vec![
+        to_value(protection::protected_crd())?,
+        to_value(api::backup_crd())?,
+    ];
     let namespace = vec![to_value(namespace())?];
     let rbac = vec![
         to_value(rbac.service_account)?,

@@ -17,6 +17,7 @@ pub(super) const EDIT_VERBS: [&str; 5] =
     ["create", "delete", "deletecollection", "patch", "update"];
 /// Creating an object by server-side apply requires both create and patch.
 const MANAGE_VERBS: [&str; 6] = ["get", "list", "watch", "create", "patch", "delete"];
+const CREATE_AND_DELETE_VERBS: [&str; 5] = ["get", "list", "watch", "create", "delete"];
 
 pub(super) struct RbacObjects {
     pub(super) service_account: ServiceAccount,
@@ -72,6 +73,12 @@ fn cluster_wide_rules() -> Vec<PolicyRule> {
     vec![
         rule(api::GROUP, &["mysqlclusters"], &READ_VERBS),
         rule(api::GROUP, &["mysqlclusters/status"], &["patch"]),
+        // The operator creates scheduled backups and limits their history.
+        rule(api::GROUP, &["mysqlbackups"], &CREATE_AND_DELETE_VERBS),
+        rule(api::GROUP, &["mysqlbackups/status"], &["patch"]),
+        // Backup and restore Jobs, and the binlog archiver.
+        rule("batch", &["jobs"], &CREATE_AND_DELETE_VERBS),
+        rule("apps", &["deployments"], &MANAGE_VERBS),
         // The operator deletes obsolete objects of an existing cluster. Garbage collection handles
         // those of a deleted cluster.
         rule("", &["configmaps", "services"], &MANAGE_VERBS),
@@ -142,7 +149,7 @@ fn role_ref(kind: &str) -> RoleRef {
     }
 }
 
-const CLUSTER_RESOURCES: [&str; 2] = ["mysqlclusters", "mysqlclusters/scale"];
+const CLUSTER_RESOURCES: [&str; 3] = ["mysqlclusters", "mysqlclusters/scale", "mysqlbackups"];
 /// Built-in roles with read access.
 pub(super) const READER_ROLES: [&str; 3] = ["view", "edit", "admin"];
 /// Built-in roles with write access.

@@ -30,6 +30,43 @@ rules:
   verbs:
   - patch
 - apiGroups:
+  - mysql.katazuke.dev
+  resources:
+  - mysqlbackups
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - delete
+- apiGroups:
+  - mysql.katazuke.dev
+  resources:
+  - mysqlbackups/status
+  verbs:
+  - patch
+- apiGroups:
+  - batch
+  resources:
+  - jobs
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - delete
+- apiGroups:
+  - apps
+  resources:
+  - deployments
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
+- apiGroups:
   - ''
   resources:
   - configmaps
@@ -172,6 +209,7 @@ rules:
   resources:
   - mysqlclusters
   - mysqlclusters/scale
+  - mysqlbackups
   verbs:
   - get
   - list
@@ -192,6 +230,7 @@ rules:
   resources:
   - mysqlclusters
   - mysqlclusters/scale
+  - mysqlbackups
   verbs:
   - create
   - delete

@@ -1,0 +1,132 @@
+//! Builds the binlog archiver's Deployment, and the Service through which agents reach it.
+
+use k8s_openapi::api::apps::v1::{
+    Deployment, DeploymentSpec, DeploymentStrategy, RollingUpdateDeployment,
+};
+use k8s_openapi::api::core::v1::{
+    PodTemplateSpec, ResourceRequirements, Service, ServiceSpec, Toleration,
+};
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use wire::layout;
+
+use super::pod::{BackupPod, StoreAccess, selector_labels};
+use super::{ValidatedBackup, cluster_argument, mysql_address};
+use crate::labels::{self, Component};
+use crate::pod::{mount, probe, quantities, to_strings};
+use crate::service::{self, PORT_PROBES};
+use crate::validate::ValidatedCluster;
+use crate::{names, owner};
+
+/// How long the archiver stays on a failed node. Kubernetes' default is five minutes.
+const NODE_FAILURE_TOLERATION_SECONDS: i64 = 30;
+const NODE_FAILURE_TAINTS: [&str; 2] = [
+    "node.kubernetes.io/not-ready",
+    "node.kubernetes.io/unreachable",
+];
+
+/// Whether the archiver has a Pod.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ArchiverMode {
+    /// It has one.
+    Running,
+    /// The cluster is offline.
+    Stopped,
+}
+
+/// Builds the archiver's Deployment; `agent_image` is the operator's own image.
+pub fn archiver_deployment(
+    cluster: &ValidatedCluster,
+    backup: &ValidatedBackup,
+    mode: ArchiverMode,
+    agent_image: &str,
+) -> Deployment {
+    let labels = labels::common_labels(cluster, Component::Archiver);
+    let selector = selector_labels(&cluster.name, Component::Archiver);
+    Deployment {
+        metadata: owner::owned_metadata(cluster, names::archiver(&cluster.name), labels),
+        spec: Some(DeploymentSpec {
+            replicas: Some(i32::from(mode == ArchiverMode::Running)),
+            revision_history_limit: Some(0),
+            selector: labels::selector(selector),
+            // Unlike Recreate, this does not wait for a Pod that is terminating on a failed node.
+            // Two archivers are safe, because only one can create the next segment.
+            strategy: Some(DeploymentStrategy {
+                type_: Some("RollingUpdate".to_owned()),
+                rolling_update: Some(RollingUpdateDeployment {
+                    max_surge: Some(IntOrString::Int(0)),
+                    max_unavailable: Some(IntOrString::Int(1)),
+                }),
+            }),
+            template: pod_template(cluster, backup, agent_image),
+            ..DeploymentSpec::default()
+        }),
+        status: None,
+    }
+}
+
+fn pod_template(
+    cluster: &ValidatedCluster,
+    backup: &ValidatedBackup,
+    agent_image: &str,
+) -> PodTemplateSpec {
+    let (namespace, name) = (&cluster.namespace, &cluster.name);
+    let mut pod = BackupPod::new(cluster, Component::Archiver, agent_image);
+    pod.keep_only_node_constraints();
+    pod.spec.init_containers = None;
+    shorten_node_failure_tolerations(pod.spec.tolerations.get_or_insert_default());
+    pod.container.image = Some(agent_image.to_owned());
+    pod.container.resources = Some(ResourceRequirements {
+        requests: Some(quantities([("cpu", "10m"), ("memory", "64Mi")])),
+        limits: Some(quantities([("cpu", "2"), ("memory", "256Mi")])),
+        claims: None,
+    });
+    pod.container.liveness_probe = Some(probe("/livez", 10, 6));
+    pod.container.readiness_probe = Some(probe("/readyz", 5, 3));
+    pod.add_args(to_strings(["backup", "archive"]));
+    pod.add_store(&backup.spec.store, StoreAccess::Write);
+    let primary = mysql_address(&names::primary_host(namespace, name));
+    pod.add_args([cluster_argument(cluster), format!("--primary={primary}")]);
+    pod.add_args((0..cluster.replicas).map(|ordinal| {
+        let host = names::instance_host(namespace, name, ordinal);
+        format!("--instance={}", mysql_address(&host))
+    }));
+    pod.add_args([format!(
+        "--interval-seconds={}",
+        backup.archive_every_seconds
+    )]);
+    pod.add_client_certificate(cluster);
+    pod.add_instance_volume(mount("tmp", layout::TMP_DIR));
+    pod.into_template()
+}
+
+fn shorten_node_failure_tolerations(tolerations: &mut Vec<Toleration>) {
+    for taint in NODE_FAILURE_TAINTS {
+        if tolerations
+            .iter()
+            .all(|it| it.key.as_deref() != Some(taint))
+        {
+            tolerations.push(Toleration {
+                key: Some(taint.to_owned()),
+                operator: Some("Exists".to_owned()),
+                effect: Some("NoExecute".to_owned()),
+                toleration_seconds: Some(NODE_FAILURE_TOLERATION_SECONDS),
+                value: None,
+            });
+        }
+    }
+}
+
+/// Builds the archiver's Service. An unready archiver still reports what has been archived.
+pub fn archiver_service(cluster: &ValidatedCluster) -> Service {
+    let labels = labels::common_labels(cluster, Component::Archiver);
+    Service {
+        metadata: owner::owned_metadata(cluster, names::archiver(&cluster.name), labels),
+        spec: Some(ServiceSpec {
+            ports: Some(vec![service::port(PORT_PROBES, layout::PROBE_PORT)]),
+            publish_not_ready_addresses: Some(true),
+            selector: Some(selector_labels(&cluster.name, Component::Archiver)),
+            ..ServiceSpec::default()
+        }),
+        status: None,
+    }
+}

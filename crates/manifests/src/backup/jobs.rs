@@ -1,0 +1,199 @@
+//! Builds backup and restore Jobs. Each kind has one name per cluster, so the API server rejects a
+//! second Job. A Job runs one Pod once; the operator decides about retries.
+
+use api::{ContainerResources, RestoreSpec, ScratchSpec};
+use k8s_openapi::api::batch::v1::{Job, JobSpec};
+use k8s_openapi::api::core::v1::{
+    EphemeralVolumeSource, PersistentVolumeClaimSpec, PersistentVolumeClaimTemplate, PodAffinity,
+    Volume, VolumeResourceRequirements, WeightedPodAffinityTerm,
+};
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
+use wire::backup::SCRATCH_DIR;
+use wire::layout;
+
+use super::pod::{BackupPod, StoreAccess, named_args, store_node};
+use super::{ATTEMPT, BACKUP_UID, ValidatedBackup, cluster_argument, mysql_address};
+use crate::labels::{self, Component};
+use crate::pod::{self, mount, read_only, to_strings};
+use crate::validate::ValidatedCluster;
+use crate::{names, owner, quantity};
+
+/// A backup's deadline is this plus an allowance for the size of its scratch volume.
+const DEADLINE_BASE_SECONDS: i64 = 6 * 3600;
+const DEADLINE_SECONDS_PER_GIB: i64 = 300;
+
+/// The MySQLBackup that a Job executes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BackupRequest {
+    /// Its name.
+    pub name: String,
+    /// Its UID.
+    pub uid: String,
+    /// Ordinals of the instances to clone from, in order of preference.
+    pub donors: Vec<u32>,
+}
+
+/// Builds the Job that takes, verifies and prunes backups.
+pub fn backup_job(
+    cluster: &ValidatedCluster,
+    backup: &ValidatedBackup,
+    request: &BackupRequest,
+    agent_image: &str,
+) -> Job {
+    let spec = &backup.spec;
+    let mut pod = BackupPod::new(cluster, Component::Backup, agent_image);
+    pod.keep_only_node_constraints();
+    if let Some(term) = store_node(&spec.store, &cluster.name) {
+        pod.spec.affinity.get_or_insert_default().pod_affinity = Some(PodAffinity {
+            required_during_scheduling_ignored_during_execution: Some(vec![term]),
+            preferred_during_scheduling_ignored_during_execution: None,
+        });
+    }
+    pod.add_args(to_strings(["backup", "create"]));
+    pod.add_store(&spec.store, StoreAccess::Write);
+    pod.add_args([
+        cluster_argument(cluster),
+        format!("--name={}", request.name),
+    ]);
+    pod.add_args(request.donors.iter().map(|ordinal| {
+        let host = names::instance_host(&cluster.namespace, &cluster.name, *ordinal);
+        format!("--donor={}", mysql_address(&host))
+    }));
+    pod.add_args([
+        format!("--keep-for-seconds={}", backup.keep_for_seconds),
+        format!("--verify-every-seconds={}", backup.verify_every_seconds),
+    ]);
+    pod.add_client_certificate(cluster);
+    let ScratchSpec {
+        size,
+        storage_class_name,
+    } = spec.scratch.clone().unwrap_or_default();
+    let size = size.unwrap_or_else(|| cluster.storage.size.clone());
+    let class = storage_class_name.or_else(|| cluster.storage.storage_class_name.clone());
+    let deadline = deadline_seconds(&size);
+    pod.add_volume(mount("scratch", SCRATCH_DIR), scratch_volume(size, class));
+    run_in_mysql_image(
+        &mut pod,
+        cluster,
+        &spec.resources.clone().unwrap_or_default(),
+    );
+    let labels = labels::common_labels(cluster, Component::Backup);
+    let mut metadata = owner::owned_metadata(cluster, names::backup_job(&cluster.name), labels);
+    metadata.annotations = Some([(BACKUP_UID.to_owned(), request.uid.clone())].into());
+    Job {
+        metadata,
+        spec: Some(JobSpec {
+            active_deadline_seconds: Some(deadline),
+            ..job_spec(pod)
+        }),
+        status: None,
+    }
+}
+
+/// Builds the Job that restores onto the first instance's PVC. It has that instance's scheduling
+/// constraints, because the volume may be provisioned on the Job's node.
+pub fn restore_job(
+    cluster: &ValidatedCluster,
+    restore: &RestoreSpec,
+    attempt: u32,
+    agent_image: &str,
+) -> Job {
+    let RestoreSpec {
+        store,
+        cluster: source,
+        backup,
+        time,
+        before_gtid,
+        databases,
+    } = restore.clone();
+    let mut pod = BackupPod::new(cluster, Component::Restore, agent_image);
+    // Only a preference: the source cluster may no longer exist.
+    if let Some(term) = source
+        .split('/')
+        .nth(1)
+        .and_then(|it| store_node(&store, it))
+    {
+        let affinity = pod.spec.affinity.get_or_insert_default();
+        let rules = affinity.pod_affinity.get_or_insert_default();
+        let preferred = &mut rules.preferred_during_scheduling_ignored_during_execution;
+        preferred
+            .get_or_insert_default()
+            .push(WeightedPodAffinityTerm {
+                weight: 100,
+                pod_affinity_term: term,
+            });
+    }
+    pod.add_args(to_strings(["backup", "restore"]));
+    pod.add_store(&store, StoreAccess::Read);
+    pod.add_args(named_args([
+        ("cluster", Some(source)),
+        ("backup", backup),
+        ("time", time),
+        ("before-gtid", before_gtid),
+    ]));
+    let databases = databases.into_iter().map(|name| ("database", Some(name)));
+    pod.add_args(named_args(databases));
+    pod.add_instance_volume(mount("data", layout::VOLUME));
+    pod.add_instance_volume(read_only(mount("config", layout::CONFIG_DIR)));
+    run_in_mysql_image(&mut pod, cluster, &cluster.resources);
+    let labels = labels::common_labels(cluster, Component::Restore);
+    let mut metadata = owner::owned_metadata(cluster, names::restore_job(&cluster.name), labels);
+    metadata.annotations = Some([(ATTEMPT.to_owned(), attempt.to_string())].into());
+    Job {
+        metadata,
+        spec: Some(job_spec(pod)),
+        status: None,
+    }
+}
+
+/// Runs the binary that the init container copied, next to the cluster's mysqld.
+fn run_in_mysql_image(
+    pod: &mut BackupPod,
+    cluster: &ValidatedCluster,
+    resources: &ContainerResources,
+) {
+    pod.container.image = Some(cluster.image.clone());
+    pod.container.command = Some(to_strings([layout::AGENT_BIN]));
+    pod.container.resources = Some(pod::resource_requirements(resources));
+    pod.add_args(pod::memory_bytes(resources).map(|bytes| format!("--memory-bytes={bytes}")));
+    pod.add_instance_volume(mount("run", layout::RUN_DIR));
+    pod.add_instance_volume(mount("tmp", layout::TMP_DIR));
+    pod.add_instance_volume(read_only(mount("bin", layout::BIN_DIR)));
+}
+
+fn job_spec(mut pod: BackupPod) -> JobSpec {
+    pod.spec.restart_policy = Some("Never".to_owned());
+    JobSpec {
+        backoff_limit: Some(0),
+        template: pod.into_template(),
+        ..JobSpec::default()
+    }
+}
+
+/// A generic ephemeral volume, whose PVC Kubernetes deletes with the Pod.
+fn scratch_volume(size: Quantity, storage_class_name: Option<String>) -> Volume {
+    let spec = PersistentVolumeClaimSpec {
+        access_modes: Some(to_strings(["ReadWriteOnce"])),
+        resources: Some(VolumeResourceRequirements {
+            requests: Some([("storage".to_owned(), size)].into()),
+            limits: None,
+        }),
+        storage_class_name,
+        ..PersistentVolumeClaimSpec::default()
+    };
+    Volume {
+        ephemeral: Some(EphemeralVolumeSource {
+            volume_claim_template: Some(PersistentVolumeClaimTemplate {
+                metadata: None,
+                spec,
+            }),
+        }),
+        ..Volume::default()
+    }
+}
+
+fn deadline_seconds(size: &Quantity) -> i64 {
+    let bytes = quantity::to_nano_units(size).unwrap_or_default() / 1_000_000_000;
+    let gibibytes = i32::try_from(bytes >> 30).unwrap_or(i32::MAX);
+    DEADLINE_BASE_SECONDS + DEADLINE_SECONDS_PER_GIB * i64::from(gibibytes)
+}

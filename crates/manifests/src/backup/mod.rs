@@ -1,0 +1,69 @@
+//! Builds the binlog archiver, backup and restore Jobs, and scheduled MySQLBackups.
+//!
+//! Their Pods lack the cluster label. Instance selectors, anti-affinity rules and the operator's
+//! instance caches therefore do not see them.
+
+mod archiver;
+mod jobs;
+mod pod;
+#[cfg(test)]
+pub(crate) mod tests;
+
+use api::{BackupSpec, MySQLBackup, MySQLBackupSpec};
+
+use crate::labels::{self, Component};
+use crate::owner;
+use crate::validate::ValidatedCluster;
+
+pub use archiver::{ArchiverMode, archiver_deployment, archiver_service};
+pub use jobs::{BackupRequest, backup_job, restore_job};
+
+/// Label with the cluster's name on archiver, backup and restore Pods.
+pub const POD_LABEL: &str = "mysql.katazuke.dev/backup";
+/// The component label of archiver Pods.
+pub const ARCHIVER_COMPONENT: &str = Component::Archiver.as_str();
+/// The name of the main container of archiver, backup and restore Pods.
+pub const CONTAINER: &str = "katazuke";
+/// Annotation on a backup Job: the UID of its MySQLBackup.
+pub const BACKUP_UID: &str = "mysql.katazuke.dev/backup-uid";
+/// Annotation on a restore Job: its number, starting at 1.
+pub const ATTEMPT: &str = "mysql.katazuke.dev/attempt";
+/// Annotation on a MySQLBackup that the operator created: why it did.
+pub const TRIGGER: &str = "mysql.katazuke.dev/trigger";
+
+/// A valid `spec.backup` with its durations in seconds.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ValidatedBackup {
+    /// The fields as written.
+    pub spec: BackupSpec,
+    /// `keepFor`.
+    pub keep_for_seconds: u64,
+    /// `archiveEvery`.
+    pub archive_every_seconds: u64,
+    /// `verifyEvery`.
+    pub verify_every_seconds: u64,
+}
+
+/// Builds a MySQLBackup that the operator requests itself.
+pub fn automatic_backup(cluster: &ValidatedCluster, name: String, trigger: &str) -> MySQLBackup {
+    let labels = labels::common_labels(cluster, Component::Backup);
+    let mut metadata = owner::owned_metadata(cluster, name, labels);
+    metadata.annotations = Some([(TRIGGER.to_owned(), trigger.to_owned())].into());
+    MySQLBackup {
+        metadata,
+        spec: MySQLBackupSpec {
+            cluster: cluster.name.clone(),
+        },
+        status: None,
+    }
+}
+
+/// The `--cluster` argument, which selects the cluster's prefix in the store.
+fn cluster_argument(cluster: &ValidatedCluster) -> String {
+    let (namespace, name, uid) = (&cluster.namespace, &cluster.name, &cluster.uid);
+    format!("--cluster={namespace}/{name}/{uid}")
+}
+
+fn mysql_address(host: &str) -> String {
+    format!("{host}:{}", wire::layout::MYSQL_PORT)
+}
