@@ -4,6 +4,8 @@
 //!
 //! A [`Dialer`] provides the transport, so that tests can use in-memory agents.
 
+mod plain;
+
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,6 +27,8 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
+
+pub use plain::{PlainRequestError, get_plain};
 
 /// Covers the TCP, TLS and HTTP/2 handshakes. A Pod on a failed node does not respond at all.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -118,6 +122,11 @@ pub trait Dialer: Send + Sync {
         name: ServerName<'static>,
         tls: Arc<ClientConfig>,
     ) -> DialFuture;
+
+    /// Connects to `address` without TLS.
+    fn dial_plain(&self, _address: SocketAddr) -> DialFuture {
+        Box::pin(async { Err(std::io::ErrorKind::Unsupported.into()) })
+    }
 }
 
 /// Connects with TLS over TCP.
@@ -136,6 +145,13 @@ impl Dialer for TcpTlsDialer {
             tcp.set_nodelay(true)?;
             let stream = TlsConnector::from(tls).connect(name, tcp).await?;
             Ok(Box::new(stream) as Box<dyn Transport>)
+        })
+    }
+
+    fn dial_plain(&self, address: SocketAddr) -> DialFuture {
+        Box::pin(async move {
+            let tcp = TcpStream::connect(address).await?;
+            Ok(Box::new(tcp) as Box<dyn Transport>)
         })
     }
 }
