@@ -1,9 +1,11 @@
-//! State shared by all operator tasks, and state shared by the two tasks of one cluster.
+//! State shared by all operator tasks, and state shared by the tasks of one cluster.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use api::MySQLCluster;
+use api::{MySQLBackup, MySQLCluster};
 use dial::Dialer;
+use k8s_openapi::api::apps::v1::Deployment;
+use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{
     ConfigMap, Node, ObjectReference, PersistentVolumeClaim, Pod, Secret, Service,
 };
@@ -16,6 +18,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use tokio::sync::{Notify, Semaphore};
 
 use crate::agents::PassTrigger;
+use crate::backup::{SharedBackupState, key_by_pod_label, key_by_spec};
 use crate::cluster::config_validation::ConfigValidations;
 use crate::cluster::crd_check::CrdSchemaCheck;
 use crate::cluster::explain::PassExplanations;
@@ -49,6 +52,14 @@ pub struct Caches {
     pub pdbs: Arc<Cache<PodDisruptionBudget>>,
     /// All Nodes. Only their taints are used.
     pub nodes: Arc<Cache<Node>>,
+    /// MySQLBackup resources.
+    pub backups: Arc<Cache<MySQLBackup>>,
+    /// Backup and restore Jobs.
+    pub jobs: Arc<Cache<Job>>,
+    /// Archiver Deployments.
+    pub deployments: Arc<Cache<Deployment>>,
+    /// The Pods of archivers and Jobs.
+    pub backup_pods: Arc<Cache<Pod>>,
 }
 
 impl Caches {
@@ -64,6 +75,10 @@ impl Caches {
             endpoint_slices: Cache::new(key_by_label),
             pdbs: Cache::new(key_by_label),
             nodes: Cache::new(key_by_name),
+            backups: Cache::new(key_by_spec),
+            jobs: Cache::new(key_by_label),
+            deployments: Cache::new(key_by_label),
+            backup_pods: Cache::new(key_by_pod_label),
         }
     }
 
@@ -80,6 +95,11 @@ impl Caches {
             pdbs,
             endpoint_slices: _,
             nodes: _,
+            // Failover must not depend on the CRD and permissions for backups.
+            backups: _,
+            jobs: _,
+            deployments: _,
+            backup_pods: _,
         } = self;
         clusters.is_synced()
             && pods.is_synced()
@@ -88,6 +108,14 @@ impl Caches {
             && config_maps.is_synced()
             && secrets.is_synced()
             && pdbs.is_synced()
+    }
+
+    /// Whether the caches that only backups need are synced.
+    pub fn are_backup_caches_synced(&self) -> bool {
+        self.backups.is_synced()
+            && self.jobs.is_synced()
+            && self.deployments.is_synced()
+            && self.backup_pods.is_synced()
     }
 
     /// Looks up a Node by name.
@@ -198,6 +226,8 @@ pub struct SharedClusterState {
     pub config_validations: ConfigValidations,
     /// Whether each Pod's mysqld started.
     pub mysqld_states: MysqldStates,
+    /// The state of the backup task.
+    pub backup: SharedBackupState,
     resource_report: Mutex<ResourceReport>,
 }
 
@@ -240,6 +270,7 @@ impl SharedClusterState {
             passes: PassCounter::default(),
             config_validations: ConfigValidations::default(),
             mysqld_states: MysqldStates::default(),
+            backup: SharedBackupState::default(),
             resource_report: Mutex::default(),
         }
     }
@@ -259,6 +290,7 @@ impl SharedClusterState {
             .lock()
             .unwrap_or_else(PoisonError::into_inner) = resource_report;
         self.wake.trigger();
+        self.backup.wake.notify_one();
     }
 }
 

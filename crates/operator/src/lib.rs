@@ -5,6 +5,7 @@
 //! restart is in the HA record in the MySQLCluster status.
 
 pub mod agents;
+pub mod backup;
 pub mod cluster;
 pub mod context;
 pub mod events;

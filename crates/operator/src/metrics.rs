@@ -2,6 +2,7 @@
 //!
 //! The only user-controlled label values are names of clusters, namespaces and field managers.
 
+mod backup;
 mod conditions;
 mod labels;
 mod per_cluster;
@@ -18,6 +19,8 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
 
 use crate::k8s::write_limits::WriteRateLimiter;
+use backup::BackupMetrics;
+pub(crate) use backup::BackupValues;
 pub(crate) use labels::ErrorStep;
 use labels::escape_label_value;
 pub use labels::{
@@ -70,6 +73,8 @@ pub struct Metrics {
     pub ca_expiry: Family<ClusterLabels, Gauge>,
     /// Each instance certificate's expiry as Unix time.
     pub certificate_expiry: PerClusterFamily<InstanceLabels, Gauge>,
+    /// Backups, archiving and restores.
+    pub(crate) backup: BackupMetrics,
     /// Field ownership conflicts by resolution.
     pub field_conflicts: Family<ConflictLabels, Counter>,
     /// How often each object was written.
@@ -141,6 +146,7 @@ impl Metrics {
         metrics.register_transition_metrics();
         metrics.register_operator_metrics();
         metrics.register_collectors();
+        metrics.backup.register(&mut metrics.registry);
         Arc::new(metrics)
     }
 
@@ -186,6 +192,7 @@ impl Metrics {
                 "Expiry of the certificate in an instance's Secret, as Unix time",
                 Gauge::default,
             ),
+            backup: BackupMetrics::new(),
             field_conflicts: Family::default(),
             writes: WriteRateLimiter::default(),
             api_writes: Family::default(),
@@ -385,6 +392,7 @@ impl Metrics {
             ca_expiry,
             certificate_expiry,
             refusals,
+            backup,
             // These are not per cluster.
             field_conflicts: _,
             writes: _,
@@ -406,6 +414,7 @@ impl Metrics {
         step_duration.remove_cluster(cluster);
         certificate_expiry.remove_cluster(cluster);
         refusals.remove_cluster(cluster);
+        backup.remove_cluster(cluster);
         write_gap.remove(cluster);
         write_gap_last.remove(cluster);
         for gauge in [

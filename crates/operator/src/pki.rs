@@ -1,6 +1,6 @@
 //! Issues and inspects a cluster's PEM certificates: the CA, one certificate per instance, the
-//! operator's in-memory client certificate and the optional game day client certificate. Callers
-//! handle storage.
+//! operator's in-memory client certificate and the optional game day and backup client
+//! certificates. Callers handle storage.
 
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
@@ -156,6 +156,29 @@ pub fn issue_game_day_certificate(
         (now, CERTIFICATE_VALIDITY),
         to_error,
     )
+}
+
+/// Issues the client certificate of the archiver and backup Jobs. mysqld compares the whole
+/// subject, which has the same form as an instance's.
+pub fn issue_backup_certificate(
+    ca: &CertificateAndKey,
+    cluster: &str,
+    now: OffsetDateTime,
+) -> Result<CertificateAndKey, PkiError> {
+    let to_error = |source| PkiError::Generate {
+        subject: "the backup client certificate",
+        source,
+    };
+    let mut params = CertificateParams::new(Vec::new()).map_err(to_error)?;
+    let subject = &mut params.distinguished_name;
+    subject.push(
+        DnType::CommonName,
+        wire::backup::backup_common_name(cluster),
+    );
+    subject.push(DnType::OrganizationName, INSTANCE_ORGANIZATION);
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+    set_validity(&mut params, now, CERTIFICATE_VALIDITY);
+    sign(ca, params, to_error)
 }
 
 /// Omits the organization, which marks a certificate as an instance's.

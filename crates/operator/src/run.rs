@@ -13,7 +13,7 @@ use api::MySQLCluster;
 use clap::builder::BoolishValueParser;
 use dial::{Dialer, TcpTlsDialer};
 use futures::future::BoxFuture;
-use k8s_openapi::api::core::v1::{Container, Node, Pod, PodSpec};
+use k8s_openapi::api::core::v1::{Container, Node, Pod, PodSpec, PodTemplateSpec};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::client::ClientBuilder;
 use kube::runtime::watcher;
@@ -28,7 +28,7 @@ use crate::cluster::label_repair::LabelRepairer;
 use crate::cluster::resources::GameDayMode;
 use crate::cluster::supervisor::{self, ReconcileTrigger};
 use crate::cluster::{crd_check, explain};
-use crate::context::{Context, ContextParams};
+use crate::context::{Caches, Context, ContextParams};
 use crate::events::EventPublisher;
 use crate::faults::{self, FaultInjector};
 use crate::health;
@@ -276,6 +276,7 @@ fn start_watches(
         |_: &mut EndpointSlice| {},
         trust_delete_events(),
     );
+    start_backup_watches(&mut watches, caches);
     let nodes = run_reflector(
         Api::<Node>::all(context.client.clone()),
         watcher::Config::default(),
@@ -288,6 +289,24 @@ fn start_watches(
         |_: ClusterKey| {},
     );
     tasks.spawn(nodes);
+}
+
+/// These watches keep retrying if their CRD or permission is missing.
+fn start_backup_watches(watches: &mut WatchSpawner<'_>, caches: &Caches) {
+    let all = watcher::Config::default;
+    watches.add(&caches.backups, all(), |_| {}, trust_delete_events());
+    watches.add_managed(&caches.jobs, |job| {
+        if let Some(spec) = &mut job.spec {
+            spec.template = PodTemplateSpec::default();
+        }
+    });
+    watches.add_managed(&caches.deployments, |_| {});
+    watches.add(
+        &caches.backup_pods,
+        all().labels(manifests::backup::POD_LABEL),
+        |pod| pod.spec = pod.spec.take().map(strip_pod_spec),
+        trust_delete_events(),
+    );
 }
 
 /// Keeps only the fields that the operator reads: the node name, PVCs and images.

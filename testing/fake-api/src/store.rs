@@ -157,7 +157,9 @@ impl Store {
         let metadata = &mut object["metadata"];
         metadata["namespace"] = json!(place.namespace);
         metadata["generation"] = json!(1);
-        metadata["creationTimestamp"] = json!("2026-01-01T00:00:00Z");
+        if metadata["creationTimestamp"].is_null() {
+            metadata["creationTimestamp"] = json!("2026-01-01T00:00:00Z");
+        }
         if metadata["uid"].is_null() {
             metadata["uid"] = json!(uid);
         }

@@ -1,6 +1,6 @@
-//! Runs an HA task and a resources task for each cluster while this process is the leader. After a
-//! cluster is deleted, its HA task continues until post-deletion cleanup is done. A task that
-//! panics is logged and restarted with backoff, without affecting other tasks.
+//! Runs an HA task, a resources task and a backup task for each cluster while this process is the
+//! leader. After a cluster is deleted, its HA task continues until post-deletion cleanup is done. A
+//! task that panics is logged and restarted with backoff, without affecting other tasks.
 
 use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;
@@ -51,11 +51,14 @@ struct ClusterTasks {
     shared: Arc<SharedClusterState>,
     ha: AbortOnDropHandle<()>,
     _resources: AbortOnDropHandle<()>,
+    _backup: AbortOnDropHandle<()>,
 }
 
 /// Reconciles all clusters until the term ends, then aborts their tasks.
 pub async fn run(context: Arc<Context>, trigger: ReconcileTrigger, ended: CancellationToken) {
     let mut changed = trigger.subscribe();
+    let orphans = crate::backup::report_missing_clusters(context.clone());
+    let _orphans = AbortOnDropHandle::new(tokio::spawn(orphans));
     let mut clusters = ClusterSupervisor {
         cleanup_tasks: clusters_needing_cleanup(&context.caches)
             .into_iter()
@@ -104,6 +107,7 @@ impl ClusterSupervisor {
         {
             tasks.shared.wake.trigger();
             tasks.shared.wake_resources.notify_one();
+            tasks.shared.backup.wake.notify_one();
             return;
         }
         if let Some(previous) = self.tasks.remove(&key) {
@@ -135,11 +139,20 @@ fn spawn_cluster_tasks(context: &Arc<Context>, key: ClusterKey, uid: String) -> 
             )
         })
     };
+    let backup = {
+        let (context, shared, key, uid) =
+            (context.clone(), shared.clone(), key.clone(), uid.clone());
+        let (name, metrics) = (format!("backups of {key}"), context.metrics.clone());
+        restart_on_panic(name, metrics, move || {
+            crate::backup::run(context.clone(), key.clone(), uid.clone(), shared.clone())
+        })
+    };
     ClusterTasks {
         uid: uid.clone(),
         shared: shared.clone(),
         ha: spawn_ha_task(context, key, uid, shared),
         _resources: AbortOnDropHandle::new(tokio::spawn(resources)),
+        _backup: AbortOnDropHandle::new(tokio::spawn(backup)),
     }
 }
 

@@ -151,6 +151,34 @@ pub enum EventReason {
     ClusterWarning,
     /// An agent corrected a problem. Normally published under the repair's own reason.
     InstanceRepaired,
+    /// The operator created a MySQLBackup.
+    BackupScheduled,
+    /// A backup Job was created.
+    BackupStarted,
+    /// A backup Job was deleted before it finished, and will run again.
+    BackupPostponed,
+    /// A backup is in the store.
+    BackupSucceeded,
+    /// Binlog archiving works again.
+    ArchivingResumed,
+    /// The first restore Job was created.
+    RestoreStarted,
+    /// The cluster was initialized with the restored data.
+    RestoreSucceeded,
+    /// The operator created a MySQLBackup because the archive is interrupted.
+    BackupNeeded,
+    /// A backup Job failed.
+    BackupFailed,
+    /// A backup is in the store, but its test restore failed.
+    BackupVerificationFailed,
+    /// Scheduled backups are not being taken.
+    BackupMissed,
+    /// Binlog archiving has been failing for a minute.
+    ArchivingFailed,
+    /// A restore Job failed or cannot start.
+    RestoreFailed,
+    /// The restored data needs attention.
+    RestoreWarning,
 }
 
 impl EventReason {
@@ -186,6 +214,13 @@ impl EventReason {
             | Self::TailKept
             | Self::TailDropped
             | Self::ObjectCreated
+            | Self::BackupScheduled
+            | Self::BackupStarted
+            | Self::BackupPostponed
+            | Self::BackupSucceeded
+            | Self::ArchivingResumed
+            | Self::RestoreStarted
+            | Self::RestoreSucceeded
             | Self::ObjectDeleted => EventType::Normal,
             Self::PrimarySuspected
             | Self::WritersLed
@@ -230,6 +265,13 @@ impl EventReason {
             | Self::InstanceTrouble
             | Self::ClusterWarning
             | Self::InstanceRepaired
+            | Self::BackupNeeded
+            | Self::BackupFailed
+            | Self::BackupVerificationFailed
+            | Self::BackupMissed
+            | Self::ArchivingFailed
+            | Self::RestoreFailed
+            | Self::RestoreWarning
             | Self::PrimaryResumedAlone => EventType::Warning,
         }
     }
@@ -311,6 +353,20 @@ impl EventReason {
             Self::PrimaryResumedAlone => "PrimaryResumedAlone",
             Self::ClusterWarning => "ClusterWarning",
             Self::InstanceRepaired => "InstanceRepaired",
+            Self::BackupScheduled => "BackupScheduled",
+            Self::BackupStarted => "BackupStarted",
+            Self::BackupPostponed => "BackupPostponed",
+            Self::BackupSucceeded => "BackupSucceeded",
+            Self::ArchivingResumed => "ArchivingResumed",
+            Self::RestoreStarted => "RestoreStarted",
+            Self::RestoreSucceeded => "RestoreSucceeded",
+            Self::BackupNeeded => "BackupNeeded",
+            Self::BackupFailed => "BackupFailed",
+            Self::BackupVerificationFailed => "BackupVerificationFailed",
+            Self::BackupMissed => "BackupMissed",
+            Self::ArchivingFailed => "ArchivingFailed",
+            Self::RestoreFailed => "RestoreFailed",
+            Self::RestoreWarning => "RestoreWarning",
         }
     }
 }

@@ -134,6 +134,7 @@ pub(crate) enum ErrorStep {
     Resources,
     HaPass,
     Action,
+    Backup,
 }
 
 impl ErrorStep {
@@ -144,6 +145,7 @@ impl ErrorStep {
             Self::Resources => "resources",
             Self::HaPass => "clustering",
             Self::Action => "act",
+            Self::Backup => "backup",
         }
     }
 }

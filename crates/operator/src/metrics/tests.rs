@@ -98,6 +98,7 @@ fn populate_all_families(metrics: &Metrics) {
         ca_expiry,
         certificate_expiry,
         refusals,
+        backup,
         field_conflicts: _,
         writes,
         api_writes,
@@ -138,6 +139,7 @@ fn populate_all_families(metrics: &Metrics) {
     for counter in [ackers_removed, failovers, switchovers] {
         counter.get_or_create(shop).inc();
     }
+    populate_backup_families(backup);
     writes.record_write(object(), now);
     api_writes.get_or_create(&write_labels()).inc();
     command_duration
@@ -146,6 +148,22 @@ fn populate_all_families(metrics: &Metrics) {
     commands.get_or_create(&COMMAND_OUTCOME).inc();
     errors.get_or_create(&ERROR).inc();
     metrics.count_field_conflict("Service", "spec.type", "helm", ConflictPolicy::Yield);
+}
+
+fn populate_backup_families(backup: &BackupMetrics) {
+    let values = BackupValues {
+        last_success: Some(1),
+        last_verified: Some(1),
+        archive_lag: Some(1),
+        restorable_until: Some(1),
+        restore_duration: Some(1),
+        needed: Some(1),
+    };
+    backup.set(
+        &shop(),
+        &values,
+        [("Archiving".to_owned(), true)].into_iter(),
+    );
 }
 
 /// Returns a `| name | type | labels |` row for each family, using the sample names.

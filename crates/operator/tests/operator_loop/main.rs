@@ -8,6 +8,7 @@
 )]
 
 mod adoption;
+mod backups;
 mod clusters;
 mod crashes;
 mod crd_schema;

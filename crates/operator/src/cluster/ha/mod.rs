@@ -5,6 +5,7 @@
 
 mod act;
 mod addresses;
+mod backup;
 mod cleanup;
 mod config_validation;
 mod error;

@@ -50,6 +50,7 @@ impl HaReconciler {
         }
         self.waits.update(&decision.observed, Instant::now());
         self.record_decision(&decision, &findings);
+        self.share_clone_activity(&decision);
         if decision.judgement.situation == Situation::Deleting {
             self.last_known_gtids.update_from_agents(
                 &self.agents,
@@ -183,8 +184,9 @@ impl HaReconciler {
             now_seconds: now_seconds(),
         });
         let classified = Classified::new(&observed);
-        let judgement = judge_classified(&classified);
-        let plan = plan_classified(&classified, &judgement);
+        let mut judgement = judge_classified(&classified);
+        let mut plan = plan_classified(&classified, &judgement);
+        self.wait_for_restore(cluster, &mut judgement, &mut plan);
         Ok(PassDecision {
             observed,
             judgement,

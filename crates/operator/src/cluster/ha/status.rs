@@ -22,6 +22,7 @@ use serde_json::json;
 use super::error::PassError;
 use super::events::rollback_archives;
 use super::notices::PublishedNotices;
+use crate::backup::BackupReport;
 use crate::cluster::record::RecordParseError;
 use crate::context::ResourceReport;
 use crate::k8s::merge::merge_patch;
@@ -39,6 +40,8 @@ pub(super) struct StatusInputs<'a> {
     pub archives: &'a BTreeMap<Ordinal, Vec<wire::RollbackArchive>>,
     /// The results of the resources task.
     pub findings: &'a ResourceReport,
+    /// The results of the backup task.
+    pub backup: &'a BackupReport,
     /// The current warnings and the latest repairs.
     pub notices: &'a PublishedNotices,
     /// The switchover completed in this pass, if any.
@@ -60,6 +63,7 @@ pub(super) fn build_status(
         judgement,
         archives: _,
         findings,
+        backup,
         notices,
         switchover,
         failover,
@@ -75,14 +79,16 @@ pub(super) fn build_status(
     clear_ready_if_unreconciled(&mut all, &findings.conditions);
     all.extend(findings.conditions.iter().cloned());
     let observed_generation = findings.generation.or(previous.observed_generation);
+    let all = all
+        .iter()
+        .map(|it| to_kube_condition(it, &previous.conditions, observed_generation, now));
+    let backup_conditions = backup.conditions.iter().map(|condition| KubeCondition {
+        observed_generation,
+        ..condition.clone()
+    });
     MySQLClusterStatus {
         observed_generation,
-        conditions: all
-            .iter()
-            .map(|condition| {
-                to_kube_condition(condition, &previous.conditions, observed_generation, now)
-            })
-            .collect(),
+        conditions: all.chain(backup_conditions).collect(),
         situation: Some(judgement.situation.as_str().to_owned()),
         why: Some(status_message(inputs)),
         primary: writable_primary_name(observed),
@@ -110,8 +116,8 @@ pub(super) fn build_status(
             .on_deletion
             .clone()
             .or_else(|| previous.on_deletion.clone()),
-        backup: previous.backup.clone(),
-        restore: previous.restore.clone(),
+        backup: backup.backup.clone(),
+        restore: backup.restore.clone(),
     }
 }
 
@@ -239,6 +245,7 @@ fn status_message(inputs: &StatusInputs<'_>) -> String {
         judgement,
         plan,
         findings,
+        backup,
         failure_message,
         ..
     } = inputs;
@@ -253,6 +260,10 @@ fn status_message(inputs: &StatusInputs<'_>) -> String {
     let found = findings
         .abnormal_conditions()
         .map(|found| found.message.clone());
+    let backup_problems = backup
+        .problems()
+        .filter(|problem| *problem != judgement.why);
+    let found = found.chain(backup_problems.map(str::to_owned));
     let scale_down_message = pending_scale_down_reason(observed, judgement);
     for more in blocker.into_iter().chain(scale_down_message).chain(found) {
         if !text.is_empty() {

@@ -1,5 +1,5 @@
-//! Issues and renews the instance certificates and the game day client certificate. An existing
-//! Secret is overwritten only if it belongs to this cluster.
+//! Issues and renews the instance certificates and the game day and backup client certificates. An
+//! existing Secret is overwritten only if it belongs to this cluster.
 
 use std::sync::Arc;
 
@@ -7,7 +7,9 @@ use api::MySQLCluster;
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::{Patch, PatchParams};
 use kube::{Api, Client, ResourceExt};
-use manifests::{FieldManager, ValidatedCluster, game_day_secret, names, tls_secret};
+use manifests::{
+    FieldManager, ValidatedCluster, backup_tls_secret, game_day_secret, names, tls_secret,
+};
 use serde_json::json;
 use time::OffsetDateTime;
 use wire::layout;
@@ -42,6 +44,8 @@ enum CertificateSubject<'a> {
     },
     /// The game day controller.
     GameDays,
+    /// The archiver and backup Jobs.
+    Backup,
 }
 
 impl CertificateSubject<'_> {
@@ -52,6 +56,7 @@ impl CertificateSubject<'_> {
                 game_day_certificate: _,
             } => names::tls_secret(cluster, ordinal),
             Self::GameDays => names::game_day_secret(cluster),
+            Self::Backup => names::backup_tls_secret(cluster),
         }
     }
 
@@ -62,6 +67,7 @@ impl CertificateSubject<'_> {
                 game_day_certificate: _,
             } => names::instance(cluster, ordinal),
             Self::GameDays => "the game day controller".to_owned(),
+            Self::Backup => "the archiver and backup Jobs".to_owned(),
         }
     }
 
@@ -71,7 +77,7 @@ impl CertificateSubject<'_> {
                 ordinal,
                 game_day_certificate: _,
             } => names::certificate_sans(&cluster.namespace, &cluster.name, ordinal),
-            Self::GameDays => Vec::new(),
+            Self::GameDays | Self::Backup => Vec::new(),
         }
     }
 
@@ -94,6 +100,7 @@ impl CertificateSubject<'_> {
                 pki::issue_instance_certificate(ca, ordinal, name, now)
             }
             Self::GameDays => pki::issue_game_day_certificate(ca, now),
+            Self::Backup => pki::issue_backup_certificate(ca, &cluster.name, now),
         }
     }
 }
@@ -118,8 +125,13 @@ impl ResourceReconciler {
         });
         let game_day_subject =
             game_days::are_allowed(valid_spec, mode).then_some(CertificateSubject::GameDays);
+        let backup_subject = valid_spec
+            .cluster
+            .backup
+            .is_some()
+            .then_some(CertificateSubject::Backup);
         let mut outcome = Ok(());
-        for subject in instances.chain(game_day_subject) {
+        for subject in instances.chain(game_day_subject).chain(backup_subject) {
             let issued = self
                 .reconcile_certificate(resource, valid_spec, objects, (subject, issuer))
                 .await;
@@ -229,6 +241,7 @@ async fn apply_certificate_secret(
             game_day_certificate,
         } => tls_secret(cluster, ordinal, &issued, game_day_certificate),
         CertificateSubject::GameDays => game_day_secret(cluster, &issued),
+        CertificateSubject::Backup => backup_tls_secret(cluster, &issued),
     };
     let applied = match cached {
         Some(stored) if has_unwanted_game_day_certificate(&stored, &desired) => {

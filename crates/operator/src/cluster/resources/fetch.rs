@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use api::HaRecord;
+use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret, Service};
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::ResourceExt;
@@ -23,6 +24,10 @@ pub(super) struct OwnedObjects {
     pub config_maps: BTreeMap<String, Arc<ConfigMap>>,
     /// PodDisruptionBudgets.
     pub pdbs: BTreeMap<String, Arc<PodDisruptionBudget>>,
+    /// The archiver's Deployment.
+    pub deployments: BTreeMap<String, Arc<Deployment>>,
+    /// The Pods of the archiver and of Jobs.
+    pub backup_pods: BTreeMap<String, Arc<Pod>>,
     /// PVCs.
     pub pvcs: BTreeMap<String, Arc<PersistentVolumeClaim>>,
     /// Instances that are in the spec, are in the HA record or have a Pod.
@@ -55,6 +60,8 @@ impl OwnedObjects {
             services: caches.services.for_cluster(key),
             config_maps: caches.config_maps.for_cluster(key),
             pdbs: caches.pdbs.for_cluster(key),
+            deployments: caches.deployments.for_cluster(key),
+            backup_pods: caches.backup_pods.for_cluster(key),
             pvcs: caches.pvcs.for_cluster(key),
             ordinals,
             pods,

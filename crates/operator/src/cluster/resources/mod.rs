@@ -1,10 +1,12 @@
-//! Reconciles a cluster's Secrets, Services, ConfigMap and PodDisruptionBudget, the metadata of its
-//! Pods, and the metadata and size of its PVCs. It also deletes Pods left by an adopted cluster.
+//! Reconciles a cluster's Secrets, Services, ConfigMap, PodDisruptionBudget and archiver, the
+//! metadata of its Pods, and the metadata and size of its PVCs. It also deletes Pods left by an
+//! adopted cluster.
 //!
 //! Each pass validates the spec, fetches, applies and reports. It runs separately from the HA task,
 //! so it cannot delay a failover.
 
 mod apply;
+mod archiver;
 mod certificate_expiry;
 mod certificates;
 mod config;
@@ -57,7 +59,7 @@ pub use certificate_expiry::CertificateExpiries;
 use error::ReconcileError;
 use fetch::OwnedObjects;
 pub use game_days::GameDayMode;
-use name_conflicts::is_bootstrapped;
+pub(crate) use name_conflicts::is_bootstrapped;
 pub use pending_reasons::EventMessages;
 use pending_reasons::PendingReasons;
 pub(crate) use pvcs::grow_pvc_to_match;
@@ -335,6 +337,7 @@ impl ResourceReconciler {
         collect_error(self.reconcile_pvcs(resource, valid_spec, objects).await);
         collect_error(self.reconcile_pods(resource, valid_spec, objects).await);
         collect_error(self.reconcile_pvc_roles(resource, objects).await);
+        collect_error(self.reconcile_archiver(resource, valid_spec, objects).await);
         collect_error(self.prune_objects(resource, valid_spec, objects).await);
         errors
     }

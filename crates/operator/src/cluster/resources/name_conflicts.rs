@@ -18,7 +18,7 @@ use crate::k8s::cache::{Cache, ClusterKey};
 
 /// Whether the cluster has ever had a primary. If so, a name conflict does not stop its other
 /// objects from being reconciled.
-pub(super) fn is_bootstrapped(cluster: &MySQLCluster) -> bool {
+pub(crate) fn is_bootstrapped(cluster: &MySQLCluster) -> bool {
     let ha = cluster
         .status
         .as_ref()

@@ -73,7 +73,9 @@ impl PendingReasons {
         namespace: &str,
         objects: &OwnedObjects,
     ) {
-        let pending = pending_uids(&objects.pods, &objects.pvcs);
+        let mut pods = objects.pods.clone();
+        pods.extend(objects.backup_pods.clone());
+        let pending = pending_uids(&pods, &objects.pvcs);
         if pending.is_empty() {
             *self = Self::default();
             return;

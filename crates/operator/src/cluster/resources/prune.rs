@@ -45,6 +45,14 @@ impl ResourceReconciler {
         if game_days::are_allowed(valid_spec, self.context.game_days) {
             secrets.push(names::game_day_secret(name));
         }
+        let archiver = cluster.backup.as_ref().map(|_| names::archiver(name));
+        secrets.extend(
+            cluster
+                .backup
+                .as_ref()
+                .map(|_| names::backup_tls_secret(name)),
+        );
+        let services = services.into_iter().chain(archiver.clone());
         let pdb = objects.desired_pdb(valid_spec).map(|pdb| pdb.name_any());
         let config = manifests::config_map(cluster).name_any();
         for result in [
@@ -54,6 +62,8 @@ impl ResourceReconciler {
             self.prune_except(resource, &objects.config_maps, [config])
                 .await,
             self.prune_except(resource, &objects.pdbs, pdb).await,
+            self.prune_except(resource, &objects.deployments, archiver)
+                .await,
         ] {
             result?;
         }

@@ -139,6 +139,8 @@ impl ResourceReconciler {
             pdbs,
             pvcs,
             pods,
+            deployments,
+            backup_pods: _,
             ordinals: _,
             pvc_roles: _,
         } = objects;
@@ -147,6 +149,7 @@ impl ResourceReconciler {
             || self.has_orphaned_objects(config_maps)
             || self.has_orphaned_objects(pdbs)
             || self.has_orphaned_objects(pods)
+            || self.has_orphaned_objects(deployments)
             || (deletes && self.has_orphaned_objects(pvcs));
         if !orphaned {
             return Ok(true);

@@ -41,6 +41,7 @@ impl ResourceReconciler {
             "secrets" => ("Secret", caches.secrets.get(key, name).is_some()),
             "configmaps" => ("ConfigMap", caches.config_maps.get(key, name).is_some()),
             "poddisruptionbudgets" => ("PodDisruptionBudget", caches.pdbs.get(key, name).is_some()),
+            "deployments" => ("Deployment", caches.deployments.get(key, name).is_some()),
             "persistentvolumeclaims" => (
                 "PersistentVolumeClaim",
                 caches.pvcs.get(key, name).is_some(),

@@ -161,6 +161,24 @@ impl Dialer for InMemoryDialer {
             Ok(Box::new(theirs) as Box<dyn Transport>)
         })
     }
+
+    fn dial_plain(&self, address: SocketAddr) -> DialFuture {
+        let simulation = self.simulation.lock().unwrap();
+        let status = simulation
+            .status_routes
+            .get(&address.ip())
+            .map(ToString::to_string);
+        Box::pin(async move {
+            let body = Bytes::from(status.ok_or(std::io::ErrorKind::ConnectionRefused)?);
+            let service = service_fn(move |_| {
+                std::future::ready(std::io::Result::Ok(Response::new(Full::new(body.clone()))))
+            });
+            let (ours, theirs) = tokio::io::duplex(1 << 16);
+            let server = hyper::server::conn::http1::Builder::new();
+            tokio::spawn(server.serve_connection(TokioIo::new(ours), service));
+            Ok(Box::new(theirs) as Box<dyn Transport>)
+        })
+    }
 }
 
 type Body = UnsyncBoxBody<Bytes, std::io::Error>;

@@ -51,6 +51,8 @@ pub(crate) struct SimulationState {
     /// Clusters whose status was restored from an older copy. The simulator keeps the lost HA
     /// record until a newer one is written.
     pub(crate) status_restored: BTreeSet<String>,
+    /// The responses of archivers and Jobs to a status request.
+    pub(crate) status_routes: BTreeMap<IpAddr, Value>,
     /// The number of upcoming commands to reject.
     pub(crate) refuse_next: u32,
     /// Whether new operators start with game days disabled.
@@ -374,6 +376,13 @@ fn sync_pod(
     place: &ObjectKey,
     pod: &Value,
 ) -> PodTransition {
+    // Tests run backup Pods themselves.
+    if pod["metadata"]["labels"][manifests::backup::POD_LABEL].is_string() {
+        return match pod["metadata"]["deletionTimestamp"].is_null() {
+            true => PodTransition::Unchanged,
+            false => PodTransition::Terminated,
+        };
+    }
     let (cluster, _) = place.name.rsplit_once('-').unwrap();
     let of = ordinal(&place.name);
     let Some(stage) = ground.models.get_mut(cluster) else {

@@ -65,6 +65,7 @@ impl HaReconciler {
             plan,
             archives,
             findings,
+            backup: &self.shared.backup.report(base.status.as_ref()),
             notices: &self.published_notices,
             switchover: pending.switchover,
             failover: pending.failover,

@@ -1,0 +1,308 @@
+//! Executes the backup controller's steps. A step that lost a race with another change does
+//! nothing; the watch then triggers another pass.
+
+use std::fmt::Debug;
+use std::sync::Arc;
+
+use api::{MySQLBackup, MySQLBackupStatus, MySQLCluster};
+use k8s_openapi::NamespaceResourceScope;
+use k8s_openapi::api::batch::v1::Job;
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use katazuke_core::record::Ordinal;
+use kube::api::{DeleteParams, Patch, PatchParams, PostParams, Preconditions};
+use kube::{Api, Resource, ResourceExt};
+use manifests::FieldManager;
+use manifests::backup::{self, BackupRequest};
+use serde::de::DeserializeOwned;
+use serde_json::json;
+
+use super::job::ObservedJob;
+use super::record_status;
+use super::restore::awaits_restore;
+use crate::cluster::pvc_usage::is_cluster_pvc;
+use crate::cluster::resources::{ValidatedSpec, to_apply_patch};
+use crate::context::{Context, object_reference};
+use crate::events::{ClusterEvent, EventReason};
+use crate::k8s::api_error::{api_error_message, is_namespace_terminating};
+use crate::k8s::merge::merge_patch;
+use crate::k8s::ownership::is_owned_by;
+use crate::metrics::ErrorStep;
+
+/// One side effect.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) enum Step {
+    /// Creates an automatic MySQLBackup. The message says why.
+    CreateRecord {
+        name: String,
+        trigger: String,
+        message: String,
+    },
+    SetRecordStatus {
+        backup: Arc<MySQLBackup>,
+        status: Box<MySQLBackupStatus>,
+    },
+    DeleteRecord {
+        name: String,
+        uid: String,
+    },
+    StartBackupJob(BackupRequest),
+    CreateFirstPvc,
+    StartRestoreJob {
+        attempt: u32,
+    },
+    /// Also deletes the Job's Pod and scratch volume.
+    DeleteJob {
+        name: String,
+        uid: String,
+    },
+}
+
+impl Step {
+    /// Returns `None` if the status is unchanged.
+    pub(super) fn set_status(backup: &Arc<MySQLBackup>, status: MySQLBackupStatus) -> Option<Self> {
+        (backup.status.as_ref() != Some(&status)).then(|| Self::SetRecordStatus {
+            backup: backup.clone(),
+            status: Box::new(status),
+        })
+    }
+
+    pub(super) fn delete_record(backup: &MySQLBackup) -> Self {
+        let (name, uid) = (backup.name_any(), backup.uid().unwrap_or_default());
+        Self::DeleteRecord { name, uid }
+    }
+
+    pub(super) fn delete_job(job: &ObservedJob) -> Self {
+        let (name, uid) = (job.name.clone(), job.uid.clone());
+        Self::DeleteJob { name, uid }
+    }
+}
+
+/// A failed step.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum StepError {
+    #[error("failed to {operation}: {n}", n = api_error_message(source))]
+    Api {
+        operation: String,
+        source: Box<kube::Error>,
+    },
+    #[error("{0} exists and does not belong to this cluster; delete or rename it")]
+    NameTaken(String),
+    #[error("the spec is not accepted; see the condition Reconciled")]
+    NoValidSpec,
+}
+
+impl StepError {
+    /// Logs and counts the error, unless it only shows that the namespace is being deleted.
+    pub(super) fn report(&self, context: &Context) {
+        let reason = match self {
+            Self::Api { source, .. } if is_namespace_terminating(source) => return,
+            Self::Api { .. } => "ApiRefused",
+            Self::NameTaken(_) => "NameTaken",
+            Self::NoValidSpec => return,
+        };
+        tracing::warn!(error = %self, "backup reconciliation failed");
+        context.metrics.count_error(ErrorStep::Backup, reason);
+    }
+}
+
+fn api_error(operation: String) -> impl FnOnce(kube::Error) -> StepError {
+    |source| StepError::Api {
+        operation,
+        source: Box::new(source),
+    }
+}
+
+/// Returns `None` for Not Found and Conflict, which mean that the cache was stale.
+fn unless_stale<T>(result: kube::Result<T>, operation: String) -> Result<Option<T>, StepError> {
+    match result {
+        Ok(value) => Ok(Some(value)),
+        Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => Ok(None),
+        Err(error) => Err(api_error(operation)(error)),
+    }
+}
+
+/// Patches the status if the MySQLBackup is unchanged. Returns the Event that was published on it.
+pub(super) async fn set_record_status(
+    context: &Context,
+    backup: &MySQLBackup,
+    status: &MySQLBackupStatus,
+) -> Result<Option<ClusterEvent>, StepError> {
+    let patch = json!({
+        "metadata": {"resourceVersion": backup.resource_version()},
+        "status": merge_patch(&json!(backup.status), &json!(status)).unwrap_or(json!({})),
+    });
+    let params = PatchParams {
+        field_manager: Some(FieldManager::Backups.name().to_owned()),
+        ..PatchParams::default()
+    };
+    let (name, namespace) = (backup.name_any(), backup.namespace().unwrap_or_default());
+    let api: Api<MySQLBackup> = Api::namespaced(context.client.clone(), &namespace);
+    let result = api.patch_status(&name, &params, &Patch::Merge(patch)).await;
+    let written = unless_stale(result, format!("update the status of MySQLBackup {name}"))?;
+    let event = written.and_then(|_| record_status::event(backup, status));
+    if let Some(event) = &event {
+        context
+            .events
+            .publish(&object_reference(backup), event.clone());
+    }
+    Ok(event)
+}
+
+/// Executes steps for one cluster.
+pub(super) struct StepExecutor<'a> {
+    pub context: &'a Context,
+    pub cluster: &'a MySQLCluster,
+    pub valid_spec: Option<&'a ValidatedSpec>,
+}
+
+impl StepExecutor<'_> {
+    pub(super) async fn execute(&self, step: &Step) -> Result<(), StepError> {
+        match step {
+            Step::CreateRecord {
+                name,
+                trigger,
+                message,
+            } => self.create_record(name, trigger, message).await,
+            Step::SetRecordStatus { backup, status } => {
+                if let Some(event) = set_record_status(self.context, backup, status).await? {
+                    self.publish(event);
+                }
+                Ok(())
+            }
+            Step::DeleteRecord { name, uid } => self.delete::<MySQLBackup>(name, uid).await,
+            Step::StartBackupJob(request) => self.start_backup_job(request).await,
+            Step::CreateFirstPvc => self.create_first_pvc().await,
+            Step::StartRestoreJob { attempt } => self.start_restore_job(*attempt).await,
+            Step::DeleteJob { name, uid } => self.delete::<Job>(name, uid).await,
+        }
+    }
+
+    pub(super) fn publish(&self, event: ClusterEvent) {
+        self.context
+            .events
+            .publish(&object_reference(self.cluster), event);
+    }
+
+    async fn create_record(&self, name: &str, trigger: &str, why: &str) -> Result<(), StepError> {
+        let record = backup::automatic_backup(self.spec()?.cluster(), name.to_owned(), trigger);
+        let result = self.api().create(&post_params(), &record).await;
+        if unless_stale(result, format!("create MySQLBackup {name}"))?.is_some() {
+            let reason = match trigger {
+                "ArchiveGap" | "HistoryForked" => EventReason::BackupNeeded,
+                _ => EventReason::BackupScheduled,
+            };
+            self.publish(ClusterEvent::new(
+                reason,
+                format!("Created MySQLBackup {name}. {why}"),
+            ));
+        }
+        Ok(())
+    }
+
+    /// Reads the MySQLBackup first, because a stale cache may show a finished one as pending.
+    async fn start_backup_job(&self, request: &BackupRequest) -> Result<(), StepError> {
+        let cluster = self.spec()?.cluster();
+        let spec = cluster.backup.as_ref().ok_or(StepError::NoValidSpec)?;
+        let live = self.get::<MySQLBackup>(&request.name).await?;
+        let live = live.filter(|live| live.metadata.uid.as_ref() == Some(&request.uid));
+        if live.is_none_or(|live| record_status::is_finished(&live)) {
+            return Ok(());
+        }
+        let job = backup::backup_job(cluster, spec, request, &self.context.agent_image);
+        self.create_job(&job).await
+    }
+
+    /// Reads the MySQLCluster first, so that a stale cache cannot repeat a restore.
+    async fn start_restore_job(&self, attempt: u32) -> Result<(), StepError> {
+        let cluster = self.spec()?.cluster();
+        let spec = cluster.restore.as_ref().ok_or(StepError::NoValidSpec)?;
+        let live = self.get::<MySQLCluster>(&cluster.name).await?;
+        let is_due = live.is_some_and(|live| {
+            let status = live.status.as_ref().and_then(|it| it.restore.as_ref());
+            let failures = status.and_then(|status| status.failures).unwrap_or(0);
+            live.uid() == self.cluster.uid() && awaits_restore(&live) && failures < attempt
+        });
+        if !is_due {
+            return Ok(());
+        }
+        let job = backup::restore_job(cluster, spec, attempt, &self.context.agent_image);
+        self.create_job(&job).await
+    }
+
+    async fn create_job(&self, job: &Job) -> Result<(), StepError> {
+        let name = job.name_any();
+        let result = self.api().create(&post_params(), job).await;
+        if unless_stale(result, format!("create Job {name}"))?.is_some() {
+            return Ok(());
+        }
+        match self.get::<Job>(&name).await? {
+            Some(live) if !is_owned_by(&live, &self.cluster.uid().unwrap_or_default()) => {
+                Err(StepError::NameTaken(format!("Job {name}")))
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Applies the PVC as the HA task would. An existing one may hold data and is left unchanged.
+    async fn create_first_pvc(&self) -> Result<(), StepError> {
+        let pvc = self.spec()?.pvc(Ordinal(0), 0);
+        let name = pvc.name_any();
+        match self.get::<PersistentVolumeClaim>(&name).await? {
+            Some(live) if is_cluster_pvc(self.cluster, &live) => return Ok(()),
+            Some(_) => return Err(StepError::NameTaken(format!("PVC {name}"))),
+            None => {}
+        }
+        let params = PatchParams::apply(FieldManager::Volumes.name());
+        let api = self.api::<PersistentVolumeClaim>();
+        let result = api
+            .patch(&name, &params, &Patch::Apply(to_apply_patch(&pvc)))
+            .await;
+        result
+            .map(drop)
+            .map_err(api_error(format!("create PVC {name}")))
+    }
+
+    async fn get<K: Namespaced>(&self, name: &str) -> Result<Option<K>, StepError> {
+        let result = self.api().get_opt(name).await;
+        result.map_err(api_error(format!("read {} {name}", K::kind(&()))))
+    }
+
+    /// Deletes in the background. The default for a Job would orphan its Pod.
+    async fn delete<K: Namespaced>(&self, name: &str, uid: &str) -> Result<(), StepError> {
+        let params = DeleteParams::background().preconditions(Preconditions {
+            uid: Some(uid.to_owned()),
+            resource_version: None,
+        });
+        let result = self.api::<K>().delete(name, &params).await;
+        unless_stale(result, format!("delete {} {name}", K::kind(&()))).map(drop)
+    }
+
+    fn spec(&self) -> Result<&ValidatedSpec, StepError> {
+        self.valid_spec.ok_or(StepError::NoValidSpec)
+    }
+
+    fn api<K: Namespaced>(&self) -> Api<K> {
+        let namespace = self.cluster.namespace().unwrap_or_default();
+        Api::namespaced(self.context.client.clone(), &namespace)
+    }
+}
+
+trait Namespaced:
+    Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + DeserializeOwned
+{
+}
+
+impl<K> Namespaced for K where
+    K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
+        + Clone
+        + Debug
+        + DeserializeOwned
+{
+}
+
+fn post_params() -> PostParams {
+    PostParams {
+        dry_run: false,
+        field_manager: Some(FieldManager::Backups.name().to_owned()),
+    }
+}

@@ -1,0 +1,258 @@
+//! Derives `status.backup`, the `BackedUp` and `Verified` conditions, and the metrics.
+
+use api::{
+    BACKED_UP, BackupPhase, ClusterBackupStatus, StoredBackup, VERIFIED, VerificationResult,
+};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use kube::ResourceExt;
+use wire::backup::BackupSummary;
+
+use super::plan::{BackupSnapshot, finished_at};
+use super::record_status::verification_status;
+use super::report::{
+    BackupReport, ConditionState, condition_status, is_false, sentence, to_seconds, to_time,
+    to_timestamp,
+};
+use super::schedule::Schedule;
+use crate::metrics::BackupValues;
+
+/// How many backups the status lists.
+const NEWEST_BACKUPS_MAX: usize = 5;
+/// How long after its scheduled time a missing backup is overdue.
+const OVERDUE_SECONDS: i64 = 6 * 3600;
+pub(super) const BACKUP_FAILED: &str = "BackupFailed";
+const OVERDUE: &str = "Overdue";
+
+/// Builds `status.backup`. The list is kept while the archiver has not reported one.
+pub(super) fn backup_status(
+    snapshot: &BackupSnapshot,
+    schedule: String,
+    previous: &BackupReport,
+) -> ClusterBackupStatus {
+    let mut status = previous.backup.clone().unwrap_or_default();
+    status.schedule = Some(schedule);
+    if let Some(catalog) = &snapshot.archiver.catalog {
+        let stored = |summary: &BackupSummary| StoredBackup {
+            id: summary.id.clone(),
+            name: summary.name.clone(),
+            taken_at: to_time(summary.taken_at),
+            size_bytes: summary.size_bytes,
+            verification: verification_status(summary.verification.as_ref()).result,
+        };
+        status.newest = catalog
+            .backups
+            .iter()
+            .take(NEWEST_BACKUPS_MAX)
+            .map(stored)
+            .collect();
+        status.restorable_from = catalog.restorable_from.map(to_time);
+    }
+    status
+}
+
+/// When the newest backup was taken. MySQLBackups count until the catalog is read again.
+fn last_success(snapshot: &BackupSnapshot, status: &ClusterBackupStatus) -> Option<i64> {
+    let mut recorded = snapshot.finished();
+    recorded.retain(|_| snapshot.current_catalog().is_none());
+    let recorded = recorded.iter().filter_map(|(_, it)| it.taken_at.as_ref());
+    to_seconds(
+        recorded
+            .chain(status.newest.iter().map(|it| &it.taken_at))
+            .max(),
+    )
+}
+
+pub(super) fn backed_up(
+    snapshot: &BackupSnapshot,
+    schedule: Result<&Schedule, &String>,
+    status: &ClusterBackupStatus,
+    previous: &BackupReport,
+) -> ConditionState {
+    let schedule = match schedule {
+        Ok(schedule) => schedule,
+        Err(error) => {
+            let message = format!("No backups are scheduled: {} Correct it.", sentence(error));
+            return ConditionState::new(Some(false), "InvalidSchedule", message);
+        }
+    };
+    let success = last_success(snapshot, status);
+    if let Some((backup, last)) = snapshot.finished().first()
+        && last.phase == BackupPhase::Failed
+        && Some(finished_at(last)) > success
+    {
+        let (name, cause) = (
+            backup.name_any(),
+            last.message.as_deref().unwrap_or_default(),
+        );
+        let message = format!("The last backup, MySQLBackup {name}, failed. {cause}");
+        return ConditionState::new(Some(false), BACKUP_FAILED, message);
+    }
+    let previous = previous.condition(BACKED_UP);
+    if is_overdue(snapshot, schedule, success, previous) {
+        let namespace = snapshot.cluster.namespace().unwrap_or_default();
+        let message = format!(
+            "A backup is more than {} hours overdue. Check the condition Archiving and any \
+             pending backup: kubectl -n {namespace} get mysqlbackups -o wide",
+            OVERDUE_SECONDS / 3600
+        );
+        return ConditionState::new(Some(false), OVERDUE, message);
+    }
+    match success {
+        Some(at) => {
+            let message = format!("The newest backup was taken at {}.", to_timestamp(at));
+            ConditionState::new(Some(true), "BackupSucceeded", message)
+        }
+        None => ConditionState::new(None, "NoBackup", "The first backup has not finished yet."),
+    }
+}
+
+/// An offline cluster's data does not change, and a running Job has its own deadline.
+fn is_overdue(
+    snapshot: &BackupSnapshot,
+    schedule: &Schedule,
+    success: Option<i64>,
+    previous: Option<&Condition>,
+) -> bool {
+    let was_overdue = previous.is_some_and(|it| is_false(it) && it.reason == OVERDUE);
+    if snapshot.cluster.spec.offline || (snapshot.job.is_some() && !was_overdue) {
+        return false;
+    }
+    let due = match success {
+        Some(at) => schedule.next_after(at),
+        None if was_overdue => return true,
+        None => previous
+            .filter(|previous| condition_status(previous).is_none())
+            .map(|waiting| waiting.last_transition_time.0.as_second()),
+    };
+    due.is_some_and(|due| snapshot.now > due + OVERDUE_SECONDS)
+}
+
+/// Reports the most recent verification.
+pub(super) fn verified(snapshot: &BackupSnapshot, previous: &BackupReport) -> ConditionState {
+    let unknown = || ConditionState::new(None, "NotVerified", "No backup has been verified yet.");
+    let Some(catalog) = &snapshot.archiver.catalog else {
+        let previous = previous.condition(VERIFIED);
+        return previous.map_or_else(unknown, ConditionState::from_condition);
+    };
+    let mut all = catalog.backups.iter();
+    let Some((id, last)) = all.find_map(|it| Some((&it.id, it.verification.as_ref()?))) else {
+        return unknown();
+    };
+    if let Some(problem) = &last.problem {
+        let message = format!(
+            "Backup {id} failed its verification, so a restore may fail and old backups are \
+             kept. {}",
+            sentence(&problem.message)
+        );
+        return ConditionState::new(Some(false), &problem.reason, message);
+    }
+    let detail = verification_status(Some(last)).message.unwrap_or_default();
+    let message = format!("Backup {id} passed its verification. {detail}");
+    ConditionState::new(Some(true), "VerificationPassed", message)
+}
+
+/// The metric values of a cluster with `spec.backup`.
+pub(super) fn metric_values(
+    snapshot: &BackupSnapshot,
+    status: &ClusterBackupStatus,
+) -> BackupValues {
+    let (catalog, caught_up_at) = (&snapshot.archiver.catalog, snapshot.archiver.caught_up_at);
+    let backups = catalog.iter().flat_map(|catalog| &catalog.backups);
+    let mut verifications = backups.filter_map(|backup| backup.verification.as_ref());
+    let passed = verifications.find(|verification| verification.problem.is_none());
+    let mut listed = status.newest.iter();
+    let listed = listed.find(|backup| backup.verification == VerificationResult::Passed);
+    let listed_at = to_seconds(listed.map(|backup| &backup.taken_at));
+    BackupValues {
+        last_success: last_success(snapshot, status),
+        last_verified: passed.map(|it| it.finished_at).or(listed_at),
+        archive_lag: caught_up_at.map(|at| snapshot.now.saturating_sub(at).max(0)),
+        restorable_until: caught_up_at,
+        restore_duration: passed.and_then(|it| i64::try_from(it.restore_seconds).ok()),
+        needed: catalog
+            .as_ref()
+            .map(|it| i64::from(it.backup_needed.is_some())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::backup::Verification;
+
+    use super::*;
+    use crate::backup::fixtures::{HOUR, MIDNIGHT, daily, finished, problem, snapshot, summary};
+
+    fn backed_up_after(snapshot: &BackupSnapshot, previous: &BackupReport) -> BackupReport {
+        let status = backup_status(snapshot, String::new(), previous);
+        let state = backed_up(snapshot, Ok(&daily()), &status, previous);
+        let condition = state.into_condition(BACKED_UP, previous.conditions.first(), snapshot.now);
+        BackupReport {
+            conditions: vec![condition],
+            backup: Some(status),
+            restore: None,
+        }
+    }
+
+    fn reason(snapshot: &BackupSnapshot) -> String {
+        let report = backed_up_after(snapshot, &BackupReport::default());
+        report.conditions[0].reason.clone()
+    }
+
+    #[test]
+    fn backed_up_is_false_after_a_failure_or_when_overdue() {
+        // The fixture's backup is from 02:00 on the previous day.
+        assert_eq!(reason(&snapshot(MIDNIGHT + 8 * HOUR)), "BackupSucceeded");
+        assert_eq!(reason(&snapshot(MIDNIGHT + 8 * HOUR + 1)), OVERDUE);
+        let mut failed = snapshot(MIDNIGHT);
+        failed.records = vec![finished("a", BackupPhase::Failed, MIDNIGHT - 60, None)];
+        assert_eq!(reason(&failed), "BackupFailed");
+        failed
+            .records
+            .push(finished("b", BackupPhase::Succeeded, MIDNIGHT, None));
+        assert_eq!(reason(&failed), "BackupSucceeded");
+    }
+
+    #[test]
+    fn first_backup_becomes_and_stays_overdue() {
+        let mut report = BackupReport::default();
+        let reasons = [0, 6, 7, 8].map(|hours| {
+            let mut snapshot = snapshot(MIDNIGHT + hours * HOUR);
+            snapshot.archiver.catalog = None;
+            report = backed_up_after(&snapshot, &report);
+            report.conditions[0].reason.clone()
+        });
+        assert_eq!(reasons, ["NoBackup", "NoBackup", OVERDUE, OVERDUE]);
+    }
+
+    #[test]
+    fn new_leader_keeps_the_status_until_the_archiver_responds() {
+        let mut snapshot = snapshot(MIDNIGHT);
+        let report = backed_up_after(&snapshot, &BackupReport::default());
+        snapshot.archiver.catalog = None;
+        assert_eq!(backed_up_after(&snapshot, &report), report);
+    }
+
+    #[test]
+    fn verified_reports_the_latest_verification() {
+        let failed = Verification {
+            problem: Some(problem("ChecksumMismatch")),
+            ..Verification::default()
+        };
+        let state = |verifications: Vec<Option<Verification>>| {
+            let mut snapshot = snapshot(MIDNIGHT);
+            let backups = verifications.into_iter().map(|verification| BackupSummary {
+                verification,
+                ..summary(0)
+            });
+            snapshot.archiver.catalog.as_mut().unwrap().backups = backups.collect();
+            verified(&snapshot, &BackupReport::default()).status
+        };
+        let passed = Some(Verification::default());
+        assert_eq!(state(vec![None]), None);
+        assert_eq!(
+            state(vec![None, Some(failed.clone()), passed.clone()]),
+            Some(false)
+        );
+        assert_eq!(state(vec![passed, Some(failed)]), Some(true));
+    }
+}

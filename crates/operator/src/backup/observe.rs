@@ -1,0 +1,128 @@
+//! Observes Jobs and the archiver, from the caches and from their status routes.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use api::MySQLCluster;
+use k8s_openapi::api::core::v1::Pod;
+use kube::ResourceExt;
+use manifests::backup::{ARCHIVER_COMPONENT, ATTEMPT, BACKUP_UID};
+use manifests::{labels, names};
+use serde::de::DeserializeOwned;
+use wire::backup::PATH_STATUS;
+
+use super::archiving::ArchiverObservation;
+use super::job::{JobState, ObservedJob, container_state, job_state};
+use super::report::to_seconds;
+use crate::cluster::pod_diagnosis::diagnose_pod;
+use crate::cluster::resources::{EventMessages, is_bootstrapped};
+use crate::context::Context;
+use crate::k8s::cache::ClusterKey;
+use crate::k8s::ownership::is_owned_by;
+
+/// Observes the objects of one cluster.
+pub(super) struct Observer<'a> {
+    pub context: &'a Context,
+    pub key: &'a ClusterKey,
+    pub uid: &'a str,
+    pub event_messages: &'a EventMessages,
+    pub now: i64,
+}
+
+impl Observer<'_> {
+    /// Returns the cluster's Job with this name.
+    pub(super) async fn job(&self, name: String) -> Option<ObservedJob> {
+        let job = self.context.caches.jobs.get(self.key, &name)?;
+        if !is_owned_by(&*job, self.uid) || job.metadata.deletion_timestamp.is_some() {
+            return None;
+        }
+        let uid = job.uid()?;
+        let pod = self.newest_pod(|pod| is_owned_by(pod, &uid));
+        let pod = pod.as_deref();
+        let diagnosis = pod.and_then(|pod| self.diagnose(pod));
+        let mut state = job_state(&job, pod, diagnosis, self.now);
+        if let (JobState::Running(progress), Some(pod)) = (&mut state, pod) {
+            *progress = self.fetch_status(pod).await.ok();
+        }
+        let subject = [BACKUP_UID, ATTEMPT].map(|key| job.annotations().get(key));
+        Some(ObservedJob {
+            name,
+            uid,
+            subject: subject
+                .into_iter()
+                .flatten()
+                .next()
+                .cloned()
+                .unwrap_or_default(),
+            created_at: to_seconds(job.metadata.creation_timestamp.as_ref()).unwrap_or_default(),
+            state,
+        })
+    }
+
+    pub(super) async fn archiver(&self, cluster: &MySQLCluster) -> ArchiverObservation {
+        if cluster.spec.offline {
+            return ArchiverObservation::Stopped;
+        }
+        if !is_bootstrapped(cluster) {
+            return ArchiverObservation::NotStarted;
+        }
+        let pod = self.newest_pod(|pod| {
+            let label = |key| pod.labels().get(key).map(String::as_str);
+            label(labels::COMPONENT) == Some(ARCHIVER_COMPONENT)
+                && label(labels::CLUSTER_UID) == Some(self.uid)
+                && pod.metadata.deletion_timestamp.is_none()
+        });
+        let Some(pod) = pod else {
+            return ArchiverObservation::Unavailable(self.missing_archiver_message());
+        };
+        let error = match self.fetch_status(&pod).await {
+            Ok(status) => return ArchiverObservation::Responded(status),
+            Err(error) => error,
+        };
+        let (name, namespace) = (pod.name_any(), &self.key.namespace);
+        ArchiverObservation::Unavailable(match self.diagnose(&pod) {
+            Some(diagnosis) => format!("Pod {name} is not running: {diagnosis}"),
+            None => format!(
+                "Pod {name} does not report its status: {error}. Check that no NetworkPolicy \
+                 blocks the operator, and run: kubectl -n {namespace} describe pod {name}"
+            ),
+        })
+    }
+
+    fn missing_archiver_message(&self) -> String {
+        let name = names::archiver(&self.key.name);
+        let Some(deployment) = self.context.caches.deployments.get(self.key, &name) else {
+            return format!("Deployment {name} does not exist. See the condition Reconciled");
+        };
+        let statuses = deployment.status.iter();
+        let mut conditions = statuses.flat_map(|status| status.conditions.iter().flatten());
+        let failure = conditions.find(|condition| condition.type_ == "ReplicaFailure");
+        match failure.and_then(|condition| condition.message.as_ref()) {
+            Some(cause) => format!("Deployment {name} cannot create its Pod: {cause}"),
+            None => format!("Deployment {name} has no Pod. Check its Events"),
+        }
+    }
+
+    fn newest_pod(&self, matches: impl Fn(&Pod) -> bool) -> Option<Arc<Pod>> {
+        let pods = self.context.caches.backup_pods.for_cluster(self.key);
+        let pods = pods.into_values().filter(|pod| matches(pod));
+        pods.max_by_key(|pod| pod.creation_timestamp())
+    }
+
+    fn diagnose(&self, pod: &Pod) -> Option<String> {
+        let pvcs = self.context.caches.pvcs.for_cluster(self.key);
+        let diagnosis = diagnose_pod(pod, pvcs.values().map(|pvc| &**pvc), self.event_messages);
+        diagnosis.map(|diagnosis| diagnosis.message)
+    }
+
+    /// Asks only a running container, because the address of a finished Pod may be reused.
+    async fn fetch_status<T: DeserializeOwned>(&self, pod: &Pod) -> Result<T, String> {
+        let is_running = container_state(pod).is_some_and(|state| state.running.is_some());
+        let status = pod.status.as_ref().filter(|_| is_running);
+        let ip = status.and_then(|status| status.pod_ip.as_ref()?.parse().ok());
+        let ip = ip.ok_or("its container has not started")?;
+        let address = SocketAddr::new(ip, wire::layout::PROBE_PORT);
+        let response = dial::get_plain(&*self.context.dialer, address, PATH_STATUS).await;
+        response.map_err(|error| error.to_string())
+    }
+}

@@ -1,0 +1,181 @@
+//! Tests the decisions about MySQLBackups and their Jobs.
+
+use api::BackupPhase::{Failed, Succeeded};
+use wire::backup::{JobProgress, JobResult};
+
+use super::*;
+use crate::backup::fixtures::{
+    HOUR, MIDNIGHT, daily, finished, job, problem, record, snapshot, summary,
+};
+use crate::backup::job::Retry;
+
+fn describe(steps: Vec<Step>) -> Vec<String> {
+    let describe = |step| match step {
+        Step::CreateRecord { name, trigger, .. } => format!("create {name} {trigger}"),
+        Step::SetRecordStatus { backup, status } => {
+            let (name, reason) = (backup.name_any(), &status.conditions[0].reason);
+            format!("set {name} {} {reason}", status.phase)
+        }
+        Step::DeleteRecord { name, .. } => format!("delete {name}"),
+        Step::StartBackupJob(request) => format!("start {} {:?}", request.name, request.donors),
+        Step::DeleteJob { .. } => "delete Job".to_owned(),
+        Step::CreateFirstPvc | Step::StartRestoreJob { .. } => panic!("{step:?}"),
+    };
+    steps.into_iter().map(describe).collect()
+}
+
+fn plan(snapshot: &BackupSnapshot) -> Vec<String> {
+    describe(plan_backups(snapshot, Some(&daily())))
+}
+
+fn needing_backup(now: i64) -> BackupSnapshot {
+    let mut snapshot = snapshot(now);
+    snapshot.archiver.catalog.as_mut().unwrap().backup_needed = Some(problem("ArchiveGap"));
+    snapshot
+}
+
+fn in_stage(stage: &str) -> JobState {
+    JobState::Running(Some(JobProgress {
+        stage: stage.into(),
+        percent: Some(42),
+    }))
+}
+
+const NOTHING: [&str; 0] = [];
+
+#[test]
+fn missed_schedules_cause_one_backup() {
+    assert_eq!(plan(&snapshot(MIDNIGHT + 2 * HOUR - 1)), NOTHING);
+    assert_eq!(
+        plan(&snapshot(MIDNIGHT + 2 * HOUR)),
+        ["create shop-20261224-0200 Schedule"]
+    );
+    let mut late = snapshot(MIDNIGHT + 80 * HOUR);
+    assert_eq!(plan(&late), ["create shop-20261227-0200 Schedule"]);
+    late.records = vec![finished("a", Succeeded, late.now - 60, Some(SCHEDULED))];
+    assert_eq!(plan(&late), NOTHING);
+}
+
+#[test]
+fn archiver_triggers_a_backup_only_with_a_catalog_read_after_the_last_job() {
+    let mut snapshot = needing_backup(MIDNIGHT);
+    snapshot.records = vec![finished("a", Succeeded, MIDNIGHT, Some("NoBackup"))];
+    assert_eq!(plan(&snapshot), NOTHING);
+    snapshot.archiver.catalog.as_mut().unwrap().read_at += 1;
+    assert_eq!(plan(&snapshot), ["create shop-20261224-0000 ArchiveGap"]);
+    assert_eq!(describe(plan_backups(&snapshot, None)), plan(&snapshot));
+}
+
+#[test]
+fn backs_off_after_backups_that_did_not_help() {
+    for (phase, count, delay) in [(Failed, 1, 60), (Failed, 5, 7200), (Succeeded, 3, 300)] {
+        let is_due = |now| {
+            let mut snapshot = needing_backup(now);
+            let earlier = |n: i64| finished(&n.to_string(), phase, MIDNIGHT - n, Some("NoBackup"));
+            snapshot.records = (0..count).map(earlier).collect();
+            !plan(&snapshot).is_empty()
+        };
+        let due = [is_due(MIDNIGHT + delay - 1), is_due(MIDNIGHT + delay)];
+        assert_eq!(due, [false, true], "{count} {phase}");
+    }
+}
+
+#[test]
+fn retry_of_a_scheduled_backup_gets_a_new_name() {
+    let mut snapshot = snapshot(MIDNIGHT + 3 * HOUR);
+    let failed = finished(
+        "shop-20261224-0200",
+        Failed,
+        MIDNIGHT + 2 * HOUR,
+        Some(SCHEDULED),
+    );
+    snapshot.records = vec![failed];
+    assert_eq!(plan(&snapshot), ["create shop-20261224-0300 Schedule"]);
+}
+
+#[test]
+fn runs_one_backup_at_a_time_from_a_replica() {
+    let mut snapshot = needing_backup(MIDNIGHT);
+    snapshot.records = vec![record("a", 2, None), record("b", 1, None)];
+    assert_eq!(
+        plan(&snapshot),
+        ["start b [3, 1, 0]", "set a Pending Queued"]
+    );
+    snapshot.job = Some(job("a", in_stage("Uploading")));
+    assert_eq!(
+        plan(&snapshot),
+        ["set a Running Running", "set b Pending Queued"]
+    );
+}
+
+#[test]
+fn deletes_a_job_only_after_its_result_is_recorded() {
+    let mut snapshot = snapshot(MIDNIGHT);
+    let state = JobState::Finished {
+        result: JobResult::BackedUp(summary(MIDNIGHT)),
+        retry: Retry::MayHelp,
+    };
+    snapshot.job = Some(job("a", state));
+    snapshot.records = vec![record("a", 0, None)];
+    assert_eq!(plan(&snapshot), ["set a Succeeded Succeeded"]);
+    snapshot.records = vec![finished("a", Succeeded, MIDNIGHT, None)];
+    assert_eq!(plan(&snapshot), ["delete Job"]);
+}
+
+#[test]
+fn gives_way_to_a_rebuild_only_while_cloning() {
+    let mut snapshot = snapshot(MIDNIGHT);
+    snapshot.records = vec![record("a", 0, None)];
+    snapshot.is_cloning = true;
+    assert_eq!(plan(&snapshot), ["set a Pending InstanceCloning"]);
+    snapshot.job = Some(job("a", in_stage("Cloning")));
+    assert_eq!(plan(&snapshot), ["delete Job"]);
+    snapshot.job = Some(job("a", in_stage("Verifying")));
+    assert_eq!(plan(&snapshot), ["set a Running Running"]);
+}
+
+#[test]
+fn waits_while_archiving_fails() {
+    let mut snapshot = needing_backup(MIDNIGHT);
+    snapshot.archiver.problem = Some(problem("StoreUnavailable"));
+    assert_eq!(plan(&snapshot), NOTHING);
+    snapshot.records = vec![record("a", 0, None)];
+    assert_eq!(plan(&snapshot), ["set a Pending NotArchiving"]);
+}
+
+#[test]
+fn limits_the_history_of_automatic_backups_only() {
+    let mut snapshot = snapshot(MIDNIGHT);
+    let automatic = |n: i64| {
+        finished(
+            &format!("auto-{n}"),
+            Succeeded,
+            MIDNIGHT - n,
+            Some(SCHEDULED),
+        )
+    };
+    snapshot.records = (1..=11).map(automatic).collect();
+    snapshot
+        .records
+        .push(finished("manual", Succeeded, 0, None));
+    assert_eq!(plan(&snapshot), ["delete auto-11"]);
+}
+
+#[test]
+fn removing_the_spec_removes_the_job_and_automatic_backups() {
+    let mut snapshot = snapshot(MIDNIGHT);
+    snapshot.job = Some(job("running", JobState::Starting));
+    snapshot.records = vec![
+        finished("auto", Succeeded, 0, Some(SCHEDULED)),
+        finished("manual", Succeeded, 0, None),
+        finished("running", BackupPhase::Running, 0, None),
+        record("new", 0, None),
+    ];
+    let expected = [
+        "delete auto",
+        "set running Failed NotConfigured",
+        "set new Pending NotConfigured",
+        "delete Job",
+    ];
+    assert_eq!(describe(plan_without_spec(&snapshot)), expected);
+}

@@ -1,0 +1,210 @@
+//! Builds the status of a MySQLBackup, and the Events for its changes.
+
+use api::{
+    BACKUP_COMPLETE, BackupPhase, MySQLBackup, MySQLBackupStatus, VerificationResult,
+    VerificationStatus,
+};
+use kube::ResourceExt;
+use wire::backup::{BackupSummary, JobResult, Verification};
+
+use super::job::{JobState, ObservedJob, POD_NOT_STARTED, coarse_percent, describe_stage};
+use super::report::{ConditionState, sentence, to_time};
+use crate::events::{ClusterEvent, EventReason};
+
+pub(super) fn current(backup: &MySQLBackup) -> MySQLBackupStatus {
+    backup.status.clone().unwrap_or_default()
+}
+
+pub(super) fn is_finished(backup: &MySQLBackup) -> bool {
+    let status = backup.status.as_ref();
+    status.is_some_and(|status| status.phase.is_finished())
+}
+
+/// The status of a backup that waits for the reason in `message`.
+pub(super) fn pending(
+    backup: &MySQLBackup,
+    reason: &str,
+    message: &str,
+    now: i64,
+) -> MySQLBackupStatus {
+    let state = ConditionState::new(None, reason, message);
+    status_with(backup, BackupPhase::Pending, state, now)
+}
+
+/// The status while the cluster cannot take backups at all. A running backup has lost its Job.
+pub(super) fn unavailable(
+    backup: &MySQLBackup,
+    reason: &str,
+    message: &str,
+    now: i64,
+) -> MySQLBackupStatus {
+    let previous = current(backup);
+    if previous.phase != BackupPhase::Running {
+        return pending(backup, reason, message, now);
+    }
+    let state = ConditionState::new(Some(false), reason, format!("Cancelled. {message}"));
+    MySQLBackupStatus {
+        started_at: previous.started_at,
+        ..status_with(backup, BackupPhase::Failed, state, now)
+    }
+}
+
+/// The status of the backup that `job` executes.
+pub(super) fn from_job(
+    backup: &MySQLBackup,
+    job: &ObservedJob,
+    cluster_uid: &str,
+    now: i64,
+) -> MySQLBackupStatus {
+    let running = |stage: &str, reason, message: String| MySQLBackupStatus {
+        stage: Some(stage.to_owned()),
+        ..status_with(
+            backup,
+            BackupPhase::Running,
+            ConditionState::new(None, reason, message),
+            now,
+        )
+    };
+    let progressing = |stage: &str, percent| {
+        let message = format!(
+            "Job {} is running ({}).",
+            job.name,
+            describe_stage(stage, percent)
+        );
+        running(stage, "Running", message)
+    };
+    let failed = |reason: &str, message: &str| {
+        let state = ConditionState::new(Some(false), reason, message);
+        status_with(backup, BackupPhase::Failed, state, now)
+    };
+    let status = match &job.state {
+        JobState::Stuck(message) => running("Starting", POD_NOT_STARTED, message.clone()),
+        JobState::Running(Some(progress)) => progressing(&progress.stage, coarse_percent(progress)),
+        JobState::Running(None) if current(backup).phase == BackupPhase::Running => current(backup),
+        JobState::Starting | JobState::Running(None) => progressing("Starting", None),
+        JobState::Finished { result, retry: _ } => match result {
+            JobResult::BackedUp(summary) => succeeded(backup, summary, now),
+            JobResult::Failed(problem) => failed(&problem.reason, &problem.message),
+            JobResult::Restored(_) => failed("JobCrashed", "The Job reported no backup."),
+        },
+    };
+    MySQLBackupStatus {
+        cluster_uid: Some(cluster_uid.to_owned()),
+        started_at: Some(to_time(job.created_at)),
+        ..status
+    }
+}
+
+fn succeeded(backup: &MySQLBackup, summary: &BackupSummary, now: i64) -> MySQLBackupStatus {
+    let verification = verification_status(summary.verification.as_ref());
+    let size = format_size(summary.size_bytes);
+    let detail = verification.message.as_deref().unwrap_or_default();
+    let message = format!("Backup {} ({size}) is in the store. {detail}", summary.id);
+    let state = ConditionState::new(Some(true), "Succeeded", message);
+    MySQLBackupStatus {
+        id: Some(summary.id.clone()),
+        taken_at: Some(to_time(summary.taken_at)),
+        size: Some(size),
+        size_bytes: Some(summary.size_bytes),
+        mysql_version: Some(summary.mysql_version.clone()),
+        verification: Some(verification),
+        ..status_with(backup, BackupPhase::Succeeded, state, now)
+    }
+}
+
+fn status_with(
+    backup: &MySQLBackup,
+    phase: BackupPhase,
+    state: ConditionState,
+    now: i64,
+) -> MySQLBackupStatus {
+    let previous = current(backup).conditions;
+    let previous = previous.iter().find(|it| it.type_ == BACKUP_COMPLETE);
+    MySQLBackupStatus {
+        phase,
+        message: Some(state.message.clone()),
+        conditions: vec![state.into_condition(BACKUP_COMPLETE, previous, now)],
+        finished_at: phase.is_finished().then(|| to_time(now)),
+        ..MySQLBackupStatus::default()
+    }
+}
+
+pub(super) fn verification_status(verification: Option<&Verification>) -> VerificationStatus {
+    let Some(verification) = verification else {
+        return VerificationStatus {
+            result: VerificationResult::Skipped,
+            finished_at: None,
+            restore_seconds: None,
+            message: Some("No verification was due (spec.backup.verifyEvery).".to_owned()),
+        };
+    };
+    let tables = verification.tables;
+    let (result, message) = match (&verification.problem, &verification.replayed_from) {
+        (Some(problem), _) => (
+            VerificationResult::Failed,
+            format!("Its verification failed. {}", sentence(&problem.message)),
+        ),
+        (None, Some(earlier)) => (
+            VerificationResult::Passed,
+            format!(
+                "It was restored, and the checksums of {tables} tables match those of backup \
+                 {earlier} rolled forward with the archived binary logs."
+            ),
+        ),
+        (None, None) => (
+            VerificationResult::Passed,
+            format!(
+                "It was restored and {tables} tables were read. No earlier backup could be rolled \
+                 forward to it, so the archived binary logs were not tested."
+            ),
+        ),
+    };
+    VerificationStatus {
+        result,
+        finished_at: Some(to_time(verification.finished_at)),
+        restore_seconds: Some(verification.restore_seconds),
+        message: Some(message),
+    }
+}
+
+/// Formats a size with one decimal and a binary unit, as Kubernetes spells it.
+fn format_size(bytes: u64) -> String {
+    let units = [("Ti", 40), ("Gi", 30), ("Mi", 20)].into_iter();
+    let mut units = units.filter(|(_, shift)| bytes >> shift > 0);
+    let (unit, shift) = units.next().unwrap_or(("Ki", 10));
+    let tenths = (u128::from(bytes) * 10) >> shift;
+    format!("{}.{}{unit}", tenths / 10, tenths % 10)
+}
+
+/// The Event for a change of phase.
+pub(super) fn event(backup: &MySQLBackup, status: &MySQLBackupStatus) -> Option<ClusterEvent> {
+    let previous = current(backup).phase;
+    let verification = status.verification.as_ref().map(|it| it.result);
+    let (reason, summary) = match status.phase {
+        phase if phase == previous => return None,
+        BackupPhase::Pending => (EventReason::BackupPostponed, "was postponed"),
+        BackupPhase::Running => (EventReason::BackupStarted, "started"),
+        BackupPhase::Succeeded if verification == Some(VerificationResult::Failed) => (
+            EventReason::BackupVerificationFailed,
+            "may not be restorable",
+        ),
+        BackupPhase::Succeeded => (EventReason::BackupSucceeded, "succeeded"),
+        BackupPhase::Failed => (EventReason::BackupFailed, "failed"),
+    };
+    let (name, message) = (backup.name_any(), status.message.as_deref()?);
+    Some(ClusterEvent::new(
+        reason,
+        format!("MySQLBackup {name} {summary}. {message}"),
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sizes_use_binary_units() {
+        let sizes = [0, 1536, 5 << 20, (3 << 30) / 2, u64::MAX].map(format_size);
+        assert_eq!(sizes, ["0.0Ki", "1.5Ki", "5.0Mi", "1.5Gi", "16777215.9Ti"]);
+    }
+}

@@ -1,0 +1,180 @@
+//! The backup task's part of the MySQLCluster status, and the state it shares with the HA task.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use api::{
+    ARCHIVING, BACKED_UP, ClusterBackupStatus, MySQLClusterStatus, RESTORED, RestoreStatus,
+    VERIFIED,
+};
+use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+/// Bridges the gaps between the steps of a rebuild, and between the attempts of a failing clone.
+const CLONE_HOLD_TIME: Duration = Duration::from_secs(10);
+/// Limits text that comes from another process.
+const MESSAGE_BYTES_MAX: usize = 2048;
+
+/// The status fields and conditions of `spec.backup` and `spec.restore`.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct BackupReport {
+    /// Archiving, BackedUp, Verified and Restored, as far as they apply.
+    pub conditions: Vec<Condition>,
+    /// `status.backup`.
+    pub backup: Option<ClusterBackupStatus>,
+    /// `status.restore`.
+    pub restore: Option<RestoreStatus>,
+}
+
+impl BackupReport {
+    /// Extracts the report that a status contains.
+    pub(crate) fn from_status(status: Option<&MySQLClusterStatus>) -> Self {
+        let Some(status) = status else {
+            return Self::default();
+        };
+        let kinds = [ARCHIVING, BACKED_UP, VERIFIED, RESTORED];
+        let conditions = status.conditions.iter();
+        let conditions = conditions.filter(|condition| kinds.contains(&condition.type_.as_str()));
+        let without_generation = |condition: &Condition| Condition {
+            observed_generation: None,
+            ..condition.clone()
+        };
+        Self {
+            conditions: conditions.map(without_generation).collect(),
+            backup: status.backup.clone(),
+            restore: status.restore.clone(),
+        }
+    }
+
+    pub(crate) fn condition(&self, kind: &str) -> Option<&Condition> {
+        self.conditions.iter().find(|it| it.type_ == kind)
+    }
+
+    /// The messages of the False conditions.
+    pub(crate) fn problems(&self) -> impl Iterator<Item = &str> {
+        let failing = self.conditions.iter().filter(|it| is_false(it));
+        failing.map(|condition| condition.message.as_str())
+    }
+}
+
+/// State shared by a cluster's backup task and its HA task.
+#[derive(Default)]
+pub struct SharedBackupState {
+    /// Wakes the backup task.
+    pub wake: Notify,
+    report: Mutex<Option<BackupReport>>,
+    clone_seen_at: Mutex<Option<Instant>>,
+}
+
+impl SharedBackupState {
+    /// Returns the latest report. Until this leader has one, the stored status remains valid.
+    pub(crate) fn report(&self, stored: Option<&MySQLClusterStatus>) -> BackupReport {
+        let report = lock(&self.report).clone();
+        report.unwrap_or_else(|| BackupReport::from_status(stored))
+    }
+
+    pub(super) fn set_report(&self, report: BackupReport) {
+        *lock(&self.report) = Some(report);
+    }
+
+    /// Records that an instance is being cloned, or is about to be.
+    pub(crate) fn record_clone(&self) {
+        let is_new = !self.is_cloning();
+        *lock(&self.clone_seen_at) = Some(Instant::now());
+        if is_new {
+            self.wake.notify_one();
+        }
+    }
+
+    pub(super) fn is_cloning(&self) -> bool {
+        lock(&self.clone_seen_at).is_some_and(|at| at.elapsed() < CLONE_HOLD_TIME)
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// A condition without its type and time. `status` is `None` for Unknown.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct ConditionState {
+    pub status: Option<bool>,
+    pub reason: String,
+    pub message: String,
+}
+
+impl ConditionState {
+    pub(super) fn new(status: Option<bool>, reason: &str, message: impl Into<String>) -> Self {
+        let mut message = message.into();
+        message.truncate(message.floor_char_boundary(MESSAGE_BYTES_MAX));
+        Self {
+            status,
+            reason: reason.to_owned(),
+            message,
+        }
+    }
+
+    pub(super) fn from_condition(condition: &Condition) -> Self {
+        Self::new(
+            condition_status(condition),
+            &condition.reason,
+            &condition.message,
+        )
+    }
+
+    /// Keeps the transition time of `previous` if the status is unchanged.
+    pub(super) fn into_condition(
+        self,
+        kind: &str,
+        previous: Option<&Condition>,
+        now: i64,
+    ) -> Condition {
+        let unchanged = previous.filter(|previous| condition_status(previous) == self.status);
+        let status = match self.status {
+            Some(true) => "True",
+            Some(false) => "False",
+            None => "Unknown",
+        };
+        Condition {
+            type_: kind.to_owned(),
+            status: status.to_owned(),
+            reason: self.reason,
+            message: self.message,
+            last_transition_time: unchanged
+                .map_or_else(|| to_time(now), |it| it.last_transition_time.clone()),
+            observed_generation: None,
+        }
+    }
+}
+
+/// Returns `None` for Unknown.
+pub(super) fn condition_status(condition: &Condition) -> Option<bool> {
+    match condition.status.as_str() {
+        "True" => Some(true),
+        "False" => Some(false),
+        _ => None,
+    }
+}
+
+pub(super) fn is_false(condition: &Condition) -> bool {
+    condition_status(condition) == Some(false)
+}
+
+pub(super) fn to_timestamp(seconds: i64) -> Timestamp {
+    Timestamp::from_second(seconds).unwrap_or_default()
+}
+
+pub(super) fn to_time(seconds: i64) -> Time {
+    Time(to_timestamp(seconds))
+}
+
+pub(super) fn to_seconds(time: Option<&Time>) -> Option<i64> {
+    time.map(|time| time.0.as_second())
+}
+
+/// Ends a message from another process with one period.
+pub(super) fn sentence(text: &str) -> String {
+    format!("{}.", text.trim().trim_end_matches('.'))
+}

@@ -1,0 +1,50 @@
+//! The HA loop's interface to the backup task: it waits for a restore, and announces clones.
+
+use api::{MySQLCluster, RESTORED};
+use katazuke_core::{Action, AgentCommand, Judgement, Plan, Situation};
+
+use super::{HaReconciler, PassDecision};
+use crate::backup::awaits_restore;
+
+impl HaReconciler {
+    /// Replaces the bootstrap plan, which would create Pods, until the first volume has its data.
+    pub(super) fn wait_for_restore(
+        &self,
+        cluster: &MySQLCluster,
+        judgement: &mut Judgement,
+        plan: &mut Plan,
+    ) {
+        if judgement.situation != Situation::Bootstrapping || !awaits_restore(cluster) {
+            return;
+        }
+        let report = self.shared.backup.report(cluster.status.as_ref());
+        judgement.why = match report.condition(RESTORED) {
+            Some(condition) => condition.message.clone(),
+            None => "Waiting for the restore to start.".to_owned(),
+        };
+        *plan = Plan::Wait(judgement.why.clone());
+    }
+
+    /// Makes backups give way, because a donor serves one clone at a time.
+    pub(super) fn share_clone_activity(&self, decision: &PassDecision) {
+        let observed = &decision.observed;
+        let mut jobs = observed
+            .instances
+            .keys()
+            .filter_map(|it| observed.agent(*it)?.job.as_ref());
+        let is_running = jobs.any(|job| job.starts_with(&wire::JobKind::Clone.to_string()));
+        let is_clone = |action: &Action| {
+            matches!(
+                action,
+                Action::SendCommand {
+                    command: AgentCommand::Clone { .. },
+                    ..
+                }
+            )
+        };
+        let is_planned = matches!(&decision.plan, Plan::Do(all) if all.iter().any(is_clone));
+        if is_running || is_planned {
+            self.shared.backup.record_clone();
+        }
+    }
+}
