@@ -153,3 +153,19 @@ impl Drop for BackgroundClient {
         let _ = self.child.wait();
     }
 }
+
+/// Sends a GET request from the client host. Returns the body, or nothing if the request fails.
+pub fn http_get(url: &str) -> String {
+    ensure_programs(&[("curl", "curl")], &Progress::stderr()).unwrap();
+    let mut command = on_client_host(Path::new("curl"));
+    command.args([
+        "--silent",
+        "--fail",
+        "--noproxy",
+        "*",
+        "--max-time",
+        "5",
+        url,
+    ]);
+    run_with_stdin(&mut command, "").unwrap_or_default()
+}

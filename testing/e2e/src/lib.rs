@@ -18,7 +18,7 @@ mod situations;
 mod sql;
 
 pub use alerts::{AlertWatcher, SIMULATED_ALERTS};
-pub use clients::{BackgroundClient, ClientConfig, python_program, scripts_directory};
+pub use clients::{BackgroundClient, ClientConfig, http_get, python_program, scripts_directory};
 pub use idle::audit_log_position;
 pub use shared_cluster::{SharedCluster, Topology, Undo};
 pub use situations::create_unhealthy_clusters;

@@ -5,6 +5,7 @@ pub mod cluster;
 pub mod harness;
 pub mod host;
 pub mod image;
+pub mod object_store;
 pub mod prometheus;
 pub mod source_edit;
 pub mod stale_api;

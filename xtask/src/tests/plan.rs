@@ -29,6 +29,7 @@ const QUICK_AGENT_TESTS: Filters = &[
 
 /// One test per capability of the operator. The demo covers failover and switchover.
 const QUICK_CLUSTER_TESTS: Filters = &[
+    "backup::restores_a_dropped_table",
     "cluster::scaling_up_and_down_loses_nothing",
     "deletion::c9_adopts_only_pvcs",
     "diagnostics::a_setting_that_mysqld_refuses",
@@ -144,6 +145,7 @@ fn full(tier: Tier) -> Vec<Step> {
             step("application SQL", 40, e2e(&["applications::"], 1)),
             step("config and image changes", 30, e2e(&["rollout::"], 1)),
             step("log space", 40, e2e(&["storage::"], 1)),
+            step("backup and restore", 30, e2e(&["backup::"], 1)),
             step("MySQL 8.4 image", 15, e2e(&["mysql_image::"], 1)),
         ],
         Tier::Demo => quick_and(&[

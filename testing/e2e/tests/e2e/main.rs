@@ -10,6 +10,7 @@
 mod alerts;
 mod apiserver;
 mod applications;
+mod backup;
 mod cluster;
 mod deletion;
 mod demo_context;

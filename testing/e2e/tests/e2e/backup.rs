@@ -1,0 +1,185 @@
+//! Backups and point-in-time recovery with an S3-compatible store.
+
+use std::collections::BTreeSet;
+
+use api::{ARCHIVING, BACKED_UP, RESTORED, RestorePhase, VERIFIED};
+use e2e::{ClusterFixture, TABLE, test_bed};
+use serde_json::{Value, json};
+use testbed::harness::StatusSnapshot;
+use testbed::object_store::{ACCESS_KEY_ID, BUCKET, ObjectStore, SECRET_ACCESS_KEY};
+
+/// The promised recovery point objective.
+const MISSING_MICROS_MAX: u64 = 10_000_000;
+
+fn store() -> Value {
+    json!({
+        "url": format!("s3://{BUCKET}/e2e"),
+        "endpoint": ObjectStore::endpoint(),
+        "secretName": "bucket",
+    })
+}
+
+fn apply_credentials(cluster: &ClusterFixture, secret_key: &str) {
+    let secret = json!({
+        "apiVersion": "v1",
+        "kind": "Secret",
+        "metadata": {"name": "bucket", "namespace": cluster.name.namespace},
+        "stringData": {"AWS_ACCESS_KEY_ID": ACCESS_KEY_ID, "AWS_SECRET_ACCESS_KEY": secret_key},
+    });
+    test_bed().apply_text(&secret.to_string()).unwrap();
+}
+
+/// A namespace that enforces the restricted Pod Security Standard.
+fn restricted_namespace(test: &str) -> ClusterFixture {
+    let cluster = ClusterFixture::namespace_only(test);
+    let label = "pod-security.kubernetes.io/enforce=restricted";
+    cluster.kubectl(&[
+        "label",
+        "--overwrite",
+        "namespace",
+        &cluster.name.namespace,
+        label,
+    ]);
+    cluster
+}
+
+/// Creates a cluster and waits for its first backup, which nobody requests.
+fn backed_up_cluster(test: &str, replicas: u32) -> ClusterFixture {
+    let cluster = restricted_namespace(test);
+    apply_credentials(&cluster, SECRET_ACCESS_KEY);
+    cluster.apply_spec(&json!({"replicas": replicas, "backup": {"store": store()}}));
+    cluster.wait_until_healthy();
+    cluster.wait_until("a verified backup", |status| {
+        [ARCHIVING, BACKED_UP, VERIFIED]
+            .iter()
+            .all(|kind| status.is_condition_true(kind))
+    });
+    cluster
+}
+
+fn restore_spec(source: &ClusterFixture) -> Value {
+    let source = format!("{}/{}", source.name.namespace, source.name.name);
+    json!({"restore": {"store": store(), "cluster": source}})
+}
+
+fn wait_until_restored(cluster: &ClusterFixture) {
+    cluster.wait_until("the restore to succeed", |status| {
+        status.is_condition_true(RESTORED) && status.is_ready_and_healthy()
+    });
+}
+
+fn names(cluster: &ClusterFixture, kinds: &str) -> String {
+    cluster
+        .kubectl(&["get", kinds, "--output=name"])
+        .trim()
+        .to_owned()
+}
+
+/// Waits until the archiver reports that the archive ends with exactly these transactions.
+fn wait_until_archived(cluster: &ClusterFixture, gtids: &str) {
+    let address = cluster.service_address("archiver");
+    cluster.poll_until(&format!("{gtids} to be archived"), || {
+        let status = e2e::http_get(&format!("http://{address}:8080/status"));
+        serde_json::from_str::<Value>(&status).is_ok_and(|status| status["archived"] == gtids)
+    });
+}
+
+#[test]
+fn restores_a_dropped_table() {
+    let _store = ObjectStore::start(&test_bed().cluster).unwrap();
+    let source = backed_up_cluster("backup", 1);
+    source.app_sql("CREATE TABLE orders (id INT PRIMARY KEY); INSERT INTO orders VALUES (1), (2)");
+    source.app_sql("INSERT INTO orders VALUES (3)");
+    let before = source.executed_gtids();
+    source.app_sql("DROP TABLE orders");
+    let drop = source.app_sql(&format!(
+        "SELECT GTID_SUBTRACT(@@gtid_executed, '{before}')"
+    ));
+    wait_until_archived(&source, &source.executed_gtids());
+
+    let restored = ClusterFixture::sibling(&source, "restored");
+    let mut spec = restore_spec(&source);
+    spec["restore"]["beforeGtid"] = json!(drop);
+    restored.apply_spec(&spec);
+    wait_until_restored(&restored);
+    assert_eq!(
+        restored.app_sql("SELECT id FROM orders ORDER BY id"),
+        "1\n2\n3"
+    );
+    let only_data = "persistentvolumeclaim/data-restored-0-0\npersistentvolumeclaim/data-shop-0-0";
+    source.poll_until("Jobs and scratch volumes to be deleted", || {
+        names(&source, "jobs,pvc") == only_data
+    });
+
+    let instances = || {
+        let selector = "--selector=app.kubernetes.io/component=instance";
+        source.kubectl(&[
+            "get",
+            "pods",
+            selector,
+            "--output=jsonpath={.items[*].metadata.uid}",
+        ])
+    };
+    let running = instances();
+    restored.apply_spec(&json!({}));
+    source.apply_spec(&json!({}));
+    source.poll_until("the backup objects to be deleted", || {
+        names(&source, "deployments,mysqlbackups").is_empty()
+    });
+    source.wait_until_healthy();
+    restored.wait_until_healthy();
+    assert_eq!(instances(), running);
+}
+
+#[test]
+fn restores_a_deleted_namespace_from_the_bucket_alone() {
+    let _store = ObjectStore::start(&test_bed().cluster).unwrap();
+    let source = backed_up_cluster("backup-lost", 3);
+    let mut writer = source.throttled_writer(2, 20);
+    source.poll_until("30 s of writes", || {
+        let mut acknowledged = writer.history().unwrap().acknowledged_writes();
+        acknowledged.any(|(write, _)| write.ended_micros > 30_000_000)
+    });
+    source.delete_namespace();
+    source.wait_for_namespace_deletion(180);
+    let history = writer.stop().unwrap();
+
+    let restored = restricted_namespace("backup-found");
+    apply_credentials(&restored, "wrong");
+    restored.apply_spec(&restore_spec(&source));
+    let failed = restored.wait_until("the restore to fail", has_failed_restore);
+    println!("with wrong credentials: {}", failed.message());
+    for words in ["The restore failed", "credentials", "retried automatically"] {
+        assert!(failed.message().contains(words), "{}", failed.message());
+    }
+    assert_eq!(test_bed().pods(&restored.name).unwrap(), []);
+    apply_credentials(&restored, SECRET_ACCESS_KEY);
+    wait_until_restored(&restored);
+
+    let rows = restored.app_sql(&format!("SELECT id FROM {TABLE}"));
+    let rows: BTreeSet<u64> = rows.lines().map(|id| id.parse().unwrap()).collect();
+    let writes: Vec<_> = history
+        .acknowledged_writes()
+        .map(|(write, _)| write)
+        .collect();
+    let last = writes.iter().map(|write| write.ended_micros).max().unwrap();
+    let missing = writes.iter().filter(|write| !rows.contains(&write.id));
+    let span = missing
+        .clone()
+        .map(|write| last - write.ended_micros)
+        .max()
+        .unwrap_or(0);
+    println!(
+        "{} of {} acknowledged writes are missing, from the last {} ms",
+        missing.count(),
+        writes.len(),
+        span / 1000
+    );
+    assert!(span <= MISSING_MICROS_MAX);
+}
+
+fn has_failed_restore(snapshot: &StatusSnapshot) -> bool {
+    let status = snapshot.resource.status.as_ref();
+    let restore = status.and_then(|status| status.restore.as_ref());
+    restore.is_some_and(|restore| restore.phase == RestorePhase::Failed)
+}
