@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use api::{GameDay, GameDayRun, MySQLCluster};
+use api::{GameDay, GameDayRun, MySQLBackup, MySQLCluster};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use k8s_openapi::api::events::v1::Event;
 use k8s_openapi::jiff::Timestamp;
@@ -226,6 +226,33 @@ pub trait Backend {
 
     /// Sets `spec.stop` on a run, with its UID as a precondition.
     fn stop_run(&self, run: &GameDayRun) -> impl Future<Output = Result<(), PluginError>>;
+
+    /// Creates a MySQLCluster and returns the stored object. Refuses a name that is in use.
+    fn create_cluster(
+        &self,
+        cluster: &MySQLCluster,
+    ) -> impl Future<Output = Result<MySQLCluster, PluginError>>;
+
+    /// Creates a MySQLBackup and returns the stored object. Refuses a name that is in use.
+    fn create_backup(
+        &self,
+        backup: &MySQLBackup,
+    ) -> impl Future<Output = Result<MySQLBackup, PluginError>>;
+
+    /// Gets a MySQLBackup.
+    fn get_backup(
+        &self,
+        of: NamespacedName<'_>,
+    ) -> impl Future<Output = Result<MySQLBackup, PluginError>>;
+
+    /// Lists the MySQLBackups in a namespace.
+    fn list_backups(
+        &self,
+        namespace: &str,
+    ) -> impl Future<Output = Result<Vec<MySQLBackup>, PluginError>>;
+
+    /// Waits between two reads of an object whose progress is shown.
+    fn wait_before_poll(&self) -> impl Future<Output = ()>;
 
     /// Returns the current time.
     fn now(&self) -> Timestamp;

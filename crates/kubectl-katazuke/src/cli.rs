@@ -154,6 +154,11 @@ pub enum Command {
         #[arg(long)]
         yes: bool,
     },
+    /// Take and list backups
+    #[command(subcommand)]
+    Backup(BackupCommand),
+    /// Create a new cluster from another cluster's backups
+    Restore(RestoreArgs),
     /// Run game days (fault injection exercises) and view their results
     #[command(subcommand, name = "gameday")]
     GameDay(GameDayCommand),
@@ -253,6 +258,66 @@ pub enum RolledBackCommand {
         #[arg(long)]
         yes: bool,
     },
+}
+
+/// Subcommands of `backup`.
+#[derive(Debug, Subcommand)]
+pub enum BackupCommand {
+    /// Take a backup now and wait for it. Exits with code 1 if it or its verification fails
+    Create(BackupCreateArgs),
+    /// List the newest backups, unfinished and failed MySQLBackups, and the restorable window
+    List {
+        /// Name of the MySQLCluster
+        cluster: String,
+    },
+}
+
+/// Arguments of `backup create`.
+#[derive(Debug, Args)]
+pub struct BackupCreateArgs {
+    /// Name of the MySQLCluster
+    pub cluster: String,
+    /// Name of the MySQLBackup (default: the cluster's name and a random suffix)
+    #[arg(long)]
+    pub name: Option<String>,
+    /// Exit once the MySQLBackup is created
+    #[arg(long)]
+    pub no_wait: bool,
+}
+
+/// Arguments of `restore`.
+#[derive(Debug, Args)]
+pub struct RestoreArgs {
+    /// Name of the new MySQLCluster
+    #[arg(value_name = "NEW_NAME")]
+    pub name: String,
+    /// MySQLCluster whose spec and backups are used; it is not changed
+    #[arg(long, value_name = "CLUSTER")]
+    pub from: String,
+    /// Restore up to this RFC 3339 time, such as 2026-12-24T10:15:00+01:00 (default: the latest)
+    #[arg(long, conflicts_with = "before_gtid")]
+    pub time: Option<String>,
+    /// Restore the transactions before this GTID
+    #[arg(long, value_name = "GTID")]
+    pub before_gtid: Option<String>,
+    /// Backup ID or MySQLBackup name; without --time or --before-gtid, restore exactly this backup
+    #[arg(long)]
+    pub backup: Option<String>,
+    /// Keep only this database; can be repeated (default: all)
+    #[arg(long = "database", value_name = "DATABASE")]
+    pub databases: Vec<String>,
+    /// Number of instances (default: that of the source)
+    #[arg(long, value_parser = clap::value_parser!(i32).range(1..=9))]
+    pub replicas: Option<i32>,
+    /// Do not back up the new cluster, for example if it is temporary
+    #[arg(long)]
+    pub without_backups: bool,
+    /// Only print the manifest
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Exit once the MySQLCluster is created
+    #[arg(long)]
+    pub no_wait: bool,
 }
 
 /// Subcommands of `gameday`.

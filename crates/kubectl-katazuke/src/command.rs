@@ -9,10 +9,11 @@ use crate::backend::{Backend, NamespacedName};
 use crate::cli::{Cli, Command, OutputFormat};
 use crate::error::PluginError;
 use crate::exit::ExitStatus;
+use crate::fence::FenceState::{Fenced, Unfenced};
 use crate::text::ColorMode;
 use crate::{
-    credential, delete, explain, fence, game_day, import, logs, mysql, pause, rebuild, report,
-    rolled_back, status, switchover, timeline, topology,
+    backup, credential, delete, explain, fence, game_day, import, logs, mysql, pause, rebuild,
+    report, restore, rolled_back, status, switchover, timeline, topology,
 };
 
 /// A parsed command line with the settings resolved from the environment.
@@ -87,12 +88,10 @@ pub async fn run(
             yes,
         } => rebuild::run(invocation, backend, out, (cluster, instance, *yes)).await,
         Command::Fence { cluster, instance } => {
-            let desired = fence::FenceState::Fenced;
-            fence::run(invocation, backend, out, (cluster, instance), desired).await
+            fence::run(invocation, backend, out, (cluster, instance), Fenced).await
         }
         Command::Unfence { cluster, instance } => {
-            let desired = fence::FenceState::Unfenced;
-            fence::run(invocation, backend, out, (cluster, instance), desired).await
+            fence::run(invocation, backend, out, (cluster, instance), Unfenced).await
         }
         Command::Pause { cluster } => {
             pause::run(invocation, backend, out, cluster, pause::PauseState::Paused).await
@@ -108,6 +107,8 @@ pub async fn run(
             let desired = delete::DeleteMode::from_flags(*dry_run, *yes);
             delete::run(invocation, backend, out, cluster, desired).await
         }
+        Command::Backup(args) => backup::run(invocation, backend, out, args).await,
+        Command::Restore(args) => restore::run(invocation, backend, out, args).await,
         Command::GameDay(args) => game_day::run(invocation, backend, out, args).await,
         Command::Completion { shell } => print_completion(*shell, out).await,
     }

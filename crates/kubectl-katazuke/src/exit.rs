@@ -7,7 +7,7 @@ use std::process::ExitCode;
 pub enum ExitStatus {
     /// The command succeeded or had nothing to do.
     Success,
-    /// An API request, an exec or an I/O operation failed.
+    /// An API request, an exec, an I/O operation, a backup or a restore failed.
     Failed,
     /// Nothing changed: the request was rejected, was ambiguous or lacked `--yes`.
     Refused,

@@ -8,8 +8,10 @@ use std::collections::BTreeMap;
 use std::fs::OpenOptions;
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
+use std::time::Duration;
 
-use api::{GameDay, GameDayRun, MySQLCluster};
+use api::{GameDay, GameDayRun, MySQLBackup, MySQLCluster};
+use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Secret};
 use k8s_openapi::api::events::v1::Event;
@@ -19,8 +21,10 @@ use kube::api::{
     PatchParams, PostParams, Preconditions,
 };
 use kube::config::KubeConfigOptions;
-use kube::{Api, Client, Config, ResourceExt};
+use kube::{Api, Client, Config, Resource, ResourceExt};
 use manifests::labels::CLUSTER;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tokio::io::AsyncWrite;
 
@@ -32,6 +36,7 @@ use crate::exit::ExitStatus;
 
 /// The field manager recorded in `managedFields` for changes made with the plugin.
 const FIELD_MANAGER: &str = "kubectl-katazuke";
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(crate) struct KubernetesBackend(Client);
 
@@ -99,6 +104,31 @@ fn game_day_list_error(plural: &str, namespace: &str, error: &kube::Error) -> Pl
         return PluginError::not_found(reason);
     }
     list_error
+}
+
+/// Creates an object. An existing name or an invalid value is a refusal, because nothing changed.
+async fn create<K>(client: &Client, object: &K) -> Result<K, PluginError>
+where
+    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
+    K: Clone + std::fmt::Debug + Serialize + DeserializeOwned,
+{
+    let (namespace, name) = (object.namespace().unwrap_or_default(), object.name_any());
+    let api: Api<K> = Api::namespaced(client.clone(), &namespace);
+    let params = PostParams {
+        field_manager: Some(FIELD_MANAGER.to_owned()),
+        ..PostParams::default()
+    };
+    let target = NamespacedName {
+        namespace: &namespace,
+        name: &name,
+    };
+    api.create(&params, object).await.map_err(|error| {
+        let failure = api_error(&format!("create {}", K::kind(&())), target, &error);
+        match matches!(&error, kube::Error::Api(status) if matches!(status.code, 409 | 422)) {
+            true => PluginError::refused(failure.to_string()),
+            false => failure,
+        }
+    })
 }
 
 impl Backend for KubernetesBackend {
@@ -344,6 +374,35 @@ impl Backend for KubernetesBackend {
         stopped
             .map(drop)
             .map_err(|error| api_error("stop GameDayRun", target, &error))
+    }
+
+    async fn create_cluster(&self, cluster: &MySQLCluster) -> Result<MySQLCluster, PluginError> {
+        create(&self.0, cluster).await
+    }
+
+    async fn create_backup(&self, backup: &MySQLBackup) -> Result<MySQLBackup, PluginError> {
+        create(&self.0, backup).await
+    }
+
+    async fn get_backup(&self, target: NamespacedName<'_>) -> Result<MySQLBackup, PluginError> {
+        let api: Api<MySQLBackup> = Api::namespaced(self.0.clone(), target.namespace);
+        let read = api.get(target.name).await;
+        read.map_err(|error| api_error("get MySQLBackup", target, &error))
+    }
+
+    async fn list_backups(&self, namespace: &str) -> Result<Vec<MySQLBackup>, PluginError> {
+        let api: Api<MySQLBackup> = Api::namespaced(self.0.clone(), namespace);
+        let target = NamespacedName {
+            namespace,
+            name: "MySQLBackups",
+        };
+        let listed = api.list(&ListParams::default()).await;
+        let listed = listed.map_err(|error| api_error("list", target, &error))?;
+        Ok(listed.items)
+    }
+
+    async fn wait_before_poll(&self) {
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 
     fn now(&self) -> Timestamp {

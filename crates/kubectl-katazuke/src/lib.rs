@@ -8,6 +8,7 @@
 //! transcripts in docs/kubectl-plugin.md run as tests.
 
 pub mod backend;
+mod backup;
 pub mod cli;
 mod command;
 mod credential;
@@ -23,8 +24,10 @@ mod kubernetes;
 mod logs;
 mod mysql;
 mod pause;
+mod progress;
 mod rebuild;
 mod report;
+mod restore;
 mod rolled_back;
 mod snapshot;
 mod status;

@@ -12,12 +12,13 @@ use kube::ResourceExt;
 use tokio::io::AsyncWrite;
 
 use crate::backend::Backend;
+use crate::backup;
 use crate::command::{Invocation, print_json, print_text};
 use crate::error::PluginError;
 use crate::exit::ExitStatus;
 use crate::explain::{self, ExplainResponse};
 use crate::snapshot::ClusterSnapshot;
-use crate::text::{self, ColorMode, Severity, format_table, or_dash};
+use crate::text::{self, ColorMode, Severity, format_table, or_dash, printable};
 
 pub(crate) async fn run(
     invocation: &Invocation<'_>,
@@ -40,13 +41,18 @@ pub(crate) async fn run(
 }
 
 /// Like kstatus, requires the status to describe the current generation.
-fn is_ready(resource: &MySQLCluster) -> bool {
+pub(crate) fn is_ready(resource: &MySQLCluster) -> bool {
     let Some(status) = &resource.status else {
         return false;
     };
     let is_ready = |condition: &Condition| condition.type_ == "Ready" && condition.status == "True";
     status.observed_generation == resource.metadata.generation
         && status.conditions.iter().any(is_ready)
+}
+
+pub(crate) fn find_condition<'a>(resource: &'a MySQLCluster, kind: &str) -> Option<&'a Condition> {
+    let conditions = &resource.status.as_ref()?.conditions;
+    conditions.iter().find(|condition| condition.type_ == kind)
 }
 
 fn format_status(
@@ -89,6 +95,7 @@ fn format_status(
                 .map_or_else(|| "never".to_owned(), format_primary_change),
         );
     }
+    line("backup", &backup::format_summary(resource));
     let snapshot = response
         .as_ref()
         .map(|response| ClusterSnapshot::parse(&response.text));
@@ -116,8 +123,7 @@ fn format_status(
 
 fn format_warnings(warnings: &[ClusterWarning]) -> String {
     let paragraphs = warnings.iter().map(|warning| {
-        // Messages contain names that any database user can choose.
-        let message = warning.message.replace(char::is_control, " ");
+        let message = printable(&warning.message);
         match warning.instances.join(", ").as_str() {
             "" => format!("\nWarning {}: {message}\n", warning.reason),
             instances => format!("\nWarning {} ({instances}): {message}\n", warning.reason),
@@ -276,8 +282,9 @@ fn format_abnormal_conditions(conditions: &[Condition]) -> String {
                 observed_generation: _,
             } = condition;
             format!(
-                "{type_} is {status} since {} ({reason}): {message}\n",
-                last_transition_time.0
+                "{type_} is {status} since {} ({reason}): {}\n",
+                last_transition_time.0,
+                printable(message)
             )
         })
         .collect();

@@ -3,6 +3,7 @@
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests panic on failure")]
 
+mod backup;
 mod baseline;
 mod fake_backend;
 mod import;

@@ -1,10 +1,10 @@
 //! A fake backend that serves the files in `fixtures/` and records all changes.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use api::{GameDay, GameDayRun, MySQLCluster};
+use api::{GameDay, GameDayRun, MySQLBackup, MySQLCluster};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use k8s_openapi::api::events::v1::Event;
 use k8s_openapi::jiff::Timestamp;
@@ -13,8 +13,8 @@ use kubectl_katazuke::PluginError;
 use kubectl_katazuke::backend::{
     Backend, ContainerRef, ExecInput, ExecResult, LogOptions, NamespacedName, ResourceKind,
 };
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 use wire::{RollbackArchiveListing, archive_exit};
@@ -40,6 +40,10 @@ pub(crate) struct FakeBackend {
     pub(crate) deleted: RefCell<Vec<String>>,
     pub(crate) created_runs: RefCell<Vec<GameDayRun>>,
     pub(crate) stopped_runs: RefCell<Vec<String>>,
+    pub(crate) created_backups: RefCell<Vec<MySQLBackup>>,
+    pub(crate) created_clusters: RefCell<Vec<MySQLCluster>>,
+    /// The number of polls since an object was last created.
+    pub(crate) polls: Cell<usize>,
     /// Messages printed to standard error.
     pub(crate) warnings: RefCell<Vec<String>>,
     /// The Pod and client arguments, and the SQL statement, of each `mysql` call.
@@ -52,6 +56,9 @@ pub(crate) struct FakeBackend {
 
 impl Backend for FakeBackend {
     async fn get_cluster(&self, target: NamespacedName<'_>) -> Result<MySQLCluster, PluginError> {
+        if let Some(read) = self.read_created(&self.created_clusters, target.name) {
+            return read;
+        }
         let Ok(text) = std::fs::read_to_string(fixture_path(&format!("{}.yaml", target.name)))
         else {
             return Err(PluginError::not_found(format!(
@@ -85,7 +92,10 @@ impl Backend for FakeBackend {
         target: NamespacedName<'_>,
     ) -> Result<Vec<PersistentVolumeClaim>, PluginError> {
         let text = std::fs::read_to_string(fixture_path(&format!("{}-claims.yaml", target.name)));
-        let documents = serde_yaml_ng::Deserializer::from_str(text.as_deref().unwrap_or_default());
+        let Ok(text) = text else {
+            return Ok(Vec::new());
+        };
+        let documents = serde_yaml_ng::Deserializer::from_str(&text);
         Ok(documents
             .map(|document| PersistentVolumeClaim::deserialize(document).unwrap())
             .collect())
@@ -293,6 +303,28 @@ impl Backend for FakeBackend {
         Ok(())
     }
 
+    async fn create_cluster(&self, cluster: &MySQLCluster) -> Result<MySQLCluster, PluginError> {
+        Ok(self.create(&self.created_clusters, cluster.clone()))
+    }
+
+    async fn create_backup(&self, backup: &MySQLBackup) -> Result<MySQLBackup, PluginError> {
+        Ok(self.create(&self.created_backups, backup.clone()))
+    }
+
+    async fn get_backup(&self, target: NamespacedName<'_>) -> Result<MySQLBackup, PluginError> {
+        self.read_created(&self.created_backups, target.name)
+            .unwrap()
+    }
+
+    async fn list_backups(&self, namespace: &str) -> Result<Vec<MySQLBackup>, PluginError> {
+        Ok(load_objects("mysqlbackups.yaml", namespace))
+    }
+
+    async fn wait_before_poll(&self) {
+        self.polls.set(self.polls.get() + 1);
+        assert!(self.polls.get() < 100, "the command does not stop polling");
+    }
+
     fn now(&self) -> Timestamp {
         "2026-12-01T10:00:00Z".parse().unwrap()
     }
@@ -337,6 +369,39 @@ fn fake_explain(cluster: &str) -> ExecOutput {
 }
 
 impl FakeBackend {
+    fn create<K: ResourceExt + Clone>(&self, created: &RefCell<Vec<K>>, mut object: K) -> K {
+        let metadata = object.meta_mut();
+        if let Some(prefix) = metadata.generate_name.take() {
+            metadata.name = Some(format!("{prefix}x7k2p"));
+        }
+        metadata.uid = Some("uid-of-created".to_owned());
+        self.polls.set(0);
+        created.borrow_mut().push(object.clone());
+        object
+    }
+
+    /// Returns a created object in the state that `progress.yaml` lists for the current poll.
+    fn read_created<K: ResourceExt + Serialize + DeserializeOwned>(
+        &self,
+        created: &RefCell<Vec<K>>,
+        name: &str,
+    ) -> Option<Result<K, PluginError>> {
+        let created = created.borrow();
+        let object = created.iter().find(|object| object.name_any() == name)?;
+        let mut object = serde_json::to_value(object).unwrap();
+        let text = std::fs::read_to_string(fixture_path("progress.yaml")).unwrap();
+        let scripts: BTreeMap<String, Vec<Value>> = serde_yaml_ng::from_str(&text).unwrap();
+        let script = &scripts[name];
+        let step = &script[self.polls.get().clamp(1, script.len()) - 1];
+        match step.as_str() {
+            Some("unreachable") => return Some(Err(PluginError::failed("connection refused"))),
+            Some("deleted") => return Some(Err(PluginError::not_found("not found"))),
+            Some("replaced") => object["metadata"]["uid"] = "another".into(),
+            _ => object["status"] = step.clone(),
+        }
+        Some(Ok(serde_json::from_value(object).unwrap()))
+    }
+
     fn fake_archive_command(&self, pod: &str, args: &[&str]) -> ExecOutput {
         let volume = std::fs::read_to_string(fixture_path(&format!("{pod}.json"))).unwrap();
         let listings: Vec<RollbackArchiveListing> = serde_json::from_str(&volume).unwrap();

@@ -1,0 +1,195 @@
+//! `backup list`: shows the stored backups, the requests without one, and the restorable window.
+
+use api::{ARCHIVING, BackupPhase, BackupSpec, MySQLBackup, MySQLCluster, StoredBackup};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::ResourceExt;
+use serde_json::{Value, json};
+use tokio::io::AsyncWrite;
+
+use super::backup_spec;
+use crate::PluginError;
+use crate::backend::Backend;
+use crate::command::{Invocation, print_json, print_text};
+use crate::exit::ExitStatus;
+use crate::progress::Operation;
+use crate::status::find_condition;
+use crate::text::{format_size, format_table, or_dash, printable};
+
+/// The operator lists at most this many backups in the status.
+const LISTED_BACKUPS_MAX: usize = 5;
+
+pub(super) async fn run(
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
+    out: &mut (dyn AsyncWrite + Unpin),
+    cluster: &str,
+) -> Result<ExitStatus, PluginError> {
+    let cluster = backend.get_cluster(invocation.object_ref(cluster)).await?;
+    let spec = backup_spec(&cluster)?;
+    let mut requests = backend.list_backups(&invocation.namespace).await?;
+    requests.retain(|request| is_unfinished_or_failed(request, &cluster));
+    requests.sort_by_key(|it| std::cmp::Reverse((it.creation_timestamp(), it.name_any())));
+    if invocation.is_json() {
+        let requests: Vec<Value> = requests.iter().map(Operation::to_json).collect();
+        let list = json!({
+            "store": spec.store.url,
+            "restorableFrom": restorable_from(&cluster),
+            "archiving": find_condition(&cluster, ARCHIVING),
+            "backups": stored_backups(&cluster),
+            "requests": requests,
+        });
+        print_json(out, &list).await?;
+    } else {
+        let text = [
+            format!("Store: {}\n", spec.store.url),
+            format!("Restorable: {}\n", format_window(&cluster, spec)),
+            format_stored(stored_backups(&cluster)),
+            format_requests(&requests),
+        ];
+        print_text(out, &text.concat()).await?;
+    }
+    Ok(ExitStatus::Success)
+}
+
+/// Summarizes the backups in one line, for `status`.
+pub(crate) fn format_summary(cluster: &MySQLCluster) -> String {
+    if cluster.spec.backup.is_none() {
+        return "not configured".to_owned();
+    }
+    let Some(newest) = stored_backups(cluster).first() else {
+        return "none yet".to_owned();
+    };
+    let window = restorable_from(cluster).map_or_else(
+        || "no point-in-time recovery".to_owned(),
+        |from| format!("restorable from {}", from.0),
+    );
+    format!(
+        "{}, verification {}; {window}",
+        newest.taken_at.0, newest.verification
+    )
+}
+
+/// Excludes the requests of an earlier cluster with the same name.
+fn is_unfinished_or_failed(request: &MySQLBackup, cluster: &MySQLCluster) -> bool {
+    let status = request.status.as_ref();
+    let uid = status.and_then(|status| status.cluster_uid.as_ref());
+    request.spec.cluster == cluster.name_any()
+        && uid.is_none_or(|uid| cluster.metadata.uid.as_ref() == Some(uid))
+        && status.is_none_or(|status| status.phase != BackupPhase::Succeeded)
+}
+
+fn stored_backups(cluster: &MySQLCluster) -> &[StoredBackup] {
+    let status = cluster.status.as_ref().and_then(|it| it.backup.as_ref());
+    status.map(|it| it.newest.as_slice()).unwrap_or_default()
+}
+
+fn restorable_from(cluster: &MySQLCluster) -> Option<&Time> {
+    let status = cluster.status.as_ref()?.backup.as_ref()?;
+    status.restorable_from.as_ref()
+}
+
+/// The exact end changes constantly, so the status only says whether archiving keeps up.
+fn format_window(cluster: &MySQLCluster, spec: &BackupSpec) -> String {
+    let archiving = find_condition(cluster, ARCHIVING);
+    let is_archiving = archiving.is_some_and(|it| it.status == "True");
+    let window = match restorable_from(cluster) {
+        Some(from) if is_archiving => {
+            format!("from {} until about {} ago", from.0, spec.archive_every)
+        }
+        Some(from) => format!("from {} until the last archived transaction", from.0),
+        None if stored_backups(cluster).is_empty() => "nothing yet".to_owned(),
+        None => "the latest transactions need a new backup".to_owned(),
+    };
+    match archiving.filter(|_| !is_archiving) {
+        Some(condition) => format!(
+            "{window}\nArchiving is {} since {}: {}",
+            condition.status,
+            condition.last_transition_time.0,
+            printable(&condition.message)
+        ),
+        None => window,
+    }
+}
+
+fn format_stored(backups: &[StoredBackup]) -> String {
+    if backups.is_empty() {
+        return String::new();
+    }
+    let header = ["ID", "NAME", "TAKEN", "SIZE", "VERIFICATION"];
+    let mut rows = vec![header.map(str::to_owned).to_vec()];
+    rows.extend(backups.iter().map(|backup| {
+        vec![
+            printable(&backup.id),
+            printable(&backup.name),
+            backup.taken_at.0.to_string(),
+            format_size(backup.size_bytes),
+            backup.verification.to_string(),
+        ]
+    }));
+    let note = match backups.len() < LISTED_BACKUPS_MAX {
+        true => "",
+        false => "The store may have older backups.\n",
+    };
+    format!("\n{}{note}", format_table(&rows))
+}
+
+fn format_requests(requests: &[MySQLBackup]) -> String {
+    if requests.is_empty() {
+        return String::new();
+    }
+    let header = ["MYSQLBACKUP", "CREATED", "PHASE", "MESSAGE"];
+    let mut rows = vec![header.map(str::to_owned).to_vec()];
+    rows.extend(requests.iter().map(|request| {
+        let status = request.status.clone().unwrap_or_default();
+        let created = request.creation_timestamp().map(|at| at.0.to_string());
+        vec![
+            request.name_any(),
+            or_dash(created.as_deref()),
+            status.phase.to_string(),
+            printable(&or_dash(status.message.as_deref())),
+        ]
+    }));
+    format!("\n{}", format_table(&rows))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the window and the summary.
+    fn describe(status: &Value) -> [String; 2] {
+        let cluster: MySQLCluster = serde_json::from_value(json!({
+            "metadata": {"name": "shop"},
+            "spec": {"image": "mysql:9.7", "storage": {"size": "1Gi"},
+                     "backup": {"store": {"url": "pvc://backups"}}},
+            "status": status,
+        }))
+        .unwrap();
+        let window = format_window(&cluster, backup_spec(&cluster).unwrap());
+        [window, format_summary(&cluster)]
+    }
+
+    #[test]
+    fn promises_no_more_than_the_archive_has() {
+        assert_eq!(describe(&json!({})), ["nothing yet", "none yet"]);
+        let at = "2026-12-01T02:00:00Z";
+        let newest = json!([{"id": "a", "name": "a", "takenAt": at, "sizeBytes": 1, "verification": "Failed"}]);
+        assert_eq!(
+            describe(&json!({"backup": {"newest": newest}})),
+            [
+                "the latest transactions need a new backup",
+                "2026-12-01T02:00:00Z, verification Failed; no point-in-time recovery"
+            ]
+        );
+        let stalled = json!({
+            "backup": {"newest": newest, "restorableFrom": at},
+            "conditions": [{"type": "Archiving", "status": "False", "reason": "StoreUnavailable",
+                            "message": "No\u{1b}store.", "lastTransitionTime": "2026-12-01T03:00:00Z"}],
+        });
+        assert_eq!(
+            describe(&stalled)[0],
+            "from 2026-12-01T02:00:00Z until the last archived transaction\n\
+             Archiving is False since 2026-12-01T03:00:00Z: No store."
+        );
+    }
+}

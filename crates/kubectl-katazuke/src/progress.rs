@@ -1,0 +1,105 @@
+//! Follows an object that the plugin created until the operator reports a result.
+
+use kube::ResourceExt;
+use serde_json::Value;
+use tokio::io::AsyncWrite;
+
+use crate::PluginError;
+use crate::backend::Backend;
+use crate::command::{Invocation, print_json, print_text};
+use crate::exit::ExitStatus;
+use crate::text::printable;
+
+/// How many reads in a row may fail, which outlasts a restart of the API server.
+const READ_FAILURES_MAX: u32 = 30;
+
+/// The state of an operation, with a message for the user.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Progress {
+    Running(String),
+    Succeeded(String),
+    Failed(String),
+}
+
+/// A resource whose status reports an operation.
+pub(crate) trait Operation: ResourceExt<DynamicType = ()> {
+    fn progress(&self) -> Progress;
+
+    /// The output of `-o json`.
+    fn to_json(&self) -> Value;
+}
+
+/// Prints a progress message. With `-o json`, standard output is reserved for the result.
+pub(crate) async fn print_progress(
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
+    out: &mut (dyn AsyncWrite + Unpin),
+    message: &str,
+) -> Result<(), PluginError> {
+    let message = printable(message);
+    if invocation.is_json() {
+        backend.warn(&message);
+        return Ok(());
+    }
+    print_text(out, &format!("{message}\n")).await
+}
+
+/// Prints each new message until the operation ends. A failed operation is an error.
+pub(crate) async fn follow<K: Operation>(
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
+    out: &mut (dyn AsyncWrite + Unpin),
+    created: &K,
+    read: impl AsyncFn() -> Result<K, PluginError>,
+) -> Result<ExitStatus, PluginError> {
+    let mut last_message = String::new();
+    loop {
+        let current = poll(backend, created, &read).await?;
+        let result = match current.progress() {
+            Progress::Running(message) => {
+                if message != last_message {
+                    print_progress(invocation, backend, out, &message).await?;
+                    last_message = message;
+                }
+                continue;
+            }
+            Progress::Succeeded(message) => {
+                print_progress(invocation, backend, out, &message).await?;
+                Ok(ExitStatus::Success)
+            }
+            Progress::Failed(message) => Err(PluginError::failed(printable(&message))),
+        };
+        if invocation.is_json() {
+            print_json(out, &current.to_json()).await?;
+        }
+        return result;
+    }
+}
+
+/// Waits, then reads the object. Another object with the same name counts as a deletion.
+async fn poll<K: Operation>(
+    backend: &impl Backend,
+    created: &K,
+    read: &impl AsyncFn() -> Result<K, PluginError>,
+) -> Result<K, PluginError> {
+    let object = format!("{} {}", K::kind(&()), created.name_any());
+    let mut failures = 0;
+    loop {
+        backend.wait_before_poll().await;
+        match read().await {
+            Ok(current) if current.uid() == created.uid() => return Ok(current),
+            Err(error) if error.exit_status() != ExitStatus::NotFound => {
+                failures += 1;
+                if failures == READ_FAILURES_MAX {
+                    return Err(PluginError::failed(format!(
+                        "{error}; the operator continues with {object}, so check its status later"
+                    )));
+                }
+            }
+            Ok(_) | Err(_) => {
+                let message = format!("{object} was deleted before it reported a result");
+                return Err(PluginError::failed(message));
+            }
+        }
+    }
+}

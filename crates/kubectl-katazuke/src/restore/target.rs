@@ -1,0 +1,96 @@
+//! Validates the arguments of `restore`. The API server does not see those of a dry run.
+
+use api::RestoreSpec;
+use k8s_openapi::jiff::Timestamp;
+use k8s_openapi::jiff::civil::DateTime;
+
+use crate::PluginError;
+use crate::cli::RestoreArgs;
+
+const NAME_LENGTH_MAX: usize = 40;
+
+/// Returns `spec.restore` without its store and source cluster.
+pub(super) fn parse(args: &RestoreArgs, now: Timestamp) -> Result<RestoreSpec, PluginError> {
+    if !is_cluster_name(&args.name) {
+        return Err(PluginError::refused(format!(
+            "invalid name {}; use at most {NAME_LENGTH_MAX} lowercase letters, digits and \
+             hyphens, starting with a letter and not ending with a hyphen",
+            args.name
+        )));
+    }
+    if let Some(gtid) = args.before_gtid.as_ref().filter(|it| !is_one_gtid(it)) {
+        return Err(PluginError::refused(format!(
+            "--before-gtid {gtid} is not one GTID, such as 3e11fa47-71ca-11e1-9e33-c80aa9429562:23"
+        )));
+    }
+    let time = args.time.as_deref().map(|text| parse_time(text, now));
+    Ok(RestoreSpec {
+        backup: args.backup.clone(),
+        time: time.transpose()?.map(|time| time.to_string()),
+        before_gtid: args.before_gtid.clone(),
+        databases: args.databases.clone(),
+        ..RestoreSpec::default()
+    })
+}
+
+fn parse_time(text: &str, now: Timestamp) -> Result<Timestamp, PluginError> {
+    let problem = match text.parse::<Timestamp>() {
+        Ok(time) if time <= now => return Ok(time),
+        Ok(_) => "is in the future; check its UTC offset, or omit --time to restore everything",
+        Err(_) if text.parse::<DateTime>().is_ok() => {
+            "has no time zone, so the restore could stop hours before or after the intended time; \
+             append Z or a UTC offset such as +01:00"
+        }
+        Err(_) => "is not an RFC 3339 time, such as 2026-12-24T10:15:00+01:00",
+    };
+    Err(PluginError::refused(format!("--time {text} {problem}")))
+}
+
+fn is_cluster_name(name: &str) -> bool {
+    let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
+    name.len() <= NAME_LENGTH_MAX
+        && name.starts_with(|c: char| c.is_ascii_lowercase())
+        && !name.ends_with('-')
+        && name.chars().all(is_allowed)
+}
+
+/// Matches `uuid:number` and `uuid:tag:number`.
+fn is_one_gtid(text: &str) -> bool {
+    let parts: Vec<&str> = text.split(':').collect();
+    let (uuid, number) = match parts[..] {
+        [uuid, number] => (uuid, number),
+        [uuid, tag, number] if tag.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_') => {
+            (uuid, number)
+        }
+        _ => return false,
+    };
+    uuid.split('-').map(str::len).eq([8, 4, 4, 4, 12])
+        && uuid.chars().all(|c| c.is_ascii_hexdigit() || c == '-')
+        && !number.starts_with(['0', '+'])
+        && number.parse::<u64>().is_ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn converts_any_offset_to_utc_and_keeps_fractions() {
+        let now = "2026-12-25T00:00:00Z".parse().unwrap();
+        for (text, expected) in [
+            ("2026-12-24T10:15:00Z", "2026-12-24T10:15:00Z"),
+            ("2026-12-24t10:15:00z", "2026-12-24T10:15:00Z"),
+            ("2026-12-24 10:15:00-08:00", "2026-12-24T18:15:00Z"),
+            ("2026-12-24T10:15:00.25+05:45", "2026-12-24T04:30:00.25Z"),
+        ] {
+            assert_eq!(parse_time(text, now).unwrap().to_string(), expected);
+        }
+    }
+
+    #[test]
+    fn accepts_exactly_one_gtid() {
+        let is_valid = |end| is_one_gtid(&format!("3E11FA47-71ca-11e1-9e33-c80aa9429562{end}"));
+        assert_eq!([":23", ":tag:23"].map(is_valid), [true; 2]);
+        assert_eq!(["", ":0", ":1-5", ":1:5", "0:1"].map(is_valid), [false; 5]);
+    }
+}
