@@ -320,6 +320,119 @@ groups:
         health alerts are suppressed. Set it to false when maintenance is complete.
       runbook: docs/runbooks/KatazukePauseForgotten.md
 
+- name: katazuke-backups
+  rules:
+  - record: katazuke:backup_condition_false
+    expr: max by (namespace, cluster, condition) (last_over_time(katazuke_backup_condition[90s])) == 0
+  # The cluster waits for its first backup.
+  - record: katazuke:backup_none
+    expr: |
+      max by (namespace, cluster) (katazuke_backup_needed == 1 unless katazuke_backup_last_success_timestamp_seconds)
+
+  # The condition also covers lag, relative to spec.backup.archiveEvery, and is Unknown while the
+  # cluster is offline. A paused cluster still accepts writes. Without a writable primary,
+  # KatazukeWritesUnavailable reports the cause.
+  - alert: KatazukeArchivingStalled
+    expr: |
+      katazuke:backup_condition_false{condition="Archiving"}
+      unless on (namespace, cluster) katazuke:cluster_condition_false{condition="Available"}
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: >-
+        Binary log archiving of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} has stalled
+      description: >-
+        Recent transactions are not in the store and cannot be restored. Commits are unaffected.
+        Correct the cause in the condition Archiving before the binary logs are purged.
+      runbook: docs/runbooks/KatazukeArchivingStalled.md
+
+  # Fires for an hour after katazuke_backup_needed rises (more changes than decreases), even if a
+  # new backup has ended the need. It also rises when a cluster is recreated or upgraded to
+  # another release series.
+  - alert: KatazukeArchiveGap
+    expr: |
+      group by (namespace, cluster) (changes(katazuke_backup_needed[1h]) > resets(katazuke_backup_needed[1h]))
+      and on (namespace, cluster) last_over_time(katazuke_backup_needed[90s])
+      unless on (namespace, cluster) last_over_time(katazuke:backup_none[1h])
+      unless on (namespace, cluster)
+        count by (namespace, cluster) (
+          group by (namespace, cluster, series) (
+            label_replace(last_over_time(mysql_version_info[2h]), "series", "$1", "version", "(\\d+\\.\\d+).*")
+          )
+        ) > 1
+    labels:
+      severity: warning
+    annotations:
+      summary: >-
+        The binary log archive of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} has a gap
+      description: >-
+        Binary logs were purged before they were archived, or the cluster continued without
+        archived transactions. Times between the gap and the next backup cannot be restored. Check
+        that the automatic backup succeeds, and find the cause in the cluster's Events.
+      runbook: docs/runbooks/KatazukeArchiveGap.md
+
+  - alert: KatazukeBackupNeeded
+    expr: |
+      max by (namespace, cluster) (last_over_time(katazuke_backup_needed[90s])) == 1
+      unless on (namespace, cluster) katazuke:cluster_planned
+    for: 2h
+    labels:
+      severity: warning
+    annotations:
+      summary: >-
+        No backup can restore the latest transactions of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }}
+      description: >-
+        The first backup, or the one after an archive gap or an upgrade, has not completed within
+        two hours. Check why the MySQLBackup is pending, slow or failing.
+      runbook: docs/runbooks/KatazukeBackupNeeded.md
+
+  # The operator retries a failed backup three times within the delay.
+  - alert: KatazukeBackupFailed
+    expr: |
+      katazuke:backup_condition_false{condition="BackedUp"}
+      unless on (namespace, cluster) katazuke:cluster_planned
+    for: 1h
+    labels:
+      severity: warning
+    annotations:
+      summary: >-
+        The backup of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} has failed or is overdue
+      description: >-
+        A restore must start from an older backup, if there is one, and takes longer. Correct the
+        cause in the condition BackedUp.
+      runbook: docs/runbooks/KatazukeBackupFailed.md
+
+  - alert: KatazukeBackupVerificationFailed
+    expr: katazuke:backup_condition_false{condition="Verified"}
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: >-
+        A backup of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} failed its verification
+      description: >-
+        The test restore failed or produced different data, so a real restore may too. Old backups
+        are kept until a verification passes. Correct the cause in the condition Verified, then
+        take a backup.
+      runbook: docs/runbooks/KatazukeBackupVerificationFailed.md
+
+  # The condition is Unknown while the restore makes progress.
+  - alert: KatazukeRestoreFailed
+    expr: |
+      katazuke:backup_condition_false{condition="Restored"}
+      unless on (namespace, cluster) katazuke:cluster_planned
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: >-
+        The restore into MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} is failing
+      description: >-
+        No instance starts until the restore succeeds. The condition Restored gives the cause and
+        says whether the operator retries.
+      runbook: docs/runbooks/KatazukeRestoreFailed.md
+
 - name: katazuke-operator
   rules:
   # One alert for all clusters.

@@ -10,12 +10,18 @@ use crate::test_bed;
 
 /// Alerts that cannot be triggered quickly on a real cluster. `monitoring.rs` tests them with
 /// simulated metrics.
-pub const SIMULATED_ALERTS: [&str; 5] = [
+pub const SIMULATED_ALERTS: [&str; 11] = [
     "KatazukeApiRefuses",
+    "KatazukeArchiveGap",
+    "KatazukeArchivingStalled",
+    "KatazukeBackupFailed",
+    "KatazukeBackupNeeded",
+    "KatazukeBackupVerificationFailed",
     "KatazukeCertificateEnding",
     "KatazukeGameDayFailed",
     "KatazukeGameDaysNotRun",
     "KatazukePanicked",
+    "KatazukeRestoreFailed",
 ];
 
 /// The timeout for an alert to fire or resolve.

@@ -13,9 +13,23 @@ use testbed::prometheus::{
 };
 
 const OPERATOR: &str = include_str!("exposition/operator.txt");
+const FAILING_BACKUPS: &str = include_str!("exposition/failing-backups.txt");
 const AGENT: &str = include_str!("exposition/agent.txt");
 /// Prometheus looks for new targets every five seconds.
 const SECONDS_MAX: u64 = 60;
+const EXPECTED_ALERTS: [&str; 11] = [
+    "KatazukeApiRefuses",
+    "KatazukeArchiveGap db/shop",
+    "KatazukeArchivingStalled db/shop",
+    "KatazukeBackupFailed db/shop",
+    "KatazukeBackupNeeded db/shop",
+    "KatazukeBackupVerificationFailed db/shop",
+    "KatazukeCertificateEnding db/shop",
+    "KatazukeGameDayFailed db/shop",
+    "KatazukeGameDaysNotRun",
+    "KatazukePanicked",
+    "KatazukeRestoreFailed db/shop",
+];
 
 #[test]
 fn every_alert_has_a_unit_test_and_all_of_them_pass() {
@@ -47,6 +61,10 @@ fn port(of: &FakeExporter, pod: &str, labels: &[(&str, &str)]) -> ScrapeTarget {
         address: of.address().to_string(),
         labels: known.into_iter().chain(labels).collect::<BTreeMap<_, _>>(),
     }
+}
+
+fn backup_needed(value: u8) -> String {
+    format!("katazuke_backup_needed{{namespace=\"db\",cluster=\"shop\"}} {value}")
 }
 
 /// These alerts fire, and no other.
@@ -103,26 +121,21 @@ fn prometheus_serves_dashboard_and_fires_simulated_alerts() {
     let failed =
         "katazuke_gameday_last_verdict{namespace=\"db\",cluster=\"shop\",verdict=\"Fail\"} 1\n";
     let missed = "katazuke_gameday_missed{namespace=\"db\",cluster=\"shop\"} 1\n";
-    operator.set_metrics(&format!("{panicked}{refused}{failed}{missed}"));
+    let gap = panicked.replace(&backup_needed(0), &backup_needed(1));
+    operator.set_metrics(&[gap.as_str(), refused, failed, missed, FAILING_BACKUPS].concat());
     agent.set_metrics(&AGENT.replace("expiry_time_seconds 4102444800", "expiry_time_seconds 1"));
-    let wanted = [
-        "KatazukeApiRefuses",
-        "KatazukeCertificateEnding db/shop",
-        "KatazukeGameDayFailed db/shop",
-        "KatazukeGameDaysNotRun",
-        "KatazukePanicked",
-    ];
-    let bare = wanted.map(|name| name.split(' ').next().unwrap());
+    let bare = EXPECTED_ALERTS.map(|name| name.split(' ').next().unwrap());
     assert_eq!(bare, SIMULATED_ALERTS, "those that alerts.rs leaves out");
-    let what = "the five alerts to fire, and no other";
+    let what = "the simulated alerts to fire, and no other";
     prometheus
-        .wait_until(what, SECONDS_MAX, firing_exactly(&wanted))
+        .wait_until(what, SECONDS_MAX, firing_exactly(&EXPECTED_ALERTS))
         .unwrap();
 
     operator.set_metrics(&panicked);
     agent.set_metrics(AGENT);
-    let what = "all alerts to resolve except KatazukePanicked, which lasts an hour";
+    let what = "all alerts to resolve except those that last an hour";
+    let lasting = ["KatazukeArchiveGap db/shop", "KatazukePanicked"];
     prometheus
-        .wait_until(what, SECONDS_MAX, firing_exactly(&wanted[4..]))
+        .wait_until(what, SECONDS_MAX, firing_exactly(&lasting))
         .unwrap();
 }
