@@ -326,6 +326,71 @@ spec:
       for: 8h
       labels:
         severity: warning
+  - name: katazuke-backups
+    rules:
+    - expr: max by (namespace, cluster, condition) (last_over_time(katazuke_backup_condition[90s])) == 0
+      record: katazuke:backup_condition_false
+    - alert: KatazukeArchivingStalled
+      annotations:
+        description: Recent transactions are not in the store and cannot be restored. Commits are unaffected. Correct the cause in the condition Archiving before the binary logs are purged.
+        runbook: docs/runbooks/KatazukeArchivingStalled.md
+        summary: Binary log archiving of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} has stalled
+      expr: |
+        katazuke:backup_condition_false{condition="Archiving"}
+        unless on (namespace, cluster) katazuke:cluster_condition_false{condition="Available"}
+      for: 10m
+      labels:
+        severity: warning
+    - alert: KatazukeArchiveGap
+      annotations:
+        description: Binary logs were purged before they were archived, or the cluster continued without archived transactions. Times between the gap and the next backup cannot be restored. Check that the automatic backup succeeds, and find the cause in the cluster's Events.
+        runbook: docs/runbooks/KatazukeArchiveGap.md
+        summary: The binary log archive of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} has a gap
+      expr: time() - max by (namespace, cluster) (last_over_time(katazuke_backup_last_gap_timestamp_seconds[90s])) < 3600
+      labels:
+        severity: warning
+    - alert: KatazukeBackupNeeded
+      annotations:
+        description: The first backup, or the one after an archive gap or an upgrade, has not completed within two hours. Check why the MySQLBackup is pending, slow or failing.
+        runbook: docs/runbooks/KatazukeBackupNeeded.md
+        summary: No backup can restore the latest transactions of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }}
+      expr: |
+        max by (namespace, cluster) (last_over_time(katazuke_backup_needed[90s])) == 1
+        unless on (namespace, cluster) katazuke:cluster_planned
+      for: 2h
+      labels:
+        severity: warning
+    - alert: KatazukeBackupFailed
+      annotations:
+        description: A restore must start from an older backup, if there is one, and takes longer. Correct the cause in the condition BackedUp.
+        runbook: docs/runbooks/KatazukeBackupFailed.md
+        summary: The backup of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} has failed or is overdue
+      expr: |
+        katazuke:backup_condition_false{condition="BackedUp"}
+        unless on (namespace, cluster) katazuke:cluster_planned
+      for: 1h
+      labels:
+        severity: warning
+    - alert: KatazukeBackupVerificationFailed
+      annotations:
+        description: The test restore failed or produced different data, so a real restore may too. Old backups are kept until a verification passes. Correct the cause in the condition Verified, then take a backup.
+        runbook: docs/runbooks/KatazukeBackupVerificationFailed.md
+        summary: A backup of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} failed its verification
+      expr: katazuke:backup_condition_false{condition="Verified"}
+      for: 5m
+      labels:
+        severity: warning
+    - alert: KatazukeRestoreFailed
+      annotations:
+        description: No instance starts until the restore succeeds. The condition Restored gives the cause and says whether the operator retries.
+        runbook: docs/runbooks/KatazukeRestoreFailed.md
+        summary: The restore into MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} is failing
+      expr: |
+        katazuke:backup_condition_false{condition="Restored"}
+        unless on (namespace, cluster) katazuke:cluster_planned
+      for: 5m
+      labels:
+        severity: warning
   - name: katazuke-operator
     rules:
     - alert: KatazukeOperatorNotLeading

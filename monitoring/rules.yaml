@@ -324,10 +324,6 @@ groups:
   rules:
   - record: katazuke:backup_condition_false
     expr: max by (namespace, cluster, condition) (last_over_time(katazuke_backup_condition[90s])) == 0
-  # The cluster waits for its first backup.
-  - record: katazuke:backup_none
-    expr: |
-      max by (namespace, cluster) (katazuke_backup_needed == 1 unless katazuke_backup_last_success_timestamp_seconds)
 
   # The condition also covers lag, relative to spec.backup.archiveEvery, and is Unknown while the
   # cluster is offline. A paused cluster still accepts writes. Without a writable primary,
@@ -347,20 +343,9 @@ groups:
         Correct the cause in the condition Archiving before the binary logs are purged.
       runbook: docs/runbooks/KatazukeArchivingStalled.md
 
-  # Fires for an hour after katazuke_backup_needed rises (more changes than decreases), even if a
-  # new backup has ended the need. It also rises when a cluster is recreated or upgraded to
-  # another release series.
+  # Fires for an hour, even if a new backup has succeeded.
   - alert: KatazukeArchiveGap
-    expr: |
-      group by (namespace, cluster) (changes(katazuke_backup_needed[1h]) > resets(katazuke_backup_needed[1h]))
-      and on (namespace, cluster) last_over_time(katazuke_backup_needed[90s])
-      unless on (namespace, cluster) last_over_time(katazuke:backup_none[1h])
-      unless on (namespace, cluster)
-        count by (namespace, cluster) (
-          group by (namespace, cluster, series) (
-            label_replace(last_over_time(mysql_version_info[2h]), "series", "$1", "version", "(\\d+\\.\\d+).*")
-          )
-        ) > 1
+    expr: time() - max by (namespace, cluster) (last_over_time(katazuke_backup_last_gap_timestamp_seconds[90s])) < 3600
     labels:
       severity: warning
     annotations:

@@ -49,54 +49,19 @@ tests:
     exp_samples:
     - {labels: '{alertname="KatazukeWritesUnavailable",namespace="db",cluster="down"}', value: 1}
 
-- name: a gap alerts for an hour, even if one scrape saw it
+- name: a gap alerts for an hour, but a first backup does not
   interval: 1m
   input_series:
-  - {series: 'katazuke_backup_needed{namespace="db",cluster="gap"}', values: '0x9 1 0x90'}
-  - {series: 'katazuke_backup_last_success_timestamp_seconds{namespace="db",cluster="gap"}', values: '1x200'}
-  - {series: 'katazuke_backup_needed{namespace="db",cluster="deleted"}', values: '0x9 1 stale'}
-  - {series: 'katazuke_backup_last_success_timestamp_seconds{namespace="db",cluster="deleted"}', values: '1x10 stale'}
-  # A patch upgrade needs no backup, so this is a gap.
-  - {series: 'katazuke_backup_needed{namespace="db",cluster="patched"}', values: '0x9 1 0x90'}
-  - {series: 'katazuke_backup_last_success_timestamp_seconds{namespace="db",cluster="patched"}', values: '1x200'}
-  - {series: 'mysql_version_info{namespace="db",cluster="patched",version="9.7.0"}', values: '1x8 stale'}
-  - {series: 'mysql_version_info{namespace="db",cluster="patched",version="9.7.1"}', values: '_x5 1x90'}
-  - {series: 'katazuke_leading', values: '1x200'}
-  promql_expr_test:
-  - {expr: *firing, eval_time: 9m}
-  - expr: *firing
-    eval_time: 10m
-    exp_samples:
-    - {labels: '{alertname="KatazukeArchiveGap",namespace="db",cluster="gap"}', value: 1}
-    - {labels: '{alertname="KatazukeArchiveGap",namespace="db",cluster="deleted"}', value: 1}
-    - {labels: '{alertname="KatazukeArchiveGap",namespace="db",cluster="patched"}', value: 1}
-  - expr: *firing
-    eval_time: 65m
-    exp_samples:
-    - {labels: '{alertname="KatazukeArchiveGap",namespace="db",cluster="gap"}', value: 1}
-    - {labels: '{alertname="KatazukeArchiveGap",namespace="db",cluster="patched"}', value: 1}
-  - {expr: *firing, eval_time: 71m}
-
-- name: a first backup, a recreated cluster and an upgrade are not gaps
-  interval: 1m
-  input_series:
-  # The operator may report the backup before the archiver has listed it.
+  - {series: 'katazuke_backup_last_gap_timestamp_seconds{namespace="db",cluster="gap"}', values: '_x10 600x90'}
   - {series: 'katazuke_backup_needed{namespace="db",cluster="new"}', values: '1x9 0x90'}
-  - {series: 'katazuke_backup_last_success_timestamp_seconds{namespace="db",cluster="new"}', values: '_x9 1x90'}
-  - {series: 'katazuke_backup_needed{namespace="db",cluster="recreated"}', values: '0x4 stale _x4 1x4 0x90'}
-  - {series: 'katazuke_backup_last_success_timestamp_seconds{namespace="db",cluster="recreated"}', values: '1x4 stale _x8 1x90'}
-  - {series: 'katazuke_backup_needed{namespace="db",cluster="upgraded"}', values: '0x9 1x4 0x90'}
-  - {series: 'katazuke_backup_last_success_timestamp_seconds{namespace="db",cluster="upgraded"}', values: '1x200'}
-  - {series: 'mysql_version_info{namespace="db",cluster="upgraded",version="8.4.2"}', values: '1x9 stale'}
-  - {series: 'mysql_version_info{namespace="db",cluster="upgraded",version="9.7.0"}', values: '_x5 1x90'}
   - {series: 'katazuke_leading', values: '1x200'}
   promql_expr_test:
   - {expr: *firing, eval_time: 9m}
-  - {expr: *firing, eval_time: 10m}
-  - {expr: *firing, eval_time: 14m}
-  - {expr: *firing, eval_time: 30m}
-  - {expr: *firing, eval_time: 69m}
-  - {expr: *firing, eval_time: 75m}
+  - expr: *firing
+    eval_time: 69m
+    exp_samples:
+    - {labels: '{alertname="KatazukeArchiveGap",namespace="db",cluster="gap"}', value: 1}
+  - {expr: *firing, eval_time: 70m}
 
 - name: a backup that is needed for two hours alerts
   interval: 1m

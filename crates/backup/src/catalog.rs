@@ -52,6 +52,7 @@ impl Backup {
             size_bytes: self.manifest.size_bytes,
             mysql_version: self.manifest.mysql_version.clone(),
             verification: self.verification.clone(),
+            retention_problem: None,
         }
     }
 }

@@ -107,8 +107,8 @@ impl BackupError {
             Self::Unrestorable(_) => ("TargetUnreachable", ""),
             Self::Sql { source, .. } if server_code(source) == Some(ER_ACCESS_DENIED) => (
                 "BackupAccountRejected",
-                ". Pods that an older operator created have no backup account. Delete the \
-                 instance Pods one at a time, the primary last",
+                ". Pods that an older operator created have no backup account. Recreate them \
+                 with a rolling restart (docs/guide/upgrade.md)",
             ),
             Self::Sql { .. } => ("MySQLError", ""),
             Self::Io { source, .. } if source.kind() == io::ErrorKind::StorageFull => {

@@ -84,6 +84,8 @@ pub struct BackupSummary {
     pub mysql_version: String,
     /// `None` if it was not verified.
     pub verification: Option<Verification>,
+    /// Why the Job could not delete expired backups. Only in a [`JobResult`].
+    pub retention_problem: Option<Box<Problem>>,
 }
 
 /// The result of restoring a backup and comparing table checksums.

@@ -37,6 +37,12 @@ pub enum ObjectStoreError {
     NotReady(String),
 }
 
+/// Installs SeaweedFS if necessary, and returns its executable.
+pub fn seaweedfs_program() -> Result<PathBuf, HostError> {
+    let prefix = conda_environment("seaweedfs", &[PACKAGE], &Progress::stderr())?;
+    Ok(prefix.join("bin/weed"))
+}
+
 /// A running store with temporary data. It stops when dropped or when the starting thread exits.
 /// Its ports are fixed, so only one can run at a time.
 #[derive(Debug)]
@@ -49,8 +55,7 @@ pub struct ObjectStore {
 impl ObjectStore {
     /// Starts the store and creates [`BUCKET`].
     pub fn start(cluster: &Cluster) -> Result<Self, ObjectStoreError> {
-        let prefix = conda_environment("seaweedfs", &[PACKAGE], &Progress::stderr())?;
-        let program = prefix.join("bin/weed");
+        let program = seaweedfs_program()?;
         let folder = tempfile::tempdir()?;
         let accounts = json!({"identities": [{
             "name": "test",

@@ -200,7 +200,7 @@ fn pipe_last_binlog(cluster: &Cluster, baseline: &BaselineServer) -> Duration {
 
 /// The rows are random, so compression does not shrink them.
 async fn write_large_transaction(admin: &mut Conn) {
-    let row = vec!["RANDOM_BYTES(1000)"; 5].join(",");
+    let row = ["RANDOM_BYTES(1000)"; 5].join(",");
     let statements = format!(
         "CREATE TABLE shop.large (id INT AUTO_INCREMENT PRIMARY KEY, content BLOB); \
          INSERT INTO shop.large {NUMBERS} SELECT NULL, CONCAT({row}) FROM n, n AS m WHERE m.i <= 100"

@@ -134,7 +134,7 @@ impl BinlogPurger {
             Some(Hold::NotOnReplicas) => {
                 self.warn_blocked("too few semi-sync replicas have applied them");
             }
-            Some(Hold::NotArchived) | None => {}
+            Some(Hold::Unarchived) | None => {}
         }
         if count == 0 {
             return Ok(());
@@ -323,7 +323,7 @@ async fn query_applied(options: &Options, server: &ServerState, stored: Topology
             .max(topology.instances.saturating_sub(1) as usize),
         replicas: replicas.into_iter().flatten().collect(),
         required_acks: topology.k as usize,
-        archived: archiver::query_archived(options).await,
+        archived: archiver::query_archived(&options.config_dir).await,
     }
 }
 

@@ -28,7 +28,9 @@ use round::{ArchiveEnd, Archiver};
 
 /// The delay after an incomplete round or a first failure, such as a closed dump connection.
 const QUICK_RETRY_INTERVAL: Duration = Duration::from_millis(100);
-const RETRY_INTERVAL: Duration = Duration::from_secs(2);
+const RETRY_INTERVAL_MAX: Duration = Duration::from_secs(2);
+/// Longer, because listing a day of segments takes many requests.
+const RELOAD_INTERVAL_MAX: Duration = Duration::from_secs(15);
 const CATALOG_INTERVAL: Duration = Duration::from_secs(15);
 const FINAL_ROUND_TIMEOUT: Duration = Duration::from_secs(10);
 const LISTED_BACKUPS_MAX: usize = 100;
@@ -62,6 +64,7 @@ async fn run_rounds(
     interval: Duration,
     status: &watch::Sender<ArchiverStatus>,
 ) {
+    let mut backoff = QUICK_RETRY_INTERVAL;
     loop {
         let started = Instant::now();
         match archiver.run_round().await {
@@ -72,18 +75,18 @@ async fn run_rounds(
                         tracing::info!("archiving resumed");
                     }
                 });
+                backoff = QUICK_RETRY_INTERVAL;
                 sleep_until(started + interval).await;
             }
             Ok(None) => sleep(QUICK_RETRY_INTERVAL).await,
             Err(error) => {
-                let is_first = status.borrow().failure.is_none();
                 status.send_modify(|status| record_failure(status, &error));
-                sleep(if is_first {
-                    QUICK_RETRY_INTERVAL
-                } else {
-                    RETRY_INTERVAL
-                })
-                .await;
+                sleep(backoff).await;
+                let limit = match archiver.needs_reload() {
+                    true => RELOAD_INTERVAL_MAX,
+                    false => RETRY_INTERVAL_MAX,
+                };
+                backoff = (backoff * 4).min(limit);
             }
         }
     }

@@ -100,6 +100,11 @@ impl<'a> Archiver<'a> {
         outcome
     }
 
+    /// Whether the next round must list the archive again.
+    pub(super) fn needs_reload(&self) -> bool {
+        self.store.is_none()
+    }
+
     async fn load(&mut self) -> Result<Store, BackupError> {
         self.stream = None;
         let store = open_own_directory(&self.options.store, &self.options.cluster)?;
@@ -133,13 +138,12 @@ impl<'a> Archiver<'a> {
         primary: &InstanceState,
         wanted: GtidSet,
     ) -> Result<Option<Timestamp>, BackupError> {
-        let mut stream = match stream {
-            Some(stream) => stream,
-            None => {
-                let address = &self.options.primary;
-                self.open_stream(address, primary, &GtidSet::default())
-                    .await?
-            }
+        let mut stream = if let Some(stream) = stream {
+            stream
+        } else {
+            let address = &self.options.primary;
+            self.open_stream(address, primary, &GtidSet::default())
+                .await?
         };
         let time = Some(primary.time);
         let is_complete = self.copy(store, &mut stream, wanted, time).await?;

@@ -102,15 +102,15 @@ impl<'a> BackupJob<'a> {
             manifest: snapshot.manifest,
             verification,
         };
+        let mut summary = backup.summary();
         if backup.is_verified() {
             self.progress.begin("Pruning");
             let keep_for = SignedDuration::from_secs(self.options.keep_for_seconds.into());
             // The backup is usable, and write-protected buckets never allow deletion.
-            if let Err(error) = retention::prune(&self.store, keep_for).await {
-                tracing::error!(%error, "failed to delete expired backups");
-            }
+            let pruned = retention::prune(&self.store, keep_for).await;
+            summary.retention_problem = pruned.err().map(|error| error.to_problem().into());
         }
-        Ok(backup.summary())
+        Ok(summary)
     }
 
     /// Tries the donors in order. After a drifted backup it begins with the last, the primary,

@@ -129,7 +129,7 @@ pub(crate) mod tests {
             content: Vec<String>, position: prop::sample::Index, byte: u8,
         ) {
             let mut line = encode(&content).unwrap();
-            prop_assert_eq!(line.iter().filter(|byte| **byte == b'\n').count(), 1);
+            prop_assert_eq!(line.iter().position(|byte| *byte == b'\n'), Some(line.len() - 1));
             prop_assert_eq!(decode::<Vec<String>>(&line), Ok(content.clone()));
             let position = position.index(line.len() - 1);
             prop_assert!(decode::<Vec<String>>(&line[..position]).is_err());

@@ -88,7 +88,7 @@ pub(super) async fn locate(
             let message = format!("{target} is not in the archive. {window}");
             return Err(BackupError::other("TargetNotArchived", message));
         }
-        _ => bisect(store, &Vec::from_iter(existing.iter().copied()), target).await?,
+        _ => bisect(store, &existing, target).await?,
     };
     if !target.is_within(&segment) {
         return Err(refuse("is before the archive's start or in a gap"));
@@ -144,10 +144,11 @@ fn candidates<'a>(
 /// target could be in its segment.
 async fn bisect(
     store: &Store,
-    sequences: &[u64],
+    sequences: &BTreeSet<u64>,
     target: &Target,
 ) -> Result<SegmentHeader, BackupError> {
-    let (mut open, mut found, mut damaged) = (sequences.to_vec(), None, Vec::new());
+    let mut open: Vec<u64> = sequences.iter().copied().collect();
+    let (mut found, mut damaged) = (None, Vec::new());
     while !open.is_empty() {
         let middle = open.len() / 2;
         match read_header(store, open[middle]).await {

@@ -169,6 +169,7 @@ pub(super) fn metric_values(
         archive_lag: caught_up_at.map(|at| snapshot.now.saturating_sub(at).max(0)),
         restorable_until: caught_up_at,
         restore_duration: passed.and_then(|it| i64::try_from(it.restore_seconds).ok()),
+        last_gap: catalog.as_ref().and_then(|it| it.last_gap_at),
         needed: catalog
             .as_ref()
             .map(|it| i64::from(it.backup_needed.is_some())),

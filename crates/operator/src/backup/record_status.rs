@@ -99,7 +99,10 @@ fn succeeded(backup: &MySQLBackup, summary: &BackupSummary, now: i64) -> MySQLBa
     let verification = verification_status(summary.verification.as_ref());
     let size = format_size(summary.size_bytes);
     let detail = verification.message.as_deref().unwrap_or_default();
-    let message = format!("Backup {} ({size}) is in the store. {detail}", summary.id);
+    let mut message = format!("Backup {} ({size}) is in the store. {detail}", summary.id);
+    if let Some(problem) = &summary.retention_problem {
+        message.extend([" Expired backups were not deleted. ", &problem.message]);
+    }
     let state = ConditionState::new(Some(true), "Succeeded", message);
     MySQLBackupStatus {
         id: Some(summary.id.clone()),

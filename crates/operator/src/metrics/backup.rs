@@ -8,7 +8,7 @@ use prometheus_client::registry::Registry;
 use super::{ClusterLabels, PerClusterFamily};
 
 /// The names and help texts of the gauges, in the order of [`BackupValues::in_order`].
-const GAUGES: [(&str, &str); 6] = [
+const GAUGES: [(&str, &str); 7] = [
     (
         "backup_last_success_timestamp_seconds",
         "When the newest backup was taken, as Unix time",
@@ -30,6 +30,10 @@ const GAUGES: [(&str, &str); 6] = [
         "Duration of the test restore in the last passed verification",
     ),
     (
+        "backup_last_gap_timestamp_seconds",
+        "When the archive last recorded a gap or a fork, as Unix time",
+    ),
+    (
         "backup_needed",
         "1 while no backup can restore the latest transactions",
     ),
@@ -43,6 +47,7 @@ pub(crate) struct BackupValues {
     pub archive_lag: Option<i64>,
     pub restorable_until: Option<i64>,
     pub restore_duration: Option<i64>,
+    pub last_gap: Option<i64>,
     pub needed: Option<i64>,
 }
 
@@ -54,6 +59,7 @@ impl BackupValues {
             self.archive_lag,
             self.restorable_until,
             self.restore_duration,
+            self.last_gap,
             self.needed,
         ]
     }

@@ -98,7 +98,7 @@ async fn takes_the_first_backup_stays_quiet_and_cleans_up() {
     let objects = |env: &TestEnv| ["services", "secrets", "pods"].map(|it| names(env, it));
     let before = objects(&env);
     env.api.change("mysqlclusters", "shop", |it| {
-        it["spec"]["backup"] = json!({"store": store()})
+        it["spec"]["backup"] = json!({"store": store()});
     });
     set_catalog(
         &env,
@@ -127,7 +127,7 @@ async fn takes_the_first_backup_stays_quiet_and_cleans_up() {
     assert_eq!(env.api.writes_and_events()[writes.len()..], [""; 0]);
 
     env.api.change("mysqlclusters", "shop", |it| {
-        it["spec"]["backup"] = Value::Null
+        it["spec"]["backup"] = Value::Null;
     });
     env.wait_until("the objects are removed", WAIT_TIMEOUT, |env| {
         let is_empty = ["deployments", "mysqlbackups"].map(|it| env.api.all(it).is_empty());

@@ -74,6 +74,14 @@ pub enum DemoError {
         /// The record.
         record: String,
     },
+    /// The restored table is not as it was.
+    #[error("the restored table has the rows {found:?} instead of {expected:?}")]
+    RestoredRowsDiffer {
+        /// The rows before the table was dropped.
+        expected: String,
+        /// The rows after the restore.
+        found: String,
+    },
     /// Two servers acknowledged writes at once.
     #[error(
         "possible split-brain: the write history shows {terms} primary terms, but the primary \

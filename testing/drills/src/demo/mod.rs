@@ -8,6 +8,7 @@ mod example;
 mod measure;
 mod operator_killer;
 mod report;
+mod restore;
 mod step;
 mod teardown;
 
@@ -78,6 +79,7 @@ pub fn demo(
     }
     // What was broken stays to be looked at, and the cluster with it.
     played?;
+    restore::drop_table_and_restore(&harness, &play.name, &mut terminal)?;
     finish_demo(play, &history, at_the_end, &mut terminal)
 }
 

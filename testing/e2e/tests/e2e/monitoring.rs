@@ -121,8 +121,8 @@ fn prometheus_serves_dashboard_and_fires_simulated_alerts() {
     let failed =
         "katazuke_gameday_last_verdict{namespace=\"db\",cluster=\"shop\",verdict=\"Fail\"} 1\n";
     let missed = "katazuke_gameday_missed{namespace=\"db\",cluster=\"shop\"} 1\n";
-    let gap = panicked.replace(&backup_needed(0), &backup_needed(1));
-    operator.set_metrics(&[gap.as_str(), refused, failed, missed, FAILING_BACKUPS].concat());
+    let needed = panicked.replace(&backup_needed(0), &backup_needed(1));
+    operator.set_metrics(&[needed.as_str(), refused, failed, missed, FAILING_BACKUPS].concat());
     agent.set_metrics(&AGENT.replace("expiry_time_seconds 4102444800", "expiry_time_seconds 1"));
     let bare = EXPECTED_ALERTS.map(|name| name.split(' ').next().unwrap());
     assert_eq!(bare, SIMULATED_ALERTS, "those that alerts.rs leaves out");
@@ -134,7 +134,7 @@ fn prometheus_serves_dashboard_and_fires_simulated_alerts() {
     operator.set_metrics(&panicked);
     agent.set_metrics(AGENT);
     let what = "all alerts to resolve except those that last an hour";
-    let lasting = ["KatazukeArchiveGap db/shop", "KatazukePanicked"];
+    let lasting = ["KatazukePanicked"];
     prometheus
         .wait_until(what, SECONDS_MAX, firing_exactly(&lasting))
         .unwrap();

@@ -1,5 +1,5 @@
-//! Privileged SQL sessions on a test instance, which simulate manual changes. Uses the agent's
-//! account.
+//! SQL sessions on a test instance, with the agent's account to simulate manual changes, or with
+//! the application's.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, OptsBuilder};
 
 use super::passwords::AgentPasswordWatcher;
-use super::{HarnessError, TestHarness};
+use super::{HarnessError, MysqlClusterName, TestHarness};
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -36,17 +36,40 @@ impl TestHarness {
         passwords: &AgentPasswordWatcher,
     ) -> Result<AdminSession<'_>, HarnessError> {
         let found: Pod = self.get(namespace, pod)?;
-        let processes = self.processes(namespace, pod)?;
         let password = passwords.get(&found.metadata.uid.unwrap_or_default());
         let password = password.ok_or_else(|| HarnessError::MissingField {
             what: pod.to_owned(),
             field: "recorded agent password",
         })?;
-        let socket = processes.path(&format!("{}/mysqld.sock", wire::layout::RUN_DIR));
-        let options = OptsBuilder::default()
-            .socket(Some(socket.to_string_lossy()))
+        let login = OptsBuilder::default()
             .user(Some("katazuke_agent"))
-            .pass(Some(password))
+            .pass(Some(password));
+        self.open_session(namespace, pod, login)
+    }
+
+    /// Connects to the application's database through the Pod's Unix socket.
+    pub fn app_session(
+        &self,
+        name: &MysqlClusterName,
+        pod: &str,
+    ) -> Result<AdminSession<'_>, HarnessError> {
+        let app = self.app_credentials(name)?;
+        let login = OptsBuilder::default()
+            .user(Some(app.user))
+            .pass(Some(app.password));
+        self.open_session(&name.namespace, pod, login.db_name(Some(app.database)))
+    }
+
+    fn open_session(
+        &self,
+        namespace: &str,
+        pod: &str,
+        login: OptsBuilder,
+    ) -> Result<AdminSession<'_>, HarnessError> {
+        let processes = self.processes(namespace, pod)?;
+        let socket = processes.path(&format!("{}/mysqld.sock", wire::layout::RUN_DIR));
+        let options = login
+            .socket(Some(socket.to_string_lossy()))
             .max_allowed_packet(Some(1 << 24))
             .wait_timeout(Some(28_800));
         let connection = self.with_query_timeout(format!("log in on {pod}"), Conn::new(options))?;

@@ -38,7 +38,7 @@ pub(super) enum Hold {
     /// A replica needs it from the primary, or from this instance after a failover.
     NotOnReplicas,
     /// Point-in-time recovery needs it. Ignored under critical pressure.
-    NotArchived,
+    Unarchived,
 }
 
 /// Every reason to keep the binlogs that contain `gtids` belongs here. mysqld's own expiry
@@ -56,7 +56,7 @@ fn find_hold(gtids: &GtidSet, applied: &AppliedGtids, pressure: Pressure) -> Opt
         .as_ref()
         .is_none_or(|set| set.contains(gtids));
     if pressure == Pressure::High && !is_archived {
-        return Some(Hold::NotArchived);
+        return Some(Hold::Unarchived);
     }
     let required = match pressure {
         Pressure::High => applied.expected_replicas.max(applied.required_acks),

@@ -77,9 +77,12 @@ async fn two_archivers_a_switchover_and_purged_binlogs() {
     assert_contains(&backups.failed_restore(&[&in_gap]).await, &["in a gap"]);
     assert_eq!(
         restored_rows(&backups, &[&before_gap]).await,
-        Vec::from_iter(1..=6)
+        (1..=6).collect::<Vec<_>>()
     );
-    assert_eq!(restored_rows(&backups, &[]).await, Vec::from_iter(1..=10));
+    assert_eq!(
+        restored_rows(&backups, &[]).await,
+        (1..=10).collect::<Vec<_>>()
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -63,11 +63,10 @@ async fn a_missing_truncated_or_altered_object_fails_the_restore_and_is_named() 
     let objects = backups.objects();
     let manifest = only_entry(&objects.join("backups"));
     let piece = only_entry(&objects.join("data")).join("000000");
-    let mut segments = Vec::from_iter(
-        fs::read_dir(objects.join("log"))
-            .unwrap()
-            .map(|it| it.unwrap().path()),
-    );
+    let mut segments = fs::read_dir(objects.join("log"))
+        .unwrap()
+        .map(|it| it.unwrap().path())
+        .collect::<Vec<_>>();
     segments.sort();
     for path in [&manifest, &piece, &segments[segments.len() - 2]] {
         let original = fs::read(path).unwrap();
@@ -87,32 +86,4 @@ async fn a_missing_truncated_or_altered_object_fails_the_restore_and_is_named() 
         assert_contains(&backups.failed_restore(&[]).await, &[expected]);
         fs::write(path, original).unwrap();
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn zz_generate() {
-    let (cluster, backups, archiver) = super::start_archiving(1).await;
-    let run = async |sql| crate::no_op_transactions::run_as_admin(&cluster, 0, sql).await;
-    run("SET sql_log_bin=0; TRUNCATE mysql.time_zone_transition; TRUNCATE mysql.help_topic; SET sql_log_bin=1; INSERT INTO shop.w VALUES (1)").await;
-    archiver.wait_for_round().await;
-    backups.create(&cluster, &[0], &["--name=fixture"]).await;
-    for sql in [
-        "INSERT INTO shop.w VALUES (2)",
-        "INSERT INTO shop.w VALUES (3)",
-        "DELETE FROM shop.w WHERE id=1",
-    ] {
-        run(sql).await;
-        archiver.wait_for_round().await;
-    }
-    archiver.stop().await;
-    eprintln!("{}", backups.list().await.unwrap());
-    assert!(
-        Command::new("cp")
-            .arg("-r")
-            .arg(backups.path("store"))
-            .arg(std::env::var("FIXTURE").unwrap())
-            .status()
-            .unwrap()
-            .success()
-    );
 }

@@ -128,7 +128,7 @@ async fn restored(backups: &Backups, arguments: &[&str]) -> (BTreeSet<Row>, gtid
     let (cluster, summary) = backups.restore(arguments).await;
     eprintln!("{arguments:?}: {summary:?}");
     let queries = (0..TERMS).map(|term| format!("SELECT {term}, id FROM term{term}.w"));
-    let rows = select(&cluster, &Vec::from_iter(queries).join(" UNION ALL ")).await;
+    let rows = select(&cluster, &queries.collect::<Vec<_>>().join(" UNION ALL ")).await;
     (
         rows.into_iter().collect(),
         cluster.query_server(0).await.executed,
@@ -178,7 +178,7 @@ async fn random_points_across_three_failovers_hold_exactly_the_expected_rows() {
     for point in 0..5 {
         let in_term = |it: &usize| history[*it].rows.iter().any(|row| row.0 == point % TERMS);
         let index = random
-            .choice(Vec::from_iter((0..history.len()).filter(in_term)))
+            .choice((0..history.len()).filter(in_term).collect::<Vec<_>>())
             .unwrap();
         let Logged {
             gtid, microseconds, ..

@@ -1,8 +1,13 @@
 //! Backups in object stores.
 
-use std::fs;
+use std::{fs, path::PathBuf, sync::Arc};
 
+use hyper::server::conn::http1;
+use hyper_util::{rt::TokioIo, service::TowerToHyperService};
 use nix::sys::signal::Signal;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
+use tokio::{net::TcpListener, sync::watch};
+use tokio_rustls::TlsAcceptor;
 
 use super::{assert_contains, insert, restored_rows};
 use crate::no_op_transactions::run_as_admin;
@@ -43,7 +48,10 @@ async fn back_up_and_restore(store: ObjectStore) {
         &["Cluster db/shop/", "Restorable times", "verified  second"],
     );
     assert!(!listing.contains("first"), "{listing}");
-    assert_eq!(restored_rows(&backups, &[]).await, Vec::from_iter(1..=101));
+    assert_eq!(
+        restored_rows(&backups, &[]).await,
+        (1..=101).collect::<Vec<_>>()
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -56,20 +64,65 @@ async fn azure_with_wrong_keys_two_archivers_and_an_outage() {
     back_up_and_restore(ObjectStore::azurite().await).await;
 }
 
+/// Accepts every request over HTTPS, and passes on its encryption header.
+async fn serve_overwriting_store(
+    listener: TcpListener,
+    tls: PathBuf,
+    seen: watch::Sender<Option<String>>,
+) {
+    let certificate = CertificateDer::from_pem_file(tls.join("tls.crt")).unwrap();
+    let key = PrivateKeyDer::from_pem_file(tls.join("tls.key")).unwrap();
+    let config = rustls::ServerConfig::builder().with_no_client_auth();
+    let acceptor = TlsAcceptor::from(Arc::new(
+        config.with_single_cert(vec![certificate], key).unwrap(),
+    ));
+    let router =
+        axum::Router::new().fallback(async move |headers: hyper::HeaderMap, _: bytes::Bytes| {
+            let key = headers.get("x-amz-server-side-encryption-aws-kms-key-id");
+            seen.send_replace(key.map(|it| it.to_str().unwrap().to_owned()));
+            [("etag", "1"), ("connection", "close")]
+        });
+    while let Ok((stream, _)) = listener.accept().await {
+        if let Ok(stream) = acceptor.accept(stream).await {
+            let (builder, service) = (
+                http1::Builder::new(),
+                TowerToHyperService::new(router.clone()),
+            );
+            tokio::spawn(builder.serve_connection(TokioIo::new(stream), service));
+        }
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn a_store_that_overwrites_objects_is_refused() {
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let mut backups = Backups::new().await;
+async fn a_private_ca_and_a_kms_key_are_used_and_a_store_that_overwrites_is_refused() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (mut backups, cluster) = (Backups::new().await, Cluster::start_empty(0).await);
     backups.store = vec![
         "--store-url=s3://backups".to_owned(),
-        format!("--store-endpoint=http://{}", listener.local_addr().unwrap()),
+        format!(
+            "--store-endpoint=https://{}",
+            listener.local_addr().unwrap()
+        ),
         format!("--store-secret-dir={}", backups.path("").display()),
+        "--store-encryption=KMS".to_owned(),
+        "--store-kms-key-id=key-1".to_owned(),
     ];
     for name in ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"] {
         fs::write(backups.path(name), "test").unwrap();
     }
-    let accept_all = axum::Router::new().fallback(async |_: bytes::Bytes| [("etag", "1")]);
-    tokio::spawn(async { axum::serve(listener, accept_all).await });
-    let archiver = backups.start_archiver(&Cluster::start_empty(0).await);
+    cluster
+        .ca()
+        .write_tls_files(&backups.path("server"), "store");
+    let (sender, kms_key) = watch::channel(None);
+    tokio::spawn(serve_overwriting_store(
+        listener,
+        backups.path("server"),
+        sender,
+    ));
+    let archiver = backups.start_archiver(&cluster);
+    archiver.wait_for_failure("StoreUnavailable").await;
+    assert_eq!(*kms_key.borrow(), None);
+    fs::write(backups.path("ca.crt"), cluster.ca().pem()).unwrap();
     archiver.wait_for_failure("StoreUnsupported").await;
+    assert_eq!(kms_key.borrow().as_deref(), Some("key-1"));
 }

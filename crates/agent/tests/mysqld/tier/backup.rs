@@ -133,7 +133,7 @@ impl Backups {
         let runtime = tokio::runtime::Handle::current();
         let task = tokio::task::spawn_blocking(move || {
             runtime.block_on(backup::archive(&options, &sender, async {
-                drop(stopped.await)
+                drop(stopped.await);
             }));
         });
         Archiver { status, stop, task }
@@ -286,7 +286,10 @@ impl Archiver {
         let waited = tokio::time::timeout(WAIT_TIMEOUT * 2, status.wait_for(wanted)).await;
         match waited {
             Ok(status) => status.unwrap().clone(),
-            Err(_) => panic!("no {what}; last seen {:#?}", *self.status.borrow()),
+            Err(elapsed) => panic!(
+                "no {what} ({elapsed}); last seen {:#?}",
+                *self.status.borrow()
+            ),
         }
     }
 
