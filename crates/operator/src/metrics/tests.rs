@@ -132,10 +132,9 @@ fn populate_all_families(metrics: &Metrics) {
     for gauge in [epoch, instances_ready, ackers, acknowledgements] {
         gauge.get_or_create(shop).set(1);
     }
-    for gauge in [settings_drifted, surplus_instances, unused_pvcs] {
+    for gauge in [settings_drifted, surplus_instances, unused_pvcs, ca_expiry] {
         gauge.get_or_create(shop).set(1);
     }
-    ca_expiry.get_or_create(shop).set(1);
     for counter in [ackers_removed, failovers, switchovers] {
         counter.get_or_create(shop).inc();
     }
