@@ -59,9 +59,14 @@ pub fn backup_job(
         let host = names::instance_host(&cluster.namespace, &cluster.name, *ordinal);
         format!("--donor={}", mysql_address(&host))
     }));
+    // The command accepts 136 years, and the spec twice as many.
+    let limited = |seconds: u64| seconds.min(u32::MAX.into());
     pod.add_args([
-        format!("--keep-for-seconds={}", backup.keep_for_seconds),
-        format!("--verify-every-seconds={}", backup.verify_every_seconds),
+        format!("--keep-for-seconds={}", limited(backup.keep_for_seconds)),
+        format!(
+            "--verify-every-seconds={}",
+            limited(backup.verify_every_seconds)
+        ),
     ]);
     pod.add_client_certificate(cluster);
     let ScratchSpec {

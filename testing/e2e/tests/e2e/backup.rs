@@ -149,7 +149,11 @@ fn restores_a_deleted_namespace_from_the_bucket_alone() {
     restored.apply_spec(&restore_spec(&source));
     let failed = restored.wait_until("the restore to fail", has_failed_restore);
     println!("with wrong credentials: {}", failed.message());
-    for words in ["The restore failed", "credentials", "retried automatically"] {
+    for words in [
+        "The restore failed",
+        "store's Secret",
+        "retried automatically",
+    ] {
         assert!(failed.message().contains(words), "{}", failed.message());
     }
     assert_eq!(test_bed().pods(&restored.name).unwrap(), []);
