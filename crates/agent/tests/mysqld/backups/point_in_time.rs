@@ -1,15 +1,16 @@
-//! Restores to random points across failovers. mysqlbinlog supplies the expected rows.
+//! Restores to random points across failovers. The expected rows come from the last
+//! primary's binary log, as mysql_async decodes it.
 
-use std::{collections::BTreeSet, fs};
+use std::collections::BTreeSet;
 
+use futures::TryStreamExt;
 use jiff::Timestamp;
-use mysql_async::prelude::Queryable;
+use mysql_async::{BinlogStreamRequest, binlog::events::EventData, prelude::Queryable};
 use wire::{Command, CommandOutcome, MysqldState, VolumeState};
 
 use super::{select, start_archiving};
 use crate::no_op_transactions::run_as_admin;
 use crate::tier::backup::Archiver;
-use crate::tier::wrappers::client_program;
 use crate::tier::writers::{Writers, wait_for_writes};
 use crate::tier::{Cluster, backup::Backups};
 
@@ -20,44 +21,42 @@ const TAIL_ROW: u64 = 1_000_000;
 /// A row: the primary's term, which names the database, and the ID.
 type Row = (usize, u64);
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Logged {
     gtid: String,
     microseconds: i64,
     rows: Vec<Row>,
 }
 
-fn read_history(cluster: &Cluster, ordinal: usize) -> Vec<Logged> {
-    let datadir = cluster.instances[ordinal].path("volume/data");
-    let index = fs::read_to_string(datadir.join("binlog.index")).unwrap();
-    let mut command = client_program("mysqlbinlog");
-    command
-        .args(["--base64-output=decode-rows", "-v"])
-        .args(index.lines());
-    let output = command.current_dir(datadir).output().unwrap();
-    assert!(output.status.success(), "{output:?}");
-    let (mut history, mut term) = (Vec::<Logged>::new(), None);
-    for line in String::from_utf8_lossy(&output.stdout).lines() {
-        if let Some(rest) = line.strip_prefix("# original_commit_timestamp=") {
-            let microseconds = rest.split(' ').next().unwrap().parse().unwrap();
+async fn read_history(cluster: &Cluster, ordinal: usize) -> Vec<Logged> {
+    let client = cluster.instances[ordinal].admin_client().await.unwrap();
+    let request = BinlogStreamRequest::new(99).with_non_blocking();
+    let mut stream = client.get_binlog_stream(request).await.unwrap();
+    let mut history = Vec::<Logged>::new();
+    while let Some(event) = stream.try_next().await.unwrap() {
+        let data = event.read_data().unwrap();
+        if let Some(EventData::GtidEvent(event)) = data {
             history.push(Logged {
-                microseconds,
-                ..Logged::default()
+                gtid: format!("{}:{}", gtid::Uuid::from_bytes(event.sid()), event.gno()),
+                microseconds: event.original_commit_timestamp().try_into().unwrap(),
+                rows: Vec::new(),
             });
-        } else if let Some(rest) = line.strip_prefix("SET @@SESSION.GTID_NEXT= '")
-            && rest.contains(':')
-        {
-            history.last_mut().unwrap().gtid = rest.split('\'').next().unwrap().to_owned();
-        } else if let Some(table) = line.strip_prefix("### INSERT INTO `") {
-            term = table
+        } else if let Some(EventData::RowsEvent(event)) = data {
+            let table = stream.get_tme(event.table_id()).unwrap();
+            let term = table
+                .database_name()
                 .strip_prefix("term")
-                .map(|it| it[..1].parse().unwrap());
-        } else if let (Some(id), Some(term)) = (line.strip_prefix("###   @1="), term) {
-            history
-                .last_mut()
                 .unwrap()
-                .rows
-                .push((term, id.parse().unwrap()));
+                .parse()
+                .unwrap();
+            for row in event.rows(table) {
+                let inserted = mysql_async::Row::try_from(row.unwrap().1.unwrap()).unwrap();
+                history
+                    .last_mut()
+                    .unwrap()
+                    .rows
+                    .push((term, inserted.get(0).unwrap()));
+            }
         }
     }
     history
@@ -163,7 +162,7 @@ async fn random_points_across_three_failovers_hold_exactly_the_expected_rows() {
         acknowledged.extend(writers.finish().await.into_iter().map(|id| (term, id)));
     }
     archiver.stop().await;
-    let history = read_history(&cluster, 1);
+    let history = read_history(&cluster, 1).await;
     let executed = cluster.query_server(1).await.executed;
     drop(cluster);
 

@@ -130,8 +130,9 @@ impl Backups {
         };
         let (sender, status) = watch::channel(ArchiverStatus::default());
         let (stop, stopped) = oneshot::channel::<()>();
-        let runtime = tokio::runtime::Handle::current();
         let task = tokio::task::spawn_blocking(move || {
+            // The final round can outlast the test's runtime.
+            let runtime = tokio::runtime::Runtime::new().unwrap();
             runtime.block_on(backup::archive(&options, &sender, async {
                 drop(stopped.await);
             }));
