@@ -55,6 +55,7 @@ async fn restores_accounts_after_import(last_statement: &str) {
         "imported",
         "katazuke_admin",
         "katazuke_agent",
+        "katazuke_backup",
         "kz_shop-1",
     ];
     wait_for_rows(&mut admin(&cluster, 0).await, unlocked, &expected).await;
