@@ -22,6 +22,8 @@ use crate::{
 /// The reason of a verification that found different data.
 pub(crate) const CHECKSUM_MISMATCH: &str = "ChecksumMismatch";
 
+const LISTED_PERIODS_MAX: usize = 5;
+
 /// A backup. Its manifest's list of pieces is left out to save memory.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Backup {
@@ -120,6 +122,39 @@ impl Catalog {
         match last {
             Some(sequence) => Ok(Some(read_header(store, sequence).await?)),
             None => Ok(None),
+        }
+    }
+
+    /// Describes what can be restored, as a sentence without its period. Lists the periods between
+    /// the last few gaps, as far as their headers are readable.
+    pub(crate) async fn describe_window(
+        &self,
+        store: &Store,
+        end: Option<&SegmentHeader>,
+    ) -> String {
+        let (mut end, mut periods) = (end.cloned(), Vec::<(Timestamp, Timestamp)>::new());
+        for _ in 0..LISTED_PERIODS_MAX {
+            let Some(header) = end.take() else { break };
+            let until = header.complete_until;
+            let from = self.restorable_from(&header).filter(|from| *from <= until);
+            let from = from.filter(|from| periods.last().is_none_or(|later| *from < later.0));
+            periods.extend(from.map(|from| (from, until)));
+            if let Some(sequence) = header.last_break.sequence.checked_sub(1) {
+                end = read_header(store, sequence).await.ok();
+            }
+        }
+        let periods = periods
+            .iter()
+            .rev()
+            .map(|(from, until)| format!("from {from} to {until:.0}"));
+        let periods = periods.collect::<Vec<_>>().join(" and ");
+        match self.backups.last().map(|backup| &backup.manifest) {
+            Some(_) if !periods.is_empty() => format!("Restorable times: {periods}"),
+            Some(newest) => format!(
+                "The newest backup is {}, taken at {}",
+                newest.id, newest.taken_at
+            ),
+            None => "There is no readable backup".to_owned(),
         }
     }
 

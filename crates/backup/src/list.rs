@@ -4,7 +4,6 @@ use crate::{
     BackupError, ListOptions,
     catalog::{Catalog, find_clusters},
     format::{ClusterName, ROOT},
-    restore::plan::describe_window,
     store::Store,
 };
 
@@ -42,7 +41,7 @@ async fn all_names(root: &Store) -> Result<Vec<ClusterName>, BackupError> {
 async fn describe_cluster(store: &Store) -> Result<Vec<String>, BackupError> {
     let catalog = Catalog::read(store).await?;
     let mut lines = vec![match catalog.read_archive_end(store).await {
-        Ok(end) => format!("{}.", describe_window(&catalog, end.as_ref())),
+        Ok(end) => format!("{}.", catalog.describe_window(store, end.as_ref()).await),
         Err(error @ BackupError::Damaged { .. }) => format!("Damaged: {error}"),
         Err(error) => return Err(error),
     }];

@@ -25,8 +25,12 @@ use tokio::{
 
 use crate::{BackupError, binlog::invalid, cli::MysqldOptions, datadir, error::shorten};
 
-/// Variables that decide how data is stored. A temporary server takes them from the donor.
-pub(crate) const DATA_SETTINGS: [&str; 11] = [
+/// Options that decide how data is stored and which statements can be replayed. A temporary server
+/// takes them from the donor.
+pub(crate) const DATA_SETTINGS: [&str; 14] = [
+    "plugin_load_add",
+    "partial_revokes",
+    "innodb_use_native_aio",
     "lower_case_table_names",
     "innodb_page_size",
     "innodb_data_file_path",
@@ -67,7 +71,11 @@ const FLAGS: [&str; 18] = [
     "--innodb-flush-log-at-trx-commit=0",
     "--innodb-buffer-pool-load-at-startup=OFF",
 ];
-const SERVER_FLAGS: [&str; 8] = [
+const SERVER_FLAGS: [&str; 11] = [
+    "--performance-schema=OFF",
+    "--innodb-log-writer-threads=OFF",
+    // The source may have accepted a table definition that strict mode rejects.
+    "--innodb-strict-mode=OFF",
     "--gtid-mode=ON",
     "--enforce-gtid-consistency=ON",
     "--server-id=1",

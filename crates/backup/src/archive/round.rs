@@ -213,7 +213,9 @@ impl<'a> Archiver<'a> {
         let end = self.end();
         let available = server.executed.subtract(&server.purged);
         let last = end.last_transaction.clone();
-        let last = last.filter(|(gtid, _)| available.contains_gtid(gtid));
+        let last = last.filter(|(gtid, _)| {
+            available.contains_gtid(gtid) && gtid.uuid().to_string() == server.uuid
+        });
         let repeated = last.iter().map(|(gtid, _)| gtid.clone()).collect();
         let skipped = end.after().union(also_skipped).subtract(&repeated);
         let (tls_dir, reader) = (&self.options.tls_dir, &self.reader_uuid);

@@ -79,7 +79,12 @@ impl SegmentWriter {
         let just_before = transaction.committed_at - SignedDuration::from_micros(1);
         self.header.complete_until = self.header.complete_until.max(just_before);
         self.header.gtids.insert(transaction.gtid.clone());
-        self.header.last_transaction = Some((transaction.gtid, transaction.committed_at));
+        // Another server can log the same GTID as an empty transaction, with another time.
+        let is_original = self
+            .source
+            .starts_with(&transaction.gtid.uuid().to_string());
+        self.header.last_transaction =
+            is_original.then_some((transaction.gtid, transaction.committed_at));
     }
 
     /// Publishes the segment. `caught_up_at` is a time at which no later transaction had been

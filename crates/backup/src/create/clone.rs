@@ -115,7 +115,10 @@ async fn read_settings(
     let names = [DATA_SETTINGS.as_slice(), &RECIPIENT_SETTINGS].concat();
     let statement = format!(
         "SELECT variable_name, variable_value FROM performance_schema.global_variables \
-         WHERE variable_name IN ({}) LIMIT 100",
+         WHERE variable_name IN ({}) UNION ALL \
+         SELECT 'plugin_load_add', GROUP_CONCAT(DISTINCT plugin_library SEPARATOR ';') AS libraries \
+         FROM information_schema.plugins WHERE plugin_status='ACTIVE' \
+         AND plugin_type IN ('AUTHENTICATION', 'FTPARSER') HAVING libraries IS NOT NULL LIMIT 100",
         quote::literals(names)
     );
     let read = async |connection: &mut mysql_async::Conn| connection.query(statement).await;

@@ -105,8 +105,9 @@ impl Verifier<'_> {
     }
 }
 
-/// Selects the earlier backups to roll forward to `new`; one must match. The newest that has not
-/// drifted comes first. A newer, drifted one matches if all instances were changed in the same way.
+/// Selects the earlier backups to roll forward to `new`; one must match. The first is the newest
+/// that was compared before and had not drifted, because an unverified copy of a drifted replica
+/// would match. A newer, drifted one matches if all instances were changed in the same way.
 pub(super) fn replay_bases<'a>(
     catalog: &'a Catalog,
     end: &SegmentHeader,
@@ -118,8 +119,10 @@ pub(super) fn replay_bases<'a>(
             && earlier.gtids.contains(&end.base)
             && new.gtids.contains(&earlier.gtids)
     });
-    let drifted = usable.clone().take(1).filter(|it| it.has_drifted());
-    let bases = usable.filter(|it| !it.has_drifted()).take(1).chain(drifted);
+    let compared = usable.clone().filter(|it| it.verification.is_some());
+    let trusted = compared.clone().chain(usable).find(|it| !it.has_drifted());
+    let drifted = compared.take(1).filter(|it| it.has_drifted());
+    let bases = trusted.into_iter().chain(drifted);
     bases.map(|backup| &backup.manifest).collect()
 }
 
@@ -127,6 +130,22 @@ pub(super) fn replay_bases<'a>(
 mod tests {
     use super::*;
     use crate::restore::plan::tests::{at, backup};
+
+    #[test]
+    fn the_replay_starts_from_the_last_backup_that_was_compared() {
+        let backups = ["verified", "drifted", "unverified"].map(|id| backup(id, 0, "a:1", 0));
+        let mut catalog = Catalog {
+            backups: backups.to_vec(),
+            ..Catalog::default()
+        };
+        let problem = BackupError::other(CHECKSUM_MISMATCH, "x").to_problem();
+        catalog.backups[1].verification.as_mut().unwrap().problem = Some(problem);
+        catalog.backups[2].verification = None;
+        let new = backup("new", 1, "a:1-2", 0).manifest;
+        let bases = replay_bases(&catalog, &SegmentHeader::default(), &new);
+        let ids: Vec<&str> = bases.iter().map(|it| it.id.as_str()).collect();
+        assert_eq!(ids, ["verified", "drifted"]);
+    }
 
     #[test]
     fn verification_is_due_after_the_interval_or_a_failure() {

@@ -25,7 +25,7 @@ pub(crate) struct Manifest {
     /// The transactions that follow the backup are in this segment or later ones.
     pub(crate) first_segment: u64,
     pub(crate) mysql_version: String,
-    /// The donor's values of the variables that affect how data is stored.
+    /// The donor's values of the options that temporary servers need.
     pub(crate) settings: BTreeMap<String, String>,
     pub(crate) size_bytes: u64,
     /// The SHA-256 of each piece.

@@ -39,7 +39,7 @@ pub(crate) struct SegmentHeader {
     pub(crate) starts_after: Timestamp,
     /// Never decreases from one segment to the next.
     pub(crate) complete_until: Timestamp,
-    /// The newest transaction since the last break, and its commit time.
+    /// The newest transaction and its commit time, if it was read from the server it originated on.
     pub(crate) last_transaction: Option<(Gtid, Timestamp)>,
     /// `None` if the segment has no transactions.
     pub(crate) body: Option<Body>,

@@ -32,8 +32,11 @@ pub(super) async fn keep_only(server: &mut Server, kept: &[String]) -> Result<()
     }
     server.execute("SET SESSION foreign_key_checks=0").await?;
     for name in existing.iter().filter(|name| !kept.contains(name)) {
-        let statement = format!("DROP DATABASE {}", quote::identifier(name));
-        server.execute(&statement).await?;
+        let name = quote::identifier(name);
+        server
+            .execute(&format!("ALTER DATABASE {name} READ ONLY=0"))
+            .await?;
+        server.execute(&format!("DROP DATABASE {name}")).await?;
     }
     Ok(())
 }

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, io, ops::RangeInclusive};
 
 use gtid::GtidSet;
 
-use super::plan::{Target, describe_window, select_base};
+use super::plan::{Target, select_base};
 use crate::{
     BackupError,
     binlog::LogReader,
@@ -79,7 +79,7 @@ pub(super) async fn locate(
         .max();
     let last = existing.last().copied().max(newest_known).unwrap_or(0);
     let end = read_header(store, last).await;
-    let window = describe_window(catalog, end.as_ref().ok());
+    let window = catalog.describe_window(store, end.as_ref().ok()).await;
     let refuse = |problem: &str| BackupError::Unrestorable(format!("{target} {problem}. {window}"));
     let segment = match (target, end) {
         (Target::Latest, end) => end?,

@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use crate::{
     BackupError,
     binlog::Transaction,
-    catalog::{Backup, Catalog},
+    catalog::Backup,
     format::{manifest::Series, segment::SegmentHeader},
 };
 
@@ -148,22 +148,6 @@ pub(super) fn check_compatible(
         }
     }
     Ok(())
-}
-
-/// Describes what can be restored, as a sentence without its period.
-pub(crate) fn describe_window(catalog: &Catalog, end: Option<&SegmentHeader>) -> String {
-    let window = end.and_then(|end| {
-        let from = catalog.restorable_from(end)?;
-        (from <= end.complete_until).then(|| format!("from {from} to {:.0}", end.complete_until))
-    });
-    match (window, catalog.backups.last()) {
-        (Some(window), _) => format!("Restorable times: {window}"),
-        (None, Some(newest)) => format!(
-            "The newest backup is {}, taken at {}; no later time is restorable",
-            newest.manifest.id, newest.manifest.taken_at
-        ),
-        (None, None) => "There is no readable backup".to_owned(),
-    }
 }
 
 #[cfg(test)]

@@ -27,7 +27,7 @@ const BATCH_BYTES: u64 = 128 << 20;
 const PREFETCHED_SEGMENTS: usize = 4;
 /// Polls of one second for which an idle applier may lack transactions.
 const IDLE_POLLS_MAX: u32 = 30;
-const WORKERS_QUERY: &str = "SELECT last_error_message, applying_transaction \
+const WORKERS_QUERY: &str = "SELECT last_error_number, applying_transaction \
      FROM performance_schema.replication_applier_status_by_worker";
 
 /// Brings the server's `gtid_executed` to exactly `target`. Returns the commit time of the last
@@ -41,6 +41,10 @@ pub(crate) async fn replay(
 ) -> Result<Option<Timestamp>, BackupError> {
     tolerate_memory_tables(server).await?;
     server.execute("RESET REPLICA ALL").await?;
+    // An interrupted replay is discarded, so it needs no crash recovery.
+    server
+        .execute("ALTER INSTANCE DISABLE INNODB REDO_LOG")
+        .await?;
     let wanted = target.subtract(&server.executed_gtids().await?);
     let mut batch = RelayLogs::new(server.relay_dir.clone(), wanted.clone());
     let mut downloads = stream::iter(segments)
@@ -68,6 +72,9 @@ pub(crate) async fn replay(
         }
     }
     apply(server, &mut batch).await?;
+    server
+        .execute("ALTER INSTANCE ENABLE INNODB REDO_LOG")
+        .await?;
     // The applier does not notice a missing transaction.
     let executed = server.executed_gtids().await?;
     if executed != *target {
@@ -185,21 +192,22 @@ async fn wait_for_applier(server: &mut Server, gtids: &GtidSet) -> Result<(), Ba
             let value = status.first().and_then(|row| row.get_opt(name)?.ok());
             value.unwrap_or_default()
         };
-        let workers: Vec<(Vec<u8>, String)> = server.query(WORKERS_QUERY).await?;
+        let workers: Vec<(u32, String)> = server.query(WORKERS_QUERY).await?;
         let missing = gtids.subtract(&server.executed_gtids().await?);
         let is_idle = column("Replica_SQL_Running_State").contains("has read all relay log")
             && workers.iter().all(|(_, applying)| applying.is_empty())
             && missing == last_missing;
         idle_polls = if is_idle { idle_polls + 1 } else { 0 };
         if column("Replica_SQL_Running") != "Yes" || idle_polls > IDLE_POLLS_MAX {
-            let error = workers.iter().map(|it| &it.0).find(|it| !it.is_empty());
-            let error = error.map(|it| String::from_utf8_lossy(it).into_owned());
-            let error = error.unwrap_or_else(|| column("Last_SQL_Error"));
-            let message = format!(
-                "the applier stopped during the replay. Restore to an earlier point or from a \
-                 later backup. {error} Not applied: {missing}"
-            );
-            return Err(BackupError::other("ReplayFailed", message));
+            // MySQL's message is left out, because it can quote rows and password hashes.
+            let cause = match workers.iter().find(|(number, _)| *number != 0) {
+                Some((number, gtid)) => format!("error {number} in transaction {gtid}"),
+                None => format!("error {} before {missing}", column("Last_SQL_Errno")),
+            };
+            return Err(BackupError::Unrestorable(format!(
+                "the replay stopped with MySQL {cause}. Restore to an earlier point or from a \
+                 later backup"
+            )));
         }
         last_missing = missing;
     }

@@ -5,7 +5,7 @@ use std::{fs, io, sync::Arc, time::Duration};
 
 use object_store::{
     BackoffConfig, Certificate, ClientOptions, ObjectStore, RetryConfig,
-    aws::{AmazonS3Builder, AmazonS3ConfigKey},
+    aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum},
     azure::{AzureConfigKey, MicrosoftAzureBuilder},
     gcp::GoogleCloudStorageBuilder,
     local::LocalFileSystem,
@@ -93,9 +93,11 @@ fn s3(
     if let Some(region) = options.region.clone().or_else(|| environment("AWS_REGION")) {
         builder = builder.with_region(region);
     }
-    if let Some(endpoint) = &options.endpoint {
-        builder = builder.with_endpoint(endpoint);
-    }
+    builder = match &options.endpoint {
+        Some(endpoint) => builder.with_endpoint(endpoint),
+        // Amazon S3 requires a checksum header in buckets with Object Lock.
+        None => builder.with_checksum_algorithm(Checksum::SHA256),
+    };
     let encryption: AmazonS3ConfigKey = "aws_server_side_encryption".parse().map_err(rejected)?;
     Ok(match (options.encryption, &options.kms_key_id) {
         (None, _) => builder,

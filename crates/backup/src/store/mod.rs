@@ -88,6 +88,15 @@ impl Store {
         }
     }
 
+    /// Writes an object with a unique key. Unlike a conditional create, this is retried after a
+    /// timeout or a broken connection.
+    async fn put(&self, key: &str, content: Bytes) -> Result<(), BackupError> {
+        let result = self.client.put(&self.path(key), content.into()).await;
+        result
+            .map(drop)
+            .map_err(|error| self.failure("write", key, &error))
+    }
+
     /// Fails if the store overwrites existing objects. Conditional creates are the archive's only
     /// protection against two archivers.
     pub(crate) async fn require_conditional_create(&self) -> Result<(), BackupError> {

@@ -25,7 +25,7 @@ pub(crate) async fn upload_piece(
     content: Bytes,
 ) -> Result<String, BackupError> {
     let checksum = sha256(&content);
-    store.create(&piece_key(directory, index), content).await?;
+    store.put(&piece_key(directory, index), content).await?;
     Ok(checksum)
 }
 

@@ -47,6 +47,13 @@ async fn two_archivers_a_switchover_and_purged_binlogs() {
 
     insert(&cluster, 0, 5).await;
     wait_until_applied(&cluster, 1, 0).await;
+    // The last archived GTID has a different commit time on each instance.
+    run_as_admin(&cluster, 1, "FLUSH STATUS").await;
+    let replica = cluster.query_server(1).await;
+    let gtids = replica.executed.only(replica.uuid);
+    assert_eq!(gtids.count(), 1);
+    cluster.execute(0, Command::CommitEmpty { gtids }).await;
+    archiver.wait_for_round().await;
     cluster.increment_epoch();
     run_as_admin(&cluster, 0, "SET GLOBAL super_read_only=ON").await;
     cluster.promote(1, 0).await;
@@ -67,7 +74,10 @@ async fn two_archivers_a_switchover_and_purged_binlogs() {
     let refusal = backups.failed_restore(&[]).await;
     assert_contains(
         &refusal,
-        &["TargetUnreachable", "cannot be reached from any backup"],
+        &[
+            "TargetUnreachable",
+            "cannot be reached from any backup. Restorable times: from",
+        ],
     );
     let second = backups.create(&cluster, &[1], &["--name=second"]).await;
     assert_eq!(second.verification.unwrap().replayed_from, None);

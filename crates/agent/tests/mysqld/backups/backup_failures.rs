@@ -102,7 +102,7 @@ async fn only_a_verified_backup_expires_older_ones() {
         (None, 2)
     );
 
-    let piece = data.join(&unverified.id).join("000000");
+    let piece = data.join(&first.id).join("000000");
     fs::write(&piece, "damaged").unwrap();
     let arguments = ["--name=reports-damage", EXPIRE_ALL];
     let summary = backups
@@ -112,7 +112,7 @@ async fn only_a_verified_backup_expires_older_ones() {
     let problem = summary.verification.unwrap().problem.unwrap();
     assert_contains(
         &problem.message,
-        &[&unverified.id, "does not match its checksum"],
+        &[&first.id, "does not match its checksum"],
     );
     assert_eq!(manifest_count(&backups), 3);
 

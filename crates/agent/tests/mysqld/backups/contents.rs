@@ -2,7 +2,7 @@
 
 use wire::{Command, CommandOutcome};
 
-use super::{assert_contains, insert, select, start_archiving};
+use super::{archive, assert_contains, insert, select};
 use crate::no_op_transactions::{run_as_admin, wait_until_applied};
 use crate::tier::Cluster;
 use crate::tier::backup::{Backups, start_agent, unstarted_cluster};
@@ -14,7 +14,9 @@ const BEFORE_BACKUP: &str = "CREATE DATABASE `o'ther`; CREATE TABLE `o'ther`.t (
     CREATE TABLE shop.large (id INT AUTO_INCREMENT PRIMARY KEY, content LONGBLOB); \
     CREATE DEFINER=app@'%' EVENT shop.`né` ON SCHEDULE EVERY 1 DAY STARTS '2037-01-01' DO DELETE FROM shop.w";
 /// Has a tagged GTID, a segment of several pieces and an event of several packets.
-const AFTER_BACKUP: &str = "UPDATE shop.cache SET v=2; CREATE USER report IDENTIFIED BY 'report'; \
+const AFTER_BACKUP: &str = "UPDATE shop.cache SET v=2; ALTER DATABASE `o'ther` READ ONLY=1; \
+    CREATE USER report IDENTIFIED WITH auth_socket; GRANT SELECT ON *.* TO report; \
+    REVOKE SELECT ON mysql.* FROM report; \
     SET gtid_next='AUTOMATIC:tagged'; INSERT INTO shop.w VALUES (1); SET gtid_next='AUTOMATIC'; \
     SET cte_max_recursion_depth=20000, group_concat_max_len=30000000; \
     INSERT INTO shop.large (content) WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<17000) \
@@ -23,7 +25,9 @@ const AFTER_BACKUP: &str = "UPDATE shop.cache SET v=2; CREATE USER report IDENTI
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restored_cluster_has_every_kind_of_object_and_gets_replicas_and_its_own_archive() {
-    let (source, backups, archiver) = start_archiving(1).await;
+    let settings = ["partial_revokes=ON", "plugin_load_add=auth_socket.so"];
+    let (source, backups, archiver) =
+        archive(Cluster::start_writable_with(1, &settings).await).await;
     run_as_admin(&source, 0, BEFORE_BACKUP).await;
     backups.create(&source, &[0], &["--name=first"]).await;
     run_as_admin(&source, 0, AFTER_BACKUP).await;

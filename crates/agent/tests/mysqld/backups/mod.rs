@@ -15,7 +15,10 @@ use crate::tier::backup::{Archiver, Backups};
 
 /// Starts a cluster with the empty table `shop.w`, and its archiver.
 async fn start_archiving(instances: usize) -> (Cluster, Backups, Archiver) {
-    let cluster = Cluster::start_writable(instances).await;
+    archive(Cluster::start_writable(instances).await).await
+}
+
+async fn archive(cluster: Cluster) -> (Cluster, Backups, Archiver) {
     run_as_admin(&cluster, 0, "CREATE TABLE shop.w (id BIGINT PRIMARY KEY)").await;
     let backups = Backups::new().await;
     backups.route_to(&cluster, 0);
