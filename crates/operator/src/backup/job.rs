@@ -9,6 +9,8 @@ use super::report::{sentence, to_seconds};
 
 /// Scheduling and volume provisioning report transient problems during a normal start.
 const START_GRACE_SECONDS: i64 = 30;
+/// Provisioning a volume normally takes less than this.
+const SCHEDULING_GRACE_SECONDS: i64 = 50;
 /// A Job that has not started by then fails, so that the next one uses the current spec.
 const START_TIMEOUT_SECONDS: i64 = 600;
 /// How long the Pod's termination message may arrive after the end of its Job.
@@ -76,7 +78,7 @@ pub(super) fn job_state(
     let problem = match (pod, diagnosis) {
         (Some(_), Some(diagnosis)) => {
             format!(
-                "The Pod of Job {name} cannot start: {}",
+                "The Pod of Job {name} is not running: {}",
                 sentence(&diagnosis)
             )
         }
@@ -96,6 +98,20 @@ pub(super) fn job_state(
         START_GRACE_SECONDS..START_TIMEOUT_SECONDS => JobState::Stuck(problem),
         START_TIMEOUT_SECONDS.. => failure(POD_NOT_STARTED, problem),
     }
+}
+
+/// Describes a Pod that has long had no node. The scheduler reports nothing while it waits for a
+/// volume, and the store's PVC and the scratch PVC are not watched.
+pub(super) fn diagnose_unscheduled(pod: &Pod, now: i64) -> Option<String> {
+    let has_node = pod.spec.as_ref().is_some_and(|it| it.node_name.is_some());
+    let age = now - to_seconds(pod.metadata.creation_timestamp.as_ref())?;
+    let namespace = pod.namespace().unwrap_or_default();
+    (!has_node && age >= SCHEDULING_GRACE_SECONDS).then(|| {
+        format!(
+            "it is not scheduled, probably because a volume is not provisioned. Check the Events \
+             of pending PVCs: kubectl -n {namespace} describe pvc"
+        )
+    })
 }
 
 /// The reason for a Pod that cannot start.
@@ -272,7 +288,7 @@ mod tests {
             )
         };
         assert_eq!(at(29), JobState::Starting);
-        let message = "The Pod of Job shop-backup cannot start: secret bucket not found.";
+        let message = "The Pod of Job shop-backup is not running: secret bucket not found.";
         assert_eq!(at(30), JobState::Stuck(message.into()));
         assert_eq!(at(600), failure(POD_NOT_STARTED, message.into()));
         assert_eq!(job_state(&job, Some(&pod), None, 599), JobState::Starting);
@@ -280,6 +296,18 @@ mod tests {
             job_state(&job, None, None, 30),
             JobState::Stuck(_)
         ));
+    }
+
+    #[test]
+    fn pod_that_waits_for_a_volume_is_diagnosed() {
+        let is_diagnosed = |node: Option<&str>, now| {
+            let spec = json!({"containers": [], "nodeName": node});
+            let pod = json!({"metadata": {"creationTimestamp": to_time(0)}, "spec": spec});
+            diagnose_unscheduled(&serde_json::from_value(pod).unwrap(), now).is_some()
+        };
+        assert!(is_diagnosed(None, 50));
+        assert!(!is_diagnosed(None, 49));
+        assert!(!is_diagnosed(Some("node-1"), 50));
     }
 
     #[test]

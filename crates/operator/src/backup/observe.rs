@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 use wire::backup::PATH_STATUS;
 
 use super::archiving::ArchiverObservation;
-use super::job::{JobState, ObservedJob, container_state, job_state};
+use super::job::{JobState, ObservedJob, container_state, diagnose_unscheduled, job_state};
 use super::report::to_seconds;
 use crate::cluster::pod_diagnosis::diagnose_pod;
 use crate::cluster::resources::{EventMessages, is_bootstrapped};
@@ -83,8 +83,9 @@ impl Observer<'_> {
         ArchiverObservation::Unavailable(match self.diagnose(&pod) {
             Some(diagnosis) => format!("Pod {name} is not running: {diagnosis}"),
             None => format!(
-                "Pod {name} does not report its status: {error}. Check that no NetworkPolicy \
-                 blocks the operator, and run: kubectl -n {namespace} describe pod {name}"
+                "Pod {name} does not report its status: {error}. Check that it is running and \
+                 that no NetworkPolicy blocks the operator: kubectl -n {namespace} describe pod \
+                 {name}"
             ),
         })
     }
@@ -112,7 +113,8 @@ impl Observer<'_> {
     fn diagnose(&self, pod: &Pod) -> Option<String> {
         let pvcs = self.context.caches.pvcs.for_cluster(self.key);
         let diagnosis = diagnose_pod(pod, pvcs.values().map(|pvc| &**pvc), self.event_messages);
-        diagnosis.map(|diagnosis| diagnosis.message)
+        let message = diagnosis.map(|diagnosis| diagnosis.message);
+        message.or_else(|| diagnose_unscheduled(pod, self.now))
     }
 
     /// Asks only a running container, because the address of a finished Pod may be reused.
