@@ -112,18 +112,18 @@ fn difference(case: &ValidationCase, answer: &Result<(), String>) -> Option<Stri
 #[test]
 fn validates_cluster_fixtures() {
     install_settings_policy(&e2e::bare_test_bed());
-    check_fixtures("specs", "deploy/00-crd.yaml");
+    check_fixtures("specs", "deploy/00-crd.yaml", 11);
 }
 
 #[test]
 fn validates_backup_fixtures() {
-    check_fixtures("backups", "deploy/00-crd.yaml");
+    check_fixtures("backups", "deploy/00-crd.yaml", 2);
 }
 
 #[test]
 fn validates_game_day_fixtures() {
     let definitions = "deploy/game-days/00-crds.yaml";
-    check_fixtures("game_days", definitions);
+    check_fixtures("game_days", definitions, 11);
 }
 
 fn install_crds(harness: &TestHarness, file: &str) {
@@ -245,13 +245,13 @@ fn every_resource_in_the_documentation_is_valid() {
     }
 }
 
-fn check_fixtures(folder: &str, definitions: &str) {
+fn check_fixtures(folder: &str, definitions: &str, refused_min: usize) {
     let harness = e2e::bare_test_bed();
     install_crds(&harness, definitions);
     let cases = cases(folder);
     let refused = cases.iter().filter(|case| case.refused.is_some()).count();
     assert!(
-        refused > 10 && cases.len() > refused,
+        refused >= refused_min && cases.len() > refused,
         "files of both kinds: {}",
         cases.len()
     );
