@@ -3,7 +3,7 @@
 mod connect;
 pub(crate) mod pieces;
 
-use std::sync::Arc;
+use std::{error::Error, sync::Arc};
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -66,9 +66,7 @@ impl Store {
     }
 
     fn failure(&self, verb: &str, key: &str, error: &object_store::Error) -> BackupError {
-        // The rest of an S3 error document can repeat the request's session token.
-        let text = error.to_string();
-        let cause = text.split("</Message>").next().unwrap_or_default();
+        let cause = root_cause(error);
         let message = format!("failed to {verb} {}/{key}: {cause}", self.url);
         // List requests report every HTTP status as a generic error.
         if cause.contains("403 Forbidden") || cause.contains("401 Unauthorized") {
@@ -214,6 +212,27 @@ impl Store {
     }
 }
 
+/// Returns the innermost error, with only the code and message of an XML error document. The rest
+/// of that document can repeat the request's session token.
+fn root_cause(error: &(dyn Error + 'static)) -> String {
+    let root = std::iter::successors(Some(error), |error| (*error).source()).last();
+    let text = root.unwrap_or(error).to_string();
+    let Some((status, document)) = text.split_once('<') else {
+        return text;
+    };
+    let element = |name: &str| {
+        let content = document.split_once(&format!("<{name}>"))?.1;
+        content.split(['<', '\n']).next()
+    };
+    let status = status.rsplit("status code: ").next().unwrap_or(status);
+    let parts = [
+        Some(status.trim_end_matches([':', ' ', '\u{feff}'])),
+        element("Code"),
+        element("Message"),
+    ];
+    parts.into_iter().flatten().collect::<Vec<_>>().join(": ")
+}
+
 #[cfg(test)]
 pub(crate) mod tests {
     use clap::{Args, FromArgMatches};
@@ -223,6 +242,17 @@ pub(crate) mod tests {
     pub(crate) fn store_options(arguments: &[&str]) -> StoreOptions {
         let command = StoreOptions::augment_args(clap::Command::new("test").no_binary_name(true));
         StoreOptions::from_arg_matches(&command.get_matches_from(arguments)).unwrap()
+    }
+
+    #[test]
+    fn an_error_document_is_reduced_to_its_code_and_message() {
+        let response = "Server returned non-2xx status code: 403 Forbidden: <?xml version=\"1.0\"?>\n\
+            <Error><Code>Denied</Code><Message>Wrong key.</Message><Token-0>secret</Token-0></Error>";
+        let error = object_store::Error::Generic {
+            store: "S3",
+            source: response.into(),
+        };
+        assert_eq!(root_cause(&error), "403 Forbidden: Denied: Wrong key.");
     }
 
     pub(crate) fn local_store(directory: &std::path::Path) -> Store {
