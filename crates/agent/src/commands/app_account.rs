@@ -83,7 +83,8 @@ impl Credentials {
         })
     }
 
-    /// Renders a `mysql` client option file that connects through `socket`.
+    /// Renders a `mysql` client option file that connects through `socket`. The container has no
+    /// locale, so the client would otherwise choose latin1 and store UTF-8 input double-encoded.
     pub(crate) fn client_options(&self, socket: &Path) -> String {
         let Self {
             user,
@@ -91,7 +92,8 @@ impl Credentials {
             database,
         } = self;
         let client = format!(
-            "[client]\nprotocol=SOCKET\nsocket={}\nuser={}\npassword={}\n",
+            "[client]\nprotocol=SOCKET\nsocket={}\nuser={}\npassword={}\n\
+             default-character-set=utf8mb4\n",
             quote_option_value(&socket.to_string_lossy()),
             quote_option_value(user),
             quote_option_value(password),

@@ -49,7 +49,8 @@ fn passes_password_only_in_anonymous_file() {
     assert_eq!(
         options,
         "[client]\nprotocol=SOCKET\nsocket=\"/run/here/mysqld.sock\"\nuser=\"shop\"\n\
-         password=\"p\\\"a#s\\\\s w'ord\"\n[mysql]\ndatabase=\"orders\"\n"
+         password=\"p\\\"a#s\\\\s w'ord\"\ndefault-character-set=utf8mb4\n\
+         [mysql]\ndatabase=\"orders\"\n"
     );
     assert!(given.contains("argument: --table\n"), "{given}");
     assert!(
@@ -104,12 +105,16 @@ async fn real_client_uses_selected_account_and_database() {
         let told = asked.await.unwrap();
         assert!(told.status.success(), "{told:?}");
         let rows = String::from_utf8(told.stdout).unwrap();
-        assert_eq!(rows, format!("CURRENT_USER()\tDATABASE()\n{is}"));
+        assert_eq!(
+            rows,
+            format!("c\tCURRENT_USER()\tDATABASE()\nutf8mb4\t{is}")
+        );
     }
 }
 
 fn query_current_user(client: &Path, app: &Path, run: &Path, more: &[&str]) -> Output {
     let mut process = Command::new(env!("CARGO_BIN_EXE_katazuke-agent"))
+        .env("LC_ALL", "C")
         .arg("mysql")
         .args(more)
         .arg("--client")
@@ -125,7 +130,7 @@ fn query_current_user(client: &Path, app: &Path, run: &Path, more: &[&str]) -> O
         .unwrap();
     let mut input = process.stdin.take().unwrap();
     input
-        .write_all(b"SELECT CURRENT_USER(), DATABASE()")
+        .write_all(b"SELECT @@character_set_client AS c, CURRENT_USER(), DATABASE()")
         .unwrap();
     drop(input);
     process.wait_with_output().unwrap()
