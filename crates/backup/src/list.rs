@@ -52,12 +52,18 @@ async fn describe_cluster(store: &Store) -> Result<Vec<String>, BackupError> {
             Some(_) => "verification failed",
         };
         let manifest = &backup.manifest;
+        let tenths = manifest
+            .size_bytes
+            .saturating_mul(10)
+            .saturating_add(1 << 19)
+            >> 20;
         lines.push(format!(
-            "{}  {}  MySQL {}  {} MiB  {verification}  {}",
+            "{}  {}  MySQL {}  {}.{} MiB  {verification}  {}",
             manifest.id,
             manifest.taken_at,
             manifest.mysql_version,
-            manifest.size_bytes.div_ceil(1 << 20),
+            tenths / 10,
+            tenths % 10,
             manifest.name.escape_debug(),
         ));
     }

@@ -122,7 +122,7 @@ async fn check_name_is_free(
     let pvcs: Vec<String> = pvcs.iter().map(ResourceExt::name_any).collect();
     Err(PluginError::refused(format!(
         "a deleted cluster named {name} left PVCs ({}), and a restore never overwrites them; \
-         choose another name",
+         choose another name, or delete them if you no longer need their data",
         pvcs.join(", ")
     )))
 }

@@ -141,7 +141,10 @@ pub(super) fn verification_status(verification: Option<&Verification>) -> Verifi
             message: Some("No verification was due (spec.backup.verifyEvery).".to_owned()),
         };
     };
-    let tables = verification.tables;
+    let tables = match verification.tables {
+        1 => "1 table".to_owned(),
+        count => format!("{count} tables"),
+    };
     let (result, message) = match (&verification.problem, &verification.replayed_from) {
         (Some(problem), _) => (
             VerificationResult::Failed,
@@ -150,14 +153,14 @@ pub(super) fn verification_status(verification: Option<&Verification>) -> Verifi
         (None, Some(earlier)) => (
             VerificationResult::Passed,
             format!(
-                "It was restored, and the checksums of {tables} tables match those of backup \
+                "It was restored, and the checksums of {tables} match those of backup \
                  {earlier} rolled forward with the archived binary logs."
             ),
         ),
         (None, None) => (
             VerificationResult::Passed,
             format!(
-                "It was restored and {tables} tables were read. No earlier backup could be rolled \
+                "A test restore read {tables}. No earlier backup could be rolled \
                  forward to it, so the archived binary logs were not tested."
             ),
         ),
