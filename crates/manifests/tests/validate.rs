@@ -39,6 +39,30 @@ const CRD_ONLY: [&str; 8] = [
     "adopt-later",
 ];
 
+/// Backup settings that `validate` leaves to the backup controller and its Pods. They report a bad
+/// value in a backup condition, without suspending the cluster's other reconciliation.
+const CHECKED_BY_BACKUPS: [&str; 19] = [
+    "backup-schedule-",
+    "backup-scratch-",
+    "backup-time-zone-",
+    "restore-backup-",
+    "restore-changed",
+    "restore-cluster-",
+    "restore-database-",
+    "restore-gtid-",
+    "restore-later",
+    "restore-removed-",
+    "restore-time-",
+    "store-encryption-",
+    "store-endpoint-",
+    "store-key-",
+    "store-pvc-",
+    "store-secret-",
+    "store-service-account-",
+    "store-url-parent-",
+    "store-without-credentials",
+];
+
 #[test]
 fn rejects_same_specs_as_crd() {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../api/tests/specs");
@@ -54,8 +78,9 @@ fn rejects_same_specs_as_crd() {
         }
         let mut cluster: MySQLCluster = serde_yaml_ng::from_value(value).unwrap();
         cluster.metadata.uid = Some("u".into());
-        let expected = text.contains("# refused:")
-            && !CRD_ONLY.iter().any(|beginning| file.starts_with(beginning));
+        let mut exempt = CRD_ONLY.iter().chain(&CHECKED_BY_BACKUPS);
+        let expected =
+            text.contains("# refused:") && !exempt.any(|beginning| file.starts_with(beginning));
         let errors = validation_errors(&cluster);
         assert_eq!(!errors.is_empty(), expected, "{file}: {errors:?}");
         refused += i32::from(expected);

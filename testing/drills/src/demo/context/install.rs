@@ -129,7 +129,11 @@ mod tests {
             .map(|it| &it["metadata"])
             .filter(|it| it["namespace"] != "demo");
         let names: Vec<_> = outside.map(|it| it["name"].as_str().unwrap()).collect();
-        assert_eq!(names, ["mysqlclusters.mysql.katazuke.dev", "demo", "demo"]);
+        let crds = [
+            "mysqlclusters.mysql.katazuke.dev",
+            "mysqlbackups.mysql.katazuke.dev",
+        ];
+        assert_eq!(names, [crds, ["demo", "demo"]].concat());
         let read = ["get", "list", "watch"];
         let nodes = json!([{"apiGroups": [""], "resources": ["nodes"], "verbs": read}]);
         assert_eq!(of_kind("ClusterRole")["rules"], nodes);
