@@ -101,10 +101,22 @@ impl TestHarness {
         self.wait_for_operators(2, terminal)
     }
 
-    /// Scales the operator and waits for the rollout.
+    /// Scales the operator and waits for the rollout. After scaling to zero, no operator is running.
     pub fn scale_operator(&self, count: i32, terminal: &mut Terminal) -> Result<(), HarnessError> {
         self.kubectl_operator_deployment(&["scale"], &[&format!("--replicas={count}")])?;
-        self.wait_for_operators(count, terminal)
+        self.wait_for_operators(count, terminal)?;
+        if count > 0 {
+            return Ok(());
+        }
+        // A Deployment's status omits terminating Pods, which can still reconcile.
+        let wait = WaitOptions {
+            what: "the operator Pods to be deleted",
+            seconds_max: ROLLOUT_TIMEOUT_SECONDS,
+        };
+        let about = MysqlClusterName::new(OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT);
+        self.wait(&wait, terminal, &about, |harness| {
+            Ok(harness.operator_pods()?.is_empty().then_some(()))
+        })
     }
 
     /// Runs `kubectl <verb> deployment/<operator> <more>`.
