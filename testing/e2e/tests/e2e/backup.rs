@@ -43,7 +43,7 @@ fn restricted_namespace(test: &str) -> ClusterFixture {
     cluster
 }
 
-/// Creates a cluster and waits for its first backup, which nobody requests.
+/// Creates a cluster and waits for its first backup, which the operator starts automatically.
 fn backed_up_cluster(test: &str, replicas: u32) -> ClusterFixture {
     let cluster = restricted_namespace(test);
     apply_credentials(&cluster, SECRET_ACCESS_KEY);
