@@ -22,6 +22,7 @@ pub(crate) use mysqld_state::RunningMysqld;
 
 use crate::api::certificate::SubjectPattern;
 use crate::api::presence::OperatorPresence;
+use crate::hosts::HostsFile;
 use crate::lock;
 use crate::mysqld::child::ProcessManager;
 use crate::options::Options;
@@ -50,6 +51,7 @@ pub(crate) struct Agent {
     last_executed: Mutex<RecordRevision>,
     started: Instant,
     pub(crate) operator_presence: OperatorPresence,
+    pub(crate) hosts: HostsFile,
     pub(crate) fsync_samples: FsyncSamples,
 }
 
@@ -83,6 +85,7 @@ impl Agent {
             repairs: Vec::new(),
         };
         Self {
+            hosts: HostsFile::open(options.hosts_file.clone()),
             options,
             children,
             subjects,

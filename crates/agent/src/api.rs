@@ -1,5 +1,5 @@
 //! The agent's mutual TLS API. The client certificate selects the routes: commands, config
-//! validation and the watch stream for the operator, status for peers, and faults for the game day
+//! validation, addresses and the watch stream for the operator, status for peers, and faults for the game day
 //! controller. All other clients are rejected.
 
 pub(crate) mod certificate;
@@ -38,7 +38,7 @@ use tokio::{
 use tokio_rustls::TlsAcceptor;
 use wire::{
     AgentState, CommandOutcome, CommandRequest, CommandResponse, ConfigValidationRequest,
-    RejectionReason, WatchFrame, layout,
+    HostAddresses, RejectionReason, WatchFrame, layout,
 };
 
 use crate::agent::Agent;
@@ -76,6 +76,7 @@ pub(crate) async fn serve(
         operators: Router::new()
             .route(wire::PATH_COMMAND, post(handle_command))
             .route(wire::PATH_WATCH, get(handle_watch))
+            .route(wire::PATH_HOSTS, post(handle_hosts))
             .route(wire::PATH_CONFIG_VALIDATION, post(handle_config_validation))
             .with_state(Arc::clone(&agent)),
         peers: Router::new()
@@ -208,6 +209,14 @@ async fn handle_config_validation(State(agent): State<Arc<Agent>>, body: Bytes) 
     }
 }
 
+async fn handle_hosts(
+    State(agent): State<Arc<Agent>>,
+    Json(addresses): Json<HostAddresses>,
+) -> Json<()> {
+    agent.hosts.replace_entries(&addresses);
+    Json(())
+}
+
 async fn handle_command(State(agent): State<Arc<Agent>>, body: Bytes) -> Json<CommandResponse> {
     match serde_json::from_slice::<CommandRequest>(&body) {
         Ok(request) => {
@@ -244,7 +253,9 @@ struct WatchStream {
 
 impl Drop for WatchStream {
     fn drop(&mut self) {
-        self.agent.operator_presence.stream_closed();
+        if self.agent.operator_presence.stream_closed() == 0 {
+            self.agent.hosts.replace_entries(&HostAddresses::new());
+        }
     }
 }
 

@@ -10,6 +10,7 @@ mod baseline;
 mod cli;
 mod commands;
 mod faults;
+mod hosts;
 mod maintenance;
 mod memory_tables;
 mod metrics;

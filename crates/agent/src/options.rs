@@ -71,6 +71,12 @@ pub struct Options {
     /// The container's memory limit, or else its request. Sizes mysqld's buffers.
     #[arg(long)]
     pub memory_bytes: Option<u64>,
+    /// Time allowed for a clean shutdown before mysqld is killed.
+    #[arg(long, default_value_t = 30)]
+    pub shutdown_timeout_seconds: u64,
+    /// A writable hosts file, in which the agent lists the other instances' addresses.
+    #[arg(long)]
+    pub hosts_file: Option<PathBuf>,
     /// Mount point of the cgroup file system.
     #[arg(long, default_value = "/sys/fs/cgroup")]
     pub cgroup_dir: PathBuf,
@@ -121,6 +127,24 @@ impl Options {
 
     pub(crate) fn tls_path(&self, file: &str) -> PathBuf {
         self.tls_dir.join(file)
+    }
+
+    /// The CAs that may identify clients and agents. A user's CA is trusted only for mysqld's server
+    /// certificate.
+    pub(crate) fn cluster_ca_file(&self) -> &'static str {
+        match self.tls_path(layout::TLS_CLUSTER_CA).exists() {
+            true => layout::TLS_CLUSTER_CA,
+            false => layout::TLS_CA,
+        }
+    }
+
+    /// The files for mysqld's `ssl_ca`, `ssl_cert` and `ssl_key`.
+    pub(crate) fn server_tls_files(&self) -> [&'static str; 3] {
+        let ca = self.cluster_ca_file();
+        match self.tls_path(layout::TLS_SERVER_CERT).exists() {
+            true => [ca, layout::TLS_SERVER_CERT, layout::TLS_SERVER_KEY],
+            false => [ca, layout::TLS_CERT, layout::TLS_KEY],
+        }
     }
 
     /// A data directory that is initialized in advance and holds no user data.

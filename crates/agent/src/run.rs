@@ -23,9 +23,10 @@ use crate::api::{self, probes};
 use crate::autonomous;
 use crate::commands::discard::spawn_preinitialization;
 use crate::faults::ballast;
+use crate::hosts;
 use crate::memory_tables::monitor_memory_tables;
 use crate::mysqld::child::ProcessManager;
-use crate::mysqld::slow_log;
+use crate::mysqld::{slow_log, tls_reload};
 use crate::options::Options;
 use crate::terminate::terminate;
 use crate::volume::archive::removal;
@@ -234,20 +235,14 @@ async fn housekeeping(agent: Arc<Agent>) {
             certificates = changed_at;
             continue;
         };
-        match running
-            .command_session
-            .lock()
-            .await
-            .execute("ALTER INSTANCE RELOAD TLS")
-            .await
-        {
+        match tls_reload::reload(&agent.options, &running).await {
             Ok(()) => certificates = changed_at,
             Err(error) => tracing::warn!(%error, "failed to reload mysqld's TLS certificates"),
         }
     }
 }
 
-/// Copies this executable to the volume shared with the mysqld container.
+/// Copies this executable and the hosts file to the volume shared with the mysqld container.
 pub(crate) fn install(destination: &Path) -> io::Result<PathBuf> {
     let target = if destination.is_dir() {
         destination.join("katazuke")
@@ -257,5 +252,6 @@ pub(crate) fn install(destination: &Path) -> io::Result<PathBuf> {
     let temporary = target.with_extension("tmp");
     fs::copy(std::env::current_exe()?, &temporary)?;
     fs::rename(&temporary, &target)?;
+    hosts::install(&target.with_file_name(layout::HOSTS_COPY))?;
     Ok(target)
 }

@@ -37,6 +37,9 @@ pub struct BackupSpec {
     /// CPU and memory of backup Jobs, which run a temporary mysqld. Unlimited by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<ContainerResources>,
+    /// CPU and memory of the binary log archiver. By default it requests 10m and 64Mi, and is limited to 2 and 256Mi.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub archiver_resources: Option<ContainerResources>,
     /// Temporary volume of a backup Job. It must hold one copy of the data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scratch: Option<ScratchSpec>,

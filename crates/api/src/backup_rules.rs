@@ -19,6 +19,10 @@ pub(crate) const CLUSTER_SIZE_LIMITS: &[SizeLimit] = &[
     SizeLimit::Length("spec.backup.resources.requests.*", 32),
     SizeLimit::Properties("spec.backup.resources.limits", 16),
     SizeLimit::Length("spec.backup.resources.limits.*", 32),
+    SizeLimit::Properties("spec.backup.archiverResources.requests", 16),
+    SizeLimit::Length("spec.backup.archiverResources.requests.*", 32),
+    SizeLimit::Properties("spec.backup.archiverResources.limits", 16),
+    SizeLimit::Length("spec.backup.archiverResources.limits.*", 32),
     SizeLimit::Length("spec.backup.scratch.size", 32),
     SizeLimit::Length("spec.backup.scratch.storageClassName", 253),
     SizeLimit::Length("spec.restore.store.url", 512),
@@ -99,6 +103,11 @@ pub(crate) fn for_cluster() -> Vec<CelRule> {
         "spec.backup.resources",
         "spec.backup.resources.requests",
         "spec.backup.resources.limits",
+    ]));
+    rules.extend(resource_rules([
+        "spec.backup.archiverResources",
+        "spec.backup.archiverResources.requests",
+        "spec.backup.archiverResources.limits",
     ]));
     rules.extend(store_rules!("spec.restore.store"));
     rules.extend(restore_target_rules());

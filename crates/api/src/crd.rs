@@ -1,6 +1,7 @@
 //! Builds the CRDs from the Rust types, the CEL validation rules and the size limits.
 
 use crate::game_day::{GameDay, GameDayRun};
+use crate::pod_template::EMBEDDED_POD_FIELDS;
 use crate::rules::{self, CelRule, SIZE_LIMITS, SizeLimit};
 use crate::spec::MySQLCluster;
 use crate::{BackupPhase, MySQLBackup, RunPhase, backup_rules, game_day_rules};
@@ -73,6 +74,7 @@ fn complete_crd(
         .filter_map(|version| version.schema.as_mut());
     for schema in schemas.filter_map(|schema| schema.open_api_v3_schema.as_mut()) {
         visit_schemas(schema, &normalize_schema);
+        remove_embedded_descriptions(schema);
         for size_limit in limits {
             apply_size_limit(schema, size_limit);
         }
@@ -123,6 +125,17 @@ fn normalize_schema(schema: &mut JSONSchemaProps) {
         Some(other) => Some(other.to_owned()),
         None => None,
     };
+}
+
+/// Keeps only the description of each field in [`EMBEDDED_POD_FIELDS`] itself.
+fn remove_embedded_descriptions(schema: &mut JSONSchemaProps) {
+    for name in EMBEDDED_POD_FIELDS {
+        if let Some(field) = schema_at(schema, &format!("spec.podTemplate.{name}")) {
+            let description = field.description.take();
+            visit_schemas(field, &|schema| schema.description = None);
+            field.description = description;
+        }
+    }
 }
 
 fn visit_schemas(schema: &mut JSONSchemaProps, edit: &impl Fn(&mut JSONSchemaProps)) {
@@ -264,6 +277,13 @@ mod tests {
         }
     }
 
+    /// `kubectl apply` stores the whole object in an annotation, unless it applies server-side.
+    #[test]
+    fn crd_fits_in_the_last_applied_annotation() {
+        let bytes = serde_json::to_string(&crd()).unwrap().len();
+        assert!(bytes < 256 * 1024, "{bytes}");
+    }
+
     #[test]
     fn every_property_is_described() {
         fn walk(schema: &JSONSchemaProps, path: &str, missing: &mut Vec<String>) {
@@ -276,7 +296,9 @@ mod tests {
                 if !described && path != ".spec" && path != ".status" {
                     missing.push(path.clone());
                 }
-                walk(child, &path, missing);
+                if !EMBEDDED_POD_FIELDS.contains(&name.as_str()) {
+                    walk(child, &path, missing);
+                }
             }
             if let Some(JSONSchemaPropsOrArray::Schema(items)) = &schema.items {
                 walk(items, &format!("{path}[]"), missing);

@@ -15,6 +15,8 @@ mod game_day_rules;
 mod game_day_status;
 mod ha;
 mod managed_settings;
+mod network;
+mod platform_rules;
 mod pod_template;
 mod rules;
 mod settings;
@@ -45,7 +47,8 @@ pub use ha::{
     SemiSyncReplicaRecord, TransitionKind, TransitionRecord, TransitionStep, VolumeRecord,
 };
 pub use managed_settings::{MANAGED_SETTINGS, ManagedSetting, managed_setting, setting_stem};
-pub use pod_template::PodTemplate;
+pub use network::{ServiceTemplate, ServiceType, TlsSpec, TrafficPolicy};
+pub use pod_template::{EMBEDDED_POD_FIELDS, PodTemplate};
 pub use settings::{
     REMOVED_SETTINGS, RemovedSetting, SettingValue, SettingsPolicy, SettingsRule, image_series,
     is_enforced_value, option_name, removed_setting, render_settings_page, settings_policy,
@@ -53,8 +56,7 @@ pub use settings::{
 pub use spec::{
     AdoptionSpec, ConfigMapRef, ContainerResources, DeletionPolicy, DeletionSpec, DurabilityLevel,
     DurabilitySpec, FailoverSpec, GameDayLimits, InsufficientReplicasPolicy, MySQLCluster,
-    MySQLClusterSpec, ReadPolicy, RebuildPolicy, RebuildSpec, ScaleDownPolicy, ServiceTemplate,
-    ServiceType, StorageSpec,
+    MySQLClusterSpec, ReadPolicy, RebuildPolicy, RebuildSpec, ScaleDownPolicy, StorageSpec,
 };
 pub use status::{
     ClusterWarning, InstanceStatus, MySQLClusterStatus, PrimaryChangeStatus, RetainedVolume, Role,

@@ -36,6 +36,10 @@ pub(crate) const SIZE_LIMITS: &[SizeLimit] = &[
     SizeLimit::Length("spec.image", 512),
     SizeLimit::Length("spec.storage.size", 32),
     SizeLimit::Length("spec.storage.storageClassName", 253),
+    SizeLimit::Properties("spec.storage.labels", 32),
+    SizeLimit::Length("spec.storage.labels.*", 63),
+    SizeLimit::Properties("spec.storage.annotations", 32),
+    SizeLimit::Length("spec.storage.annotations.*", 8192),
     SizeLimit::Properties("spec.config", 64),
     SizeLimit::Length("spec.config.*", 1024),
     SizeLimit::Length("spec.configMapRef.name", 253),
@@ -62,6 +66,22 @@ pub(crate) const SIZE_LIMITS: &[SizeLimit] = &[
     SizeLimit::Length("spec.replicaService.labels.*", 63),
     SizeLimit::Properties("spec.replicaService.annotations", 32),
     SizeLimit::Length("spec.replicaService.annotations.*", 8192),
+    SizeLimit::Items("spec.podTemplate.sidecars", 16),
+    SizeLimit::Length("spec.podTemplate.sidecars.*.name", 63),
+    SizeLimit::Items("spec.podTemplate.initContainers", 16),
+    SizeLimit::Length("spec.podTemplate.initContainers.*.name", 63),
+    SizeLimit::Items("spec.podTemplate.volumes", 32),
+    SizeLimit::Length("spec.podTemplate.volumes.*.name", 63),
+    SizeLimit::Length("spec.podTemplate.serviceAccountName", 253),
+    SizeLimit::Items("spec.primaryService.loadBalancerSourceRanges", 256),
+    SizeLimit::Length("spec.primaryService.loadBalancerSourceRanges.*", 49),
+    SizeLimit::Items("spec.replicaService.loadBalancerSourceRanges", 256),
+    SizeLimit::Length("spec.replicaService.loadBalancerSourceRanges.*", 49),
+    SizeLimit::Items("spec.tls.dnsNames", 32),
+    SizeLimit::Length("spec.tls.dnsNames.*", 253),
+    SizeLimit::Items("spec.tls.ipAddresses", 32),
+    SizeLimit::Length("spec.tls.ipAddresses.*", 45),
+    SizeLimit::Length("spec.tls.secretName", 253),
     SizeLimit::Length("spec.adopt.clusterUid", 63),
     SizeLimit::Length("spec.rebuild.keepOldVolumeFor", 16),
     SizeLimit::Length("spec.rebuild.keepArchiveFor", 16),
@@ -97,14 +117,19 @@ pub(crate) fn all() -> Vec<CelRule> {
     ]));
     rules.extend(config_rules());
     rules.extend(pod_template_rules());
-    rules.extend(service_rules(
+    rules.extend(metadata_rules(
+        "spec.storage.labels",
+        "spec.storage.annotations",
+    ));
+    rules.extend(metadata_rules(
         "spec.primaryService.labels",
         "spec.primaryService.annotations",
     ));
-    rules.extend(service_rules(
+    rules.extend(metadata_rules(
         "spec.replicaService.labels",
         "spec.replicaService.annotations",
     ));
+    rules.extend(crate::platform_rules::all());
     rules.extend(policy_rules());
     rules.extend(crate::backup_rules::for_cluster());
     rules
@@ -219,7 +244,7 @@ const VALID_ANNOTATIONS: &str = "self.all(key, !format.qualifiedName().validate(
 const VALID_ANNOTATIONS_MESSAGE: &str = "must have valid annotation keys, such as example.com/owner, without the reserved prefix \
      mysql.katazuke.dev/";
 
-fn service_rules(labels: &'static str, annotations: &'static str) -> [CelRule; 3] {
+fn metadata_rules(labels: &'static str, annotations: &'static str) -> [CelRule; 3] {
     [
         rule(labels, VALID_LABELS, VALID_LABELS_MESSAGE),
         rule(labels, UNRESERVED_LABELS, UNRESERVED_LABELS_MESSAGE),

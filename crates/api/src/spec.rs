@@ -7,6 +7,7 @@
 
 use crate::backup::{BackupSpec, RestoreSpec};
 use crate::duration::parse_duration_seconds;
+use crate::network::{ServiceTemplate, TlsSpec};
 use crate::pod_template::PodTemplate;
 use crate::settings::SettingValue;
 use crate::status::MySQLClusterStatus;
@@ -96,7 +97,7 @@ pub struct MySQLClusterSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub components: Vec<String>,
     /// Pod customization. Changes trigger a rolling restart.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "PodTemplate::deserialize_leniently")]
     pub pod_template: PodTemplate,
     /// Customizes the Service <name>-primary.
     #[serde(default)]
@@ -104,6 +105,9 @@ pub struct MySQLClusterSpec {
     /// Customizes the Service <name>-replica.
     #[serde(default)]
     pub replica_service: ServiceTemplate,
+    /// The certificate that mysqld presents to clients. Changes need no restart.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tls: Option<TlsSpec>,
     /// Durability guarantee of a commit.
     #[serde(default)]
     pub durability: DurabilitySpec,
@@ -173,6 +177,12 @@ pub struct StorageSpec {
     /// StorageClass, which must honor fsync. Immutable. If unset, each new PVC uses the current default class.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub storage_class_name: Option<String>,
+    /// Additional PVC labels, also applied to existing PVCs.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub labels: BTreeMap<String, String>,
+    /// Additional PVC annotations, also applied to existing PVCs.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub annotations: BTreeMap<String, String>,
 }
 
 /// CPU and memory of a container.
@@ -185,33 +195,6 @@ pub struct ContainerResources {
     /// Resource limits.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub limits: BTreeMap<String, Quantity>,
-}
-
-/// Service customization.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct ServiceTemplate {
-    /// Service type.
-    #[serde(rename = "type", default)]
-    pub service_type: ServiceType,
-    /// Additional Service annotations. Those set by other tools are preserved.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub annotations: BTreeMap<String, String>,
-    /// Additional Service labels.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub labels: BTreeMap<String, String>,
-}
-
-/// Where a Service can be reached from.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum ServiceType {
-    /// From inside the Kubernetes cluster.
-    #[default]
-    ClusterIP,
-    /// On a port of every node.
-    NodePort,
-    /// From outside, through the cloud's load balancer.
-    LoadBalancer,
 }
 
 /// The durability guarantee of a commit.

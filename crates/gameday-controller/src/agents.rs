@@ -12,7 +12,7 @@ use gameday::observed::AgentFaultStatus;
 use k8s_openapi::api::core::v1::{Pod, Secret};
 use kube::ResourceExt;
 use rustls::ClientConfig;
-use wire::layout::{AGENT_PORT, TLS_CA, TLS_CERT, TLS_KEY};
+use wire::layout::{AGENT_PORT, TLS_CA, TLS_CERT, TLS_CLUSTER_CA, TLS_KEY};
 use wire::{FaultReply, FaultRequest};
 
 /// A healthy agent responds immediately.
@@ -112,8 +112,13 @@ impl AgentFaultClient {
 }
 
 fn client_tls_config(secret: &Secret) -> Result<Arc<ClientConfig>, DialError> {
+    // A user's CA in `ca.crt` identifies only mysqld.
+    let ca_key = match secret_value(secret, TLS_CLUSTER_CA).is_empty() {
+        true => TLS_CA,
+        false => TLS_CLUSTER_CA,
+    };
     let [ca, certificate, key] =
-        [TLS_CA, TLS_CERT, TLS_KEY].map(|data_key| secret_value(secret, data_key));
+        [ca_key, TLS_CERT, TLS_KEY].map(|data_key| secret_value(secret, data_key));
     dial::tls_client_config(TlsCredentials {
         ca: &ca,
         certificate: &certificate,

@@ -92,5 +92,5 @@ async fn connect_and_run(cli: &Cli) -> Result<ExitStatus, PluginError> {
             std::env::var_os("NO_COLOR").as_deref(),
         ),
     };
-    run(&invocation, &backend, &mut stdout).await
+    Box::pin(run(&invocation, &backend, &mut stdout)).await
 }

@@ -33,3 +33,10 @@ pub fn disruption_budget(
         status: None,
     })
 }
+
+/// Lets a drain evict unready Pods. This suits only a cluster that has never served, because
+/// an unready replica may still acknowledge transactions.
+pub fn allow_unready_evictions(budget: &mut PodDisruptionBudget) {
+    let spec = budget.spec.get_or_insert_default();
+    spec.unhealthy_pod_eviction_policy = Some("AlwaysAllow".to_owned());
+}

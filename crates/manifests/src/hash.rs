@@ -18,7 +18,9 @@ use crate::validate::ValidatedCluster;
 /// different Pod. An older version does not trigger a restart.
 pub const TEMPLATE_ANNOTATION: &str = "mysql.katazuke.dev/template";
 /// The builder's version.
-pub(crate) const TEMPLATE_VERSION: u32 = 3;
+pub(crate) const TEMPLATE_VERSION: u32 = 4;
+/// The first version whose agent supports `spec.tls.secretName`.
+const SERVER_CERTIFICATE_VERSION: u32 = 4;
 
 /// Pod annotation with the spec hash.
 pub const SPEC_HASH: &str = "mysql.katazuke.dev/spec-hash";
@@ -45,12 +47,23 @@ pub fn spec_hash(pod: &Pod) -> Option<&str> {
         .or_else(|| Some(annotations?.get(SPEC_HASH)?.as_str()))
 }
 
+/// Whether the Pod's agent can present a user-supplied certificate. An older one would also accept
+/// client certificates from that certificate's CA.
+pub fn supports_server_certificate(pod: &Pod) -> bool {
+    let annotations = pod.metadata.annotations.as_ref();
+    let version = annotations.and_then(|all| all.get(TEMPLATE_ANNOTATION)?.parse::<u32>().ok());
+    version.is_some_and(|version| version >= SERVER_CERTIFICATE_VERSION)
+}
+
 /// Whether the Pod must be replaced for the spec to take effect. `None` means unknown.
 pub fn needs_restart(
     pod: &Pod,
     cluster: &ValidatedCluster,
     instance: InstanceGeneration,
 ) -> Option<bool> {
+    if cluster.tls.secret_name.is_some() && !supports_server_certificate(pod) {
+        return Some(true);
+    }
     if spec_hash(pod)? == compute_spec_hash(cluster, instance)? {
         return Some(false);
     }

@@ -11,7 +11,7 @@ use crate::hash::{self, SPEC_HASH};
 use crate::labels::{self, Labels};
 use crate::pod::{self, InstanceGeneration, mount, quantities, read_only, to_strings};
 use crate::validate::ValidatedCluster;
-use crate::{my_cnf, owner};
+use crate::{my_cnf, owner, quantity};
 
 /// Label with the cluster's name. The Pod lacks the usual labels, because an anti-affinity rule
 /// that selects them would keep it off every node that has an instance.
@@ -41,7 +41,10 @@ pub fn pod(cluster: &ValidatedCluster, agent_image: &str) -> Pod {
     annotations.insert(MY_CNF.to_owned(), my_cnf(cluster));
     let mut metadata = owner::owned_metadata(cluster, name(&cluster.name), pod_labels(cluster));
     metadata.annotations = Some(annotations);
-    let init_container = pod::agent_init_container(agent_image, None);
+    let init_container = Container {
+        resources: Some(resources(cluster)),
+        ..pod::agent_init_container(cluster, agent_image, None)
+    };
     let instance = pod::pod_spec(cluster, INSTANCE, init_container);
     let mut volumes = instance.volumes.unwrap_or_default();
     volumes.retain(|volume| volume.empty_dir.is_some());
@@ -103,12 +106,8 @@ fn container(cluster: &ValidatedCluster) -> Container {
         image: Some(cluster.image.clone()),
         command: Some(to_strings([layout::AGENT_BIN])),
         args: Some(pod::agent_args("check-image", cluster, INSTANCE)),
-        resources: Some(ResourceRequirements {
-            requests: Some(quantities([("cpu", "10m"), ("memory", "64Mi")])),
-            limits: Some(quantities([("cpu", "1"), ("memory", "512Mi")])),
-            claims: None,
-        }),
-        security_context: Some(pod::restricted_security_context()),
+        resources: Some(resources(cluster)),
+        security_context: Some(pod::container_security(cluster)),
         volume_mounts: Some(vec![
             mount("run", layout::RUN_DIR),
             mount("tmp", layout::TMP_DIR),
@@ -116,6 +115,24 @@ fn container(cluster: &ValidatedCluster) -> Container {
             read_only(mount("config", layout::CONFIG_DIR)),
         ]),
         ..Container::default()
+    }
+}
+
+/// Equal requests and limits, no larger than an instance's limits. They fit most LimitRanges that
+/// admit the instances, without needing room for another instance.
+fn resources(cluster: &ValidatedCluster) -> ResourceRequirements {
+    let mut amounts = quantities([("cpu", "500m"), ("memory", "512Mi")]);
+    for (name, amount) in &mut amounts {
+        if let Some(limit) = cluster.resources.limits.get(name)
+            && quantity::to_nano_units(limit) < quantity::to_nano_units(amount)
+        {
+            amount.clone_from(limit);
+        }
+    }
+    ResourceRequirements {
+        requests: Some(amounts.clone()),
+        limits: Some(amounts),
+        claims: None,
     }
 }
 

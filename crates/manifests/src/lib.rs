@@ -13,6 +13,7 @@ mod install;
 pub mod labels;
 pub mod names;
 mod owner;
+mod platform;
 mod pod;
 mod pvc;
 pub mod quantity;
@@ -25,14 +26,18 @@ mod validate;
 
 pub use config::{ResolvedConfig, resolve_config};
 pub use config_map::{config_map, my_cnf, parse_user_config};
-pub use disruption_budget::disruption_budget;
+pub use disruption_budget::{allow_unready_evictions, disruption_budget};
 pub use field_manager::{ConflictPolicy, FieldManager};
-pub use hash::{RESTART_HASH, SPEC_HASH, TEMPLATE_ANNOTATION, needs_restart, spec_hash};
+pub use hash::{
+    RESTART_HASH, SPEC_HASH, TEMPLATE_ANNOTATION, needs_restart, spec_hash,
+    supports_server_certificate,
+};
 pub use install::{
     GAME_DAYS_VARIABLE, InstallFile, OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT, game_days,
     install, monitoring,
 };
 pub use owner::reference as owner_reference;
+pub use platform::Platform;
 pub use pod::{InstanceGeneration, MYSQLD_CONTAINER, pod};
 pub use pvc::persistent_volume_claim;
 pub use secret::{

@@ -1,5 +1,9 @@
 //! The single source of object and DNS names.
 
+use std::collections::BTreeSet;
+
+use crate::validate::ValidatedCluster;
+
 /// Pod of an instance, which is also the instance's name.
 pub fn instance(cluster: &str, ordinal: u32) -> String {
     format!("{cluster}-{ordinal}")
@@ -103,31 +107,42 @@ pub fn primary_host(namespace: &str, cluster: &str) -> String {
     format!("{}.{namespace}.svc", primary_service(cluster))
 }
 
-/// Subject alternative names of an instance's certificate, including the Service names.
-pub fn certificate_sans(namespace: &str, cluster: &str, ordinal: u32) -> Vec<String> {
-    let hostname = format!(
-        "{}.{}",
-        instance(cluster, ordinal),
-        headless_service(cluster)
-    );
-    [hostname, primary_service(cluster), replica_service(cluster)]
-        .into_iter()
-        .flat_map(|host| {
-            [
-                host.clone(),
-                format!("{host}.{namespace}"),
-                format!("{host}.{namespace}.svc"),
-                format!("{host}.{namespace}.svc.cluster.local"),
-            ]
-        })
-        .chain([instance(cluster, ordinal), "localhost".to_owned()])
-        .collect()
+/// Subject alternative names of an instance's certificate: its own names, those of the Services,
+/// and the names and IP addresses in `spec.tls`.
+pub fn certificate_sans(cluster: &ValidatedCluster, ordinal: u32) -> Vec<String> {
+    let ValidatedCluster {
+        name,
+        namespace,
+        tls,
+        ..
+    } = cluster;
+    let custom_domain = cluster.platform.cluster_domain.as_deref();
+    let domains = ["cluster.local"].into_iter().chain(custom_domain);
+    let hostname = format!("{}.{}", instance(name, ordinal), headless_service(name));
+    let mut names = Vec::new();
+    for host in [hostname, primary_service(name), replica_service(name)] {
+        let qualified = format!("{host}.{namespace}.svc");
+        names.extend([
+            host.clone(),
+            format!("{host}.{namespace}"),
+            qualified.clone(),
+        ]);
+        names.extend(
+            domains
+                .clone()
+                .map(|domain| format!("{qualified}.{domain}")),
+        );
+    }
+    names.extend([instance(name, ordinal), "localhost".to_owned()]);
+    names.extend(tls.dns_names.iter().chain(&tls.ip_addresses).cloned());
+    let mut seen = BTreeSet::new();
+    names.retain(|name| seen.insert(name.clone()));
+    names
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::collections::BTreeSet;
 
     /// All object names of a cluster, by kind, for ordinals and generations up to 2.
     fn object_names(cluster: &str) -> BTreeSet<(&'static str, String)> {

@@ -1,5 +1,9 @@
-//! Builds instance Pods, which meet the restricted Pod Security Standard and mount Secrets as
-//! files. The operator adds role labels later.
+//! Builds instance Pods, which mount Secrets as files. The operator adds role labels later.
+
+mod customization;
+mod security;
+
+pub(crate) use security::{container_security, restricted_security_context};
 
 use crate::hash::{self, SPEC_HASH, SPEC_HASH_VARIABLE, TEMPLATE_ANNOTATION, TEMPLATE_VERSION};
 use crate::labels::{self, Component};
@@ -8,10 +12,9 @@ use crate::validate::ValidatedCluster;
 use crate::{names, owner, quantity, server_id};
 use api::PodTemplate;
 use k8s_openapi::api::core::v1::{
-    Affinity, Capabilities, Container, ContainerPort, EmptyDirVolumeSource, EnvVar, HTTPGetAction,
-    KeyToPath, Pod, PodAffinityTerm, PodAntiAffinity, PodSecurityContext, PodSpec, Probe,
-    ResourceRequirements, SeccompProfile, SecurityContext, Volume, VolumeMount,
-    WeightedPodAffinityTerm,
+    Affinity, Container, ContainerPort, EmptyDirVolumeSource, EnvVar, HTTPGetAction, KeyToPath,
+    Pod, PodAffinityTerm, PodAntiAffinity, PodSpec, Probe, ResourceRequirements, Volume,
+    VolumeMount, WeightedPodAffinityTerm,
 };
 use k8s_openapi::api::core::v1::{
     ConfigMapVolumeSource, PersistentVolumeClaimVolumeSource, SecretVolumeSource,
@@ -23,8 +26,18 @@ use wire::layout;
 
 /// The container in which mysqld runs.
 pub const MYSQLD_CONTAINER: &str = "mysqld";
+/// The init container that installs the agent.
+pub(crate) const AGENT_CONTAINER: &str = "agent";
 /// Time for a switchover and a clean shutdown when a Pod is deleted.
-const TERMINATION_GRACE_SECONDS: i64 = 60;
+pub(crate) const TERMINATION_GRACE_SECONDS: i64 = 60;
+/// The part of the grace period that precedes mysqld's shutdown: waiting for a switchover, becoming
+/// read-only, and a margin.
+const SHUTDOWN_PREPARATION_SECONDS: i64 = 30;
+/// The smallest size limit of mysqld's temporary directory.
+const TMP_LIMIT_MIN_GIBIBYTES: i128 = 10;
+/// Without it, cluster-autoscaler does not remove a node that has a Pod with an emptyDir or an
+/// unknown controller. The PodDisruptionBudget still applies.
+pub(crate) const SAFE_TO_EVICT: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict";
 /// Readable by mysqld's group, but not world-readable.
 const SECRET_MODE: i32 = 0o440;
 
@@ -47,9 +60,15 @@ pub fn pod(cluster: &ValidatedCluster, instance: InstanceGeneration, agent_image
     let operator_labels = labels::instance_labels(cluster, Component::Instance, instance.ordinal);
     let labels = labels::merge(labels, operator_labels);
     let spec_hash = hash::compute_spec_hash(cluster, instance);
-    let init_container = agent_init_container(agent_image, spec_hash.clone());
-    let spec = pod_spec(cluster, instance, init_container);
+    let init_container = agent_init_container(cluster, agent_image, spec_hash.clone());
+    let mut spec = pod_spec(cluster, instance, init_container);
+    customization::apply(&mut spec, &cluster.pod_template);
     let mut annotations = annotations.clone();
+    // Evicting a single instance is an outage.
+    if cluster.replicas > 1 {
+        let safe_to_evict = annotations.entry(SAFE_TO_EVICT.to_owned());
+        safe_to_evict.or_insert_with(|| "true".to_owned());
+    }
     annotations.extend(spec_hash.map(|spec_hash| (SPEC_HASH.to_owned(), spec_hash)));
     let restart_hash = hash::compute_restart_hash(cluster, instance);
     annotations.extend(restart_hash.map(|value| (hash::RESTART_HASH.to_owned(), value)));
@@ -64,6 +83,7 @@ pub fn pod(cluster: &ValidatedCluster, instance: InstanceGeneration, agent_image
     }
 }
 
+/// The Pod spec without the additions in [`customization`].
 pub(crate) fn pod_spec(
     cluster: &ValidatedCluster,
     instance: InstanceGeneration,
@@ -79,22 +99,39 @@ pub(crate) fn pod_spec(
         image_pull_secrets,
         priority_class_name,
         runtime_class_name,
-        run_as_user,
-        fs_group,
+        termination_grace_period_seconds,
+        // See `security`.
+        run_as_user: _,
+        fs_group: _,
+        security_context: _,
+        container_security_context: _,
+        // See `customization`.
+        sidecars: _,
+        init_containers: _,
+        volumes: _,
+        volume_mounts: _,
+        env: _,
+        env_from: _,
+        service_account_name: _,
+        automount_service_account_token: _,
+        parse_error: _,
     } = cluster.pod_template.clone();
+    let mut affinity = affinity.unwrap_or_else(|| default_anti_affinity(cluster));
+    cluster.platform.require_architecture(&mut affinity);
     PodSpec {
         hostname: Some(names::instance(&cluster.name, instance.ordinal)),
         subdomain: Some(names::headless_service(&cluster.name)),
         restart_policy: Some("Always".to_owned()),
-        termination_grace_period_seconds: Some(TERMINATION_GRACE_SECONDS),
+        termination_grace_period_seconds: termination_grace_period_seconds
+            .or(Some(TERMINATION_GRACE_SECONDS)),
         automount_service_account_token: Some(false),
         enable_service_links: Some(false),
-        security_context: Some(pod_security(run_as_user, fs_group)),
+        security_context: Some(security::pod_security(cluster)),
         init_containers: Some(vec![init_container]),
         containers: vec![mysqld_container(cluster, instance)],
         volumes: Some(volumes(cluster, instance)),
         node_selector: (!node_selector.is_empty()).then_some(node_selector),
-        affinity: Some(affinity.unwrap_or_else(|| default_anti_affinity(cluster))),
+        affinity: Some(affinity),
         tolerations: non_empty(tolerations),
         topology_spread_constraints: non_empty(topology_spread_constraints),
         image_pull_secrets: non_empty(image_pull_secrets),
@@ -104,40 +141,16 @@ pub(crate) fn pod_spec(
     }
 }
 
-fn non_empty<T>(items: Vec<T>) -> Option<Vec<T>> {
+pub(crate) fn non_empty<T>(items: Vec<T>) -> Option<Vec<T>> {
     (!items.is_empty()).then_some(items)
 }
 
-fn pod_security(run_as_user: i64, fs_group: i64) -> PodSecurityContext {
-    PodSecurityContext {
-        run_as_non_root: Some(true),
-        run_as_user: Some(run_as_user),
-        run_as_group: Some(fs_group),
-        fs_group: Some(fs_group),
-        // Recursively changing ownership is slow on a large volume.
-        fs_group_change_policy: Some("OnRootMismatch".to_owned()),
-        seccomp_profile: Some(SeccompProfile {
-            type_: "RuntimeDefault".to_owned(),
-            localhost_profile: None,
-        }),
-        ..PodSecurityContext::default()
-    }
-}
-
-pub(crate) fn restricted_security_context() -> SecurityContext {
-    SecurityContext {
-        allow_privilege_escalation: Some(false),
-        capabilities: Some(Capabilities {
-            add: None,
-            drop: Some(vec!["ALL".to_owned()]),
-        }),
-        read_only_root_filesystem: Some(true),
-        ..SecurityContext::default()
-    }
-}
-
 /// Copies the agent binary into the Pod.
-pub(crate) fn agent_init_container(image: &str, spec_hash: Option<String>) -> Container {
+pub(crate) fn agent_init_container(
+    cluster: &ValidatedCluster,
+    image: &str,
+    spec_hash: Option<String>,
+) -> Container {
     let spec_hash = spec_hash.map(|spec_hash| EnvVar {
         name: SPEC_HASH_VARIABLE.to_owned(),
         value: Some(spec_hash),
@@ -145,17 +158,28 @@ pub(crate) fn agent_init_container(image: &str, spec_hash: Option<String>) -> Co
     });
     Container {
         env: spec_hash.map(|spec_hash| vec![spec_hash]),
-        name: "agent".to_owned(),
+        name: AGENT_CONTAINER.to_owned(),
         image: Some(image.to_owned()),
         args: Some(to_strings(["agent", "install", layout::AGENT_BIN])),
-        resources: Some(ResourceRequirements {
-            requests: Some(quantities([("cpu", "10m"), ("memory", "16Mi")])),
-            limits: Some(quantities([("cpu", "1"), ("memory", "64Mi")])),
-            claims: None,
-        }),
-        security_context: Some(restricted_security_context()),
+        resources: Some(init_resources(&resource_requirements(&cluster.resources))),
+        security_context: Some(container_security(cluster)),
         volume_mounts: Some(vec![mount("bin", layout::BIN_DIR)]),
         ..Container::default()
+    }
+}
+
+/// Copies the main container's CPU and memory. The init container then changes neither the Pod's
+/// QoS class nor its effective request, and satisfies the same LimitRange.
+pub(crate) fn init_resources(main: &ResourceRequirements) -> ResourceRequirements {
+    let standard = |amounts: &Option<BTreeMap<String, Quantity>>| {
+        let mut amounts = amounts.clone()?;
+        amounts.retain(|name, _| matches!(name.as_str(), "cpu" | "memory" | "ephemeral-storage"));
+        (!amounts.is_empty()).then_some(amounts)
+    };
+    ResourceRequirements {
+        requests: standard(&main.requests),
+        limits: standard(&main.limits),
+        claims: None,
     }
 }
 
@@ -166,18 +190,31 @@ const UNREADY_AFTER_FAILURES: i32 = 4;
 
 /// Runs the agent as PID 1, with mysqld as its child.
 fn mysqld_container(cluster: &ValidatedCluster, instance: InstanceGeneration) -> Container {
+    let mut args = agent_args("run", cluster, instance);
+    args.push(format!(
+        "--{}={}",
+        layout::args::HOSTS_FILE,
+        layout::ETC_HOSTS
+    ));
+    if let Some(seconds) = cluster.pod_template.termination_grace_period_seconds {
+        let (name, seconds) = (
+            layout::args::SHUTDOWN_TIMEOUT_SECONDS,
+            seconds - SHUTDOWN_PREPARATION_SECONDS,
+        );
+        args.push(format!("--{name}={seconds}"));
+    }
     Container {
         name: MYSQLD_CONTAINER.to_owned(),
         image: Some(cluster.image.clone()),
         command: Some(to_strings([layout::AGENT_BIN])),
-        args: Some(agent_args("run", cluster, instance)),
+        args: Some(args),
         ports: Some(vec![
             port(PORT_MYSQL, layout::MYSQL_PORT),
             port(PORT_AGENT, layout::AGENT_PORT),
             port(PORT_PROBES, layout::PROBE_PORT),
         ]),
         resources: Some(resource_requirements(&cluster.resources)),
-        security_context: Some(restricted_security_context()),
+        security_context: Some(container_security(cluster)),
         startup_probe: Some(probe("/startupz", 1, 60)),
         liveness_probe: Some(probe("/livez", 10, 6)),
         readiness_probe: Some(probe("/readyz", 1, UNREADY_AFTER_FAILURES)),
@@ -189,6 +226,10 @@ fn mysqld_container(cluster: &ValidatedCluster, instance: InstanceGeneration) ->
             read_only(mount("config", layout::CONFIG_DIR)),
             read_only(mount("tls", layout::TLS_DIR)),
             read_only(mount("app", layout::APP_DIR)),
+            VolumeMount {
+                sub_path: Some(layout::HOSTS_COPY.to_owned()),
+                ..mount("bin", layout::ETC_HOSTS)
+            },
         ]),
         ..Container::default()
     }
@@ -268,7 +309,7 @@ fn volumes(cluster: &ValidatedCluster, instance: InstanceGeneration) -> Vec<Volu
             ..named("run")
         },
         Volume {
-            empty_dir: Some(empty_dir(None, None)),
+            empty_dir: Some(empty_dir(None, Some(&tmp_size_limit(cluster)))),
             ..named("tmp")
         },
         Volume {
@@ -297,6 +338,13 @@ fn volumes(cluster: &ValidatedCluster, instance: InstanceGeneration) -> Vec<Volu
             ..named("app")
         },
     ]
+}
+
+/// Rebuilding an index can need temporary files twice the size of the table (MySQL manual, "Online
+/// DDL Space Requirements"). The kubelet evicts a Pod that exceeds the limit.
+fn tmp_size_limit(cluster: &ValidatedCluster) -> String {
+    let bytes = quantity::to_nano_units(&cluster.storage.size).unwrap_or_default() / 1_000_000_000;
+    format!("{}Gi", ((2 * bytes) >> 30).max(TMP_LIMIT_MIN_GIBIBYTES))
 }
 
 fn empty_dir(medium: Option<&str>, size: Option<&str>) -> EmptyDirVolumeSource {

@@ -3,7 +3,7 @@
 use crate::labels;
 use crate::pod::InstanceGeneration;
 use crate::validate::ValidatedCluster;
-use crate::{names, owner};
+use crate::{names, owner, service};
 use api::DeletionPolicy;
 use k8s_openapi::api::core::v1::{
     PersistentVolumeClaim, PersistentVolumeClaimSpec, VolumeResourceRequirements,
@@ -22,8 +22,12 @@ pub fn persistent_volume_claim(
     let mut metadata = owner::owned_metadata(
         cluster,
         names::pvc(&cluster.name, ordinal, generation),
-        labels::pvc_labels(cluster, ordinal, generation),
+        labels::merge(
+            &cluster.storage.labels,
+            labels::pvc_labels(cluster, ordinal, generation),
+        ),
     );
+    metadata.annotations = service::non_empty(&cluster.storage.annotations);
     match cluster.deletion_policy {
         DeletionPolicy::Retain => metadata.owner_references = None,
         DeletionPolicy::Delete => {}

@@ -1,10 +1,10 @@
 //! Builds Services, which route by role labels. Values that Kubernetes or a load balancer
-//! allocates, such as nodePort, are left unset.
+//! allocates, such as nodePort, are left unset unless the spec has them.
 
 use crate::labels::{self, Component, Labels};
 use crate::validate::ValidatedCluster;
-use crate::{names, owner};
-use api::{ServiceTemplate, ServiceType};
+use crate::{names, owner, pod};
+use api::{ServiceTemplate, ServiceType, TrafficPolicy};
 use k8s_openapi::api::core::v1::{Service, ServicePort, ServiceSpec};
 use k8s_openapi::api::discovery::v1::EndpointPort;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
@@ -99,6 +99,11 @@ fn role_service(
         service_type,
         annotations,
         labels,
+        load_balancer_source_ranges,
+        load_balancer_class,
+        external_traffic_policy,
+        internal_traffic_policy,
+        node_port,
     } = template;
     let labels = labels::merge(labels, labels::common_labels(cluster, Component::Routing));
     let mut metadata = owner::owned_metadata(cluster, name, labels);
@@ -107,7 +112,14 @@ fn role_service(
         metadata,
         spec: Some(ServiceSpec {
             type_: Some(type_name(*service_type).to_owned()),
-            ports: Some(vec![port(PORT_MYSQL, layout::MYSQL_PORT)]),
+            ports: Some(vec![ServicePort {
+                node_port: *node_port,
+                ..port(PORT_MYSQL, layout::MYSQL_PORT)
+            }]),
+            load_balancer_source_ranges: pod::non_empty(load_balancer_source_ranges.clone()),
+            load_balancer_class: load_balancer_class.clone(),
+            external_traffic_policy: external_traffic_policy.map(policy_name),
+            internal_traffic_policy: internal_traffic_policy.map(policy_name),
             publish_not_ready_addresses: routing.publish_not_ready_addresses,
             selector: Some(labels::instance_selector_with(cluster, routing.label)),
             ..ServiceSpec::default()
@@ -124,7 +136,14 @@ const fn type_name(service_type: ServiceType) -> &'static str {
     }
 }
 
-fn non_empty(map: &Labels) -> Option<Labels> {
+fn policy_name(policy: TrafficPolicy) -> String {
+    match policy {
+        TrafficPolicy::Cluster => "Cluster".to_owned(),
+        TrafficPolicy::Local => "Local".to_owned(),
+    }
+}
+
+pub(crate) fn non_empty(map: &Labels) -> Option<Labels> {
     (!map.is_empty()).then(|| map.clone())
 }
 

@@ -45,7 +45,8 @@ fn objects(cluster: &ValidatedCluster) -> Vec<(FieldManager, Value)> {
     all.extend(services.map(|of| (FieldManager::Services, json!(of))));
     all.extend(secrets.map(|of| (Secrets, json!(of))));
     all.push((Config, json!(config_map(cluster))));
-    let budget = disruption_budget(cluster, cluster.replicas);
+    let mut budget = disruption_budget(cluster, cluster.replicas);
+    budget.iter_mut().for_each(crate::allow_unready_evictions);
     all.extend(budget.map(|budget| (Disruption, json!(budget))));
     all.push((Volumes, json!(persistent_volume_claim(cluster, INSTANCE))));
     all.push((Pods, json!(pod(cluster, INSTANCE, "katazuke:1"))));
@@ -101,10 +102,13 @@ fn changes() -> Vec<SpecMutation> {
         uid: _,
         replicas: _,
         image: _,
-        storage: StorageSpec {
-            size: _,
-            storage_class_name: _,
-        },
+        storage:
+            StorageSpec {
+                size: _,
+                storage_class_name: _,
+                // See `tests/customization.rs` for the elided fields.
+                ..
+            },
         resources: ContainerResources {
             requests: _,
             limits: _,
@@ -125,14 +129,18 @@ fn changes() -> Vec<SpecMutation> {
                 runtime_class_name: _,
                 run_as_user: _,
                 fs_group: _,
+                ..
             },
         primary_service:
             ServiceTemplate {
                 service_type: _,
                 annotations: _,
                 labels: _,
+                ..
             },
         replica_service: _,
+        tls: _,
+        platform: _,
         deletion_policy: _,
         protection: _,
         // Used by the operator only.
@@ -293,6 +301,11 @@ fn ownership_table_matches_builders() {
         change(&mut cluster);
     }
     cluster.storage.storage_class_name = Some("fast".into());
+    let service = json!({
+        "loadBalancerSourceRanges": ["192.0.2.0/24"], "loadBalancerClass": "internal",
+        "externalTrafficPolicy": "Local", "internalTrafficPolicy": "Local",
+    });
+    cluster.replica_service = serde_json::from_value(service).unwrap();
     let mut unused: Vec<(&str, &str)> = Vec::new();
     for row in OWNED_FIELDS {
         unused.extend(row.fields.iter().map(|field| (row.kind, *field)));

@@ -1,16 +1,19 @@
 //! Validates a spec again, in case the CRD rules did not apply to it. Builders accept only a
 //! [`ValidatedCluster`]. Invalid values are reported, not corrected.
 
+mod customization;
+
 use api::{
     AdoptionSpec, BackupSpec, ConfigMapRef, ContainerResources, DeletionPolicy, FailoverSpec,
     MySQLCluster, MySQLClusterSpec, PodTemplate, RebuildSpec, RestoreSpec, ServiceTemplate,
-    SettingValue, StorageSpec, StoreSpec, managed_setting, parse_duration_seconds,
+    SettingValue, StorageSpec, StoreSpec, TlsSpec, managed_setting, parse_duration_seconds,
 };
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use crate::backup::ValidatedBackup;
 use crate::config::{COMPONENTS_OPTION, check_allowed, component_list, is_component_name};
+use crate::platform::Platform;
 use crate::quantity;
 
 /// A validation error for one field.
@@ -51,6 +54,10 @@ pub struct ValidatedCluster {
     pub primary_service: ServiceTemplate,
     /// Replica Service customization.
     pub replica_service: ServiceTemplate,
+    /// Server certificate settings.
+    pub tls: TlsSpec,
+    /// Not from the spec: the operator sets it.
+    pub platform: Platform,
     /// What happens to the volumes when the resource is deleted.
     pub deletion_policy: DeletionPolicy,
     /// Whether the API server refuses the deletion.
@@ -79,6 +86,7 @@ pub fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, Vec<InvalidF
         pod_template,
         primary_service,
         replica_service,
+        tls,
         deletion,
         adopt,
         backup,
@@ -116,6 +124,8 @@ pub fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, Vec<InvalidF
         pod_template,
         primary_service,
         replica_service,
+        tls: validator.validate_tls(tls.unwrap_or_default()),
+        platform: Platform::default(),
         deletion_policy: deletion.policy,
         protection: deletion.protection,
         blast_class_max: game_days.map(|allowed| {
@@ -134,6 +144,11 @@ pub fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, Vec<InvalidF
 
 /// Prefix of Katazuke's labels and annotations.
 const RESERVED_PREFIX: &str = "mysql.katazuke.dev/";
+
+fn is_object_name(name: &str) -> bool {
+    let is_allowed = |byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'.' | b'-');
+    name.starts_with(|first: char| first.is_ascii_alphanumeric()) && name.bytes().all(is_allowed)
+}
 
 struct SpecValidator(Vec<InvalidField>);
 
@@ -267,6 +282,12 @@ impl SpecValidator {
             "spec.storage.size",
             "must be a positive size, such as 20Gi",
         );
+        self.reject_reserved_labels("spec.storage.labels", &storage.labels);
+        self.reject_reserved_keys(
+            "spec.storage.annotations",
+            &storage.annotations,
+            &[RESERVED_PREFIX],
+        );
     }
 
     /// Returns the settings as text, without those that repeat an enforced value.
@@ -304,14 +325,8 @@ impl SpecValidator {
     }
 
     fn validate_config_map_ref(&mut self, reference: Option<&ConfigMapRef>) {
-        let is_name = |name: &str| {
-            name.starts_with(|first: char| first.is_ascii_alphanumeric())
-                && name
-                    .bytes()
-                    .all(|b| matches!(b, b'a'..=b'z' | b'0'..=b'9' | b'.' | b'-'))
-        };
         self.check(
-            reference.is_none_or(|reference| is_name(&reference.name)),
+            reference.is_none_or(|reference| is_object_name(&reference.name)),
             "spec.configMapRef.name",
             "must be the name of a ConfigMap in the same namespace",
         );
@@ -337,6 +352,7 @@ impl SpecValidator {
     }
 
     fn validate_pod_template(&mut self, template: &PodTemplate) {
+        self.validate_customization(template);
         let restricted = "must be a non-root ID, such as 999";
         self.check(
             template.run_as_user > 0,

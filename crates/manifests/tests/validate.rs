@@ -26,9 +26,10 @@ fn validation_errors(cluster: &MySQLCluster) -> Vec<String> {
     }
 }
 
-/// Cases that only the CRD rejects. The API server would reject invalid quantities and labels later
-/// anyway, and transition rules need the previous resource.
-const CRD_ONLY: [&str; 8] = [
+/// Cases that only the CRD rejects. The API server would reject invalid quantities, labels and
+/// Services later anyway, and transition rules need the previous resource.
+const CRD_ONLY: [&str; 9] = [
+    "exposure-",
     "limits-not-an-amount",
     "lowering-replicas",
     "node-selector-not-a-label",

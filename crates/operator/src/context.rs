@@ -14,6 +14,7 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use katazuke_core::conditions::Condition;
 use kube::{Client, Resource};
 use leader::CurrentTerm;
+use manifests::Platform;
 use prometheus_client::metrics::gauge::Gauge;
 use tokio::sync::{Notify, Semaphore};
 
@@ -160,6 +161,8 @@ pub struct Context {
     pub service_name_lock: tokio::sync::Mutex<()>,
     /// The operator's own image, from which the agent is copied.
     pub agent_image: String,
+    /// The platform settings.
+    pub platform: Platform,
     /// Whether game days are enabled.
     pub game_days: GameDayMode,
 }
@@ -178,6 +181,8 @@ pub struct ContextParams {
     pub events: EventPublisher,
     /// The image that the agent is copied from.
     pub agent_image: String,
+    /// The platform settings.
+    pub platform: Platform,
     /// Whether game days are enabled.
     pub game_days: GameDayMode,
 }
@@ -192,6 +197,7 @@ impl Context {
             dialer,
             events,
             agent_image,
+            platform,
             game_days,
         } = params;
         let (caches, reconcile_permits) =
@@ -208,6 +214,7 @@ impl Context {
             reconcile_permits,
             service_name_lock: tokio::sync::Mutex::default(),
             agent_image,
+            platform,
             game_days,
         })
     }

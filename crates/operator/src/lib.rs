@@ -15,6 +15,7 @@ pub mod k8s;
 pub mod metrics;
 pub mod pass;
 pub mod pki;
+pub mod platform;
 mod run;
 
 pub use run::{Dependencies, Options, main, run, run_with};

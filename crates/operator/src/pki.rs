@@ -2,12 +2,18 @@
 //! operator's in-memory client certificate and the optional game day and backup client
 //! certificates. Callers handle storage.
 
+pub(crate) mod supplied;
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose,
 };
 use time::{Duration, OffsetDateTime};
 use wire::layout::{GAMEDAY_COMMON_NAME, INSTANCE_ORGANIZATION, OPERATOR_COMMON_NAME};
+use x509_parser::extensions::GeneralName;
 
 const CA_VALIDITY: Duration = Duration::days(3650);
 /// Validity of instance and game day certificates. They are renewed after two thirds of it.
@@ -48,11 +54,6 @@ impl InstanceName<'_> {
     /// The TLS server name that the operator verifies.
     pub fn server_name(&self) -> String {
         format!("{}.{}.{}.svc", self.instance, self.cluster, self.namespace)
-    }
-
-    /// All subject alternative names that the certificate needs.
-    pub fn dns_names(&self, ordinal: u32) -> Vec<String> {
-        manifests::names::certificate_sans(self.namespace, self.cluster, ordinal)
     }
 }
 
@@ -101,18 +102,16 @@ pub fn generate_ca(cluster: &str, now: OffsetDateTime) -> Result<CertificateAndK
 /// Issues an instance's server and client certificate, used by both the agent and mysqld.
 pub fn issue_instance_certificate(
     ca: &CertificateAndKey,
-    ordinal: u32,
-    name: InstanceName<'_>,
+    instance: &str,
+    alternative_names: Vec<String>,
     now: OffsetDateTime,
 ) -> Result<CertificateAndKey, PkiError> {
     let to_error = |source| PkiError::Generate {
         subject: "an instance's certificate",
         source,
     };
-    let mut params = CertificateParams::new(name.dns_names(ordinal)).map_err(to_error)?;
-    params
-        .distinguished_name
-        .push(DnType::CommonName, name.instance);
+    let mut params = CertificateParams::new(alternative_names).map_err(to_error)?;
+    params.distinguished_name.push(DnType::CommonName, instance);
     params
         .distinguished_name
         .push(DnType::OrganizationName, INSTANCE_ORGANIZATION);
@@ -234,8 +233,8 @@ pub enum RenewalReason {
     CaChanged,
     /// The certificate or key cannot be parsed.
     Unreadable,
-    /// A required DNS name is missing.
-    MissingDnsName,
+    /// The subject alternative names differ from the required ones.
+    NamesChanged,
     /// Two thirds of the validity period have passed.
     Due,
 }
@@ -259,8 +258,8 @@ pub fn renewal_reason(
     if KeyPair::from_pem(&issued.key).is_err() {
         return Some(RenewalReason::Unreadable);
     }
-    if names.iter().any(|desired| !parsed.names.contains(desired)) {
-        return Some(RenewalReason::MissingDnsName);
+    if parsed.names != names.iter().cloned().collect() {
+        return Some(RenewalReason::NamesChanged);
     }
     is_renewal_due(parsed.not_before, parsed.not_after, now).then_some(RenewalReason::Due)
 }
@@ -289,7 +288,7 @@ fn is_renewal_due(
 }
 
 struct ParsedCertificate {
-    names: Vec<String>,
+    names: BTreeSet<String>,
     not_before: OffsetDateTime,
     not_after: OffsetDateTime,
 }
@@ -309,15 +308,9 @@ fn parse_certificate(pem: &str) -> Result<ParsedCertificate, PkiError> {
             .value
             .general_names
             .iter()
-            .filter_map(|name| {
-                if let x509_parser::extensions::GeneralName::DNSName(dns) = name {
-                    Some((*dns).to_owned())
-                } else {
-                    None
-                }
-            })
+            .filter_map(alternative_name)
             .collect(),
-        Ok(None) => Vec::new(),
+        Ok(None) => BTreeSet::new(),
         Err(error) => return Err(unreadable(error.to_string())),
     };
     Ok(ParsedCertificate {
@@ -327,15 +320,27 @@ fn parse_certificate(pem: &str) -> Result<ParsedCertificate, PkiError> {
     })
 }
 
+fn alternative_name(name: &GeneralName<'_>) -> Option<String> {
+    if let GeneralName::DNSName(name) = name {
+        return Some((*name).to_owned());
+    }
+    let GeneralName::IPAddress(bytes) = name else {
+        return None;
+    };
+    let v4 = <[u8; 4]>::try_from(*bytes).map(IpAddr::from);
+    let address = v4.or_else(|_| <[u8; 16]>::try_from(*bytes).map(IpAddr::from));
+    Some(address.ok()?.to_string())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const NAME: InstanceName<'static> = InstanceName {
-        instance: "shop-1",
-        cluster: "shop",
-        namespace: "db",
-    };
+    fn names() -> Vec<String> {
+        ["shop-1.shop.db.svc", "192.0.2.10", "2001:db8::1"]
+            .map(str::to_owned)
+            .into()
+    }
 
     fn at_day(day: i64) -> OffsetDateTime {
         OffsetDateTime::UNIX_EPOCH + Duration::days(20_000 + day)
@@ -344,22 +349,22 @@ mod tests {
     #[test]
     fn renews_certificate_after_two_thirds_of_validity() {
         let ca = generate_ca("shop", at_day(0)).unwrap();
-        let issued = issue_instance_certificate(&ca, 1, NAME, at_day(0)).unwrap();
+        let issued = issue_instance_certificate(&ca, "shop-1", names(), at_day(0)).unwrap();
         let stored = Some((&issued, ca.certificate.as_str()));
         assert_eq!(
-            renewal_reason(stored, &ca.certificate, &NAME.dns_names(1), at_day(0)),
+            renewal_reason(stored, &ca.certificate, &names(), at_day(0)),
             None
         );
         assert_eq!(
-            renewal_reason(stored, &ca.certificate, &NAME.dns_names(1), at_day(59)),
+            renewal_reason(stored, &ca.certificate, &names(), at_day(59)),
             None
         );
         assert_eq!(
-            renewal_reason(stored, &ca.certificate, &NAME.dns_names(1), at_day(60)),
+            renewal_reason(stored, &ca.certificate, &names(), at_day(60)),
             Some(RenewalReason::Due)
         );
         assert_eq!(
-            renewal_reason(stored, &ca.certificate, &NAME.dns_names(1), at_day(400)),
+            renewal_reason(stored, &ca.certificate, &names(), at_day(400)),
             Some(RenewalReason::Due)
         );
     }
@@ -408,24 +413,23 @@ mod tests {
     fn reissues_missing_mismatched_or_corrupt_certificate() {
         let ca = generate_ca("shop", at_day(0)).unwrap();
         let other = generate_ca("shop", at_day(0)).unwrap();
-        let issued = issue_instance_certificate(&ca, 1, NAME, at_day(0)).unwrap();
+        let issued = issue_instance_certificate(&ca, "shop-1", names(), at_day(0)).unwrap();
         let stored = Some((&issued, ca.certificate.as_str()));
         assert_eq!(
-            renewal_reason(None, &ca.certificate, &NAME.dns_names(1), at_day(0)),
+            renewal_reason(None, &ca.certificate, &names(), at_day(0)),
             Some(RenewalReason::Missing)
         );
         assert_eq!(
-            renewal_reason(stored, &other.certificate, &NAME.dns_names(1), at_day(0)),
+            renewal_reason(stored, &other.certificate, &names(), at_day(0)),
             Some(RenewalReason::CaChanged)
         );
-        let moved = InstanceName {
-            namespace: "elsewhere",
-            ..NAME
-        };
-        assert_eq!(
-            renewal_reason(stored, &ca.certificate, &moved.dns_names(1), at_day(0)),
-            Some(RenewalReason::MissingDnsName)
-        );
+        let more = [names(), vec!["db.example.com".to_owned()]].concat();
+        for changed in [&more[..], &more[1..3]] {
+            assert_eq!(
+                renewal_reason(stored, &ca.certificate, changed, at_day(0)),
+                Some(RenewalReason::NamesChanged)
+            );
+        }
         let corrupt = CertificateAndKey {
             certificate: "corrupt".into(),
             key: issued.key.clone(),
@@ -434,7 +438,7 @@ mod tests {
             renewal_reason(
                 Some((&corrupt, &ca.certificate)),
                 &ca.certificate,
-                &NAME.dns_names(1),
+                &names(),
                 at_day(0)
             ),
             Some(RenewalReason::Unreadable)

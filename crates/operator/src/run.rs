@@ -37,6 +37,7 @@ use crate::k8s::cache::{
 };
 use crate::k8s::labels;
 use crate::metrics::Metrics;
+use crate::platform::PlatformOptions;
 
 /// How often to check at startup whether the caches are synced.
 const CACHE_SYNC_POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -70,6 +71,9 @@ pub struct Options {
     /// outside the Pod.
     #[arg(long, env = "KATAZUKE_EXPLAIN_LISTEN", default_value = explain::DEFAULT_ADDRESS)]
     pub explain_listen: SocketAddr,
+    /// Platform options.
+    #[command(flatten)]
+    pub platform: PlatformOptions,
     /// Logging options.
     #[command(flatten)]
     pub log: logs::LogOptions,
@@ -157,6 +161,7 @@ pub async fn run_with(
         dialer,
         events,
         agent_image: options.agent_image.clone(),
+        platform: options.platform.resolve(),
         game_days: match options.game_days {
             true => GameDayMode::Armed,
             false => GameDayMode::Off,

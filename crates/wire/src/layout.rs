@@ -17,18 +17,29 @@ pub const LOG_SOCKET: &str = "/run/katazuke/log.sock";
 pub const BIN_DIR: &str = "/katazuke/bin";
 /// The agent binary inside the mysqld container.
 pub const AGENT_BIN: &str = "/katazuke/bin/katazuke";
+/// The resolver's hosts file.
+pub const ETC_HOSTS: &str = "/etc/hosts";
+/// A writable copy of [`ETC_HOSTS`] in [`BIN_DIR`], which an instance mounts in its place.
+pub const HOSTS_COPY: &str = "hosts";
 /// Mounted ConfigMap; holds [`MY_CNF_FILE`].
 pub const CONFIG_DIR: &str = "/etc/katazuke/mysql";
 /// Name of the my.cnf key in the ConfigMap.
 pub const MY_CNF_FILE: &str = "my.cnf";
 /// Mounted TLS Secret of the instance: [`TLS_CA`], [`TLS_CERT`], [`TLS_KEY`].
 pub const TLS_DIR: &str = "/etc/katazuke/tls";
-/// Trust bundle.
+/// The CAs that verify mysqld's server certificate.
 pub const TLS_CA: &str = "ca.crt";
 /// The instance's leaf certificate.
 pub const TLS_CERT: &str = "tls.crt";
 /// The instance's private key.
 pub const TLS_KEY: &str = "tls.key";
+/// The cluster's own CA, the only one that may identify clients and agents. Present only while
+/// [`TLS_CA`] also contains other CAs.
+pub const TLS_CLUSTER_CA: &str = "cluster-ca.crt";
+/// A user-supplied certificate chain that mysqld presents instead of [`TLS_CERT`].
+pub const TLS_SERVER_CERT: &str = "server.crt";
+/// The private key of [`TLS_SERVER_CERT`].
+pub const TLS_SERVER_KEY: &str = "server.key";
 /// The client certificate allowed to inject faults. Absent unless game days are enabled.
 pub const TLS_GAMEDAY: &str = "gameday.crt";
 /// Mounted application Secret: files `user`, `password`, `database`.
@@ -68,4 +79,8 @@ pub mod args {
     pub const GENERATION: &str = "generation";
     /// Name by which other instances reach this one (a DNS name in Kubernetes).
     pub const ADVERTISE: &str = "advertise";
+    /// The hosts file that the agent maintains.
+    pub const HOSTS_FILE: &str = "hosts-file";
+    /// Time allowed for a clean shutdown of mysqld.
+    pub const SHUTDOWN_TIMEOUT_SECONDS: &str = "shutdown-timeout-seconds";
 }

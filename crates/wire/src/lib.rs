@@ -52,6 +52,12 @@ pub const PATH_PEER: &str = "/v1/peer";
 /// `POST` a [`ConfigValidationRequest`] to get a [`ConfigValidationResponse`]. Older agents lack
 /// this route.
 pub const PATH_CONFIG_VALIDATION: &str = "/v1/trial";
+/// `POST` the current [`HostAddresses`], which apply until no operator is connected. Old agents
+/// lack this route.
+pub const PATH_HOSTS: &str = "/v1/hosts";
+
+/// The IP address of each instance's Pod, by DNS name.
+pub type HostAddresses = std::collections::BTreeMap<String, std::net::IpAddr>;
 /// Maximum interval between frames on a healthy watch stream.
 pub const HEARTBEAT_MILLISECONDS: u64 = 250;
 /// Exit code of `katazuke agent mysql` if the image has no mysql client, like a shell's "command

@@ -226,6 +226,7 @@ pub(crate) fn handle(store: &mut Store, asked: &ApiRequest) -> (u16, Value) {
         ("POST", _) if asked.subresource == "eviction" => store
             .delete(&asked.key, &asked.body["deleteOptions"])
             .map(|()| (201, success())),
+        ("POST", _) if asked.query("dryRun").is_some() => Ok((201, asked.body.clone())),
         ("POST", _) => store
             .create(asked.key.clone(), asked.body.clone(), &by)
             .map(|made| (201, made)),

@@ -63,7 +63,8 @@ fn write_field_rows(schema: &JSONSchemaProps, path: &str, page: &mut String) {
             "| `{path}` | {kind} | {} | {about} |",
             escape_cell(&default)
         );
-        if KUBERNETES_TYPES.contains(&name.as_str()) {
+        let name = name.as_str();
+        if KUBERNETES_TYPES.contains(&name) || api::EMBEDDED_POD_FIELDS.contains(&name) {
             continue;
         }
         write_field_rows(field, &path, page);
@@ -109,6 +110,9 @@ fn collect_validation_rules(schema: &JSONSchemaProps, path: &str, sentences: &mu
             .unwrap_or(&rule.rule)
             .replace('\n', " ");
         sentences.push(format!("- `{place}`: {}\n", escape_cell(&says)));
+    }
+    if let Some(JSONSchemaPropsOrArray::Schema(items)) = &schema.items {
+        collect_validation_rules(items, &format!("{path}[]"), sentences);
     }
     for (name, field) in schema.properties.iter().flatten() {
         if !path.is_empty() {

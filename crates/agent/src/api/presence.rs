@@ -69,10 +69,12 @@ impl OperatorPresence {
         self.activity().streams += 1;
     }
 
-    pub(crate) fn stream_closed(&self) {
+    /// Returns the number of streams that remain open.
+    pub(crate) fn stream_closed(&self) -> u32 {
         let mut activity = self.activity();
         activity.streams = activity.streams.saturating_sub(1);
         activity.last_seen = Instant::now();
+        activity.streams
     }
 
     pub(crate) fn command_received(&self) {

@@ -71,14 +71,21 @@ impl ReloadingTlsConfig {
 
 /// Returns the modification times of the TLS files.
 pub(crate) fn modification_times(options: &Options) -> Vec<Option<SystemTime>> {
-    [layout::TLS_CA, layout::TLS_CERT, layout::TLS_KEY]
-        .iter()
-        .map(|file| {
-            std::fs::metadata(options.tls_path(file))
-                .and_then(|meta| meta.modified())
-                .ok()
-        })
-        .collect()
+    [
+        layout::TLS_CA,
+        layout::TLS_CERT,
+        layout::TLS_KEY,
+        layout::TLS_CLUSTER_CA,
+        layout::TLS_SERVER_CERT,
+        layout::TLS_SERVER_KEY,
+    ]
+    .iter()
+    .map(|file| {
+        std::fs::metadata(options.tls_path(file))
+            .and_then(|meta| meta.modified())
+            .ok()
+    })
+    .collect()
 }
 
 /// The parsed contents of the mounted TLS files.
@@ -102,7 +109,7 @@ impl TlsFiles {
                 .map_err(|source| TlsError::Pem { path, source })
         };
         let mut roots = RootCertStore::empty();
-        for certificate in certificates(layout::TLS_CA)? {
+        for certificate in certificates(options.cluster_ca_file())? {
             roots.add(certificate)?;
         }
         let path = options.tls_path(layout::TLS_KEY);

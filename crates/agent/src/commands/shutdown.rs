@@ -11,7 +11,6 @@ use crate::agent::{Agent, RunningMysqld};
 
 /// Time allowed for becoming read-only before a shutdown.
 const READ_ONLY_TIMEOUT: Duration = Duration::from_secs(5);
-const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long `Stop` waits before replying. Most shutdowns finish sooner.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -47,11 +46,16 @@ pub(crate) async fn shut_down_mysqld(agent: &Arc<Agent>) {
     .await
     {
         Ok(Ok(())) => {
-            if timeout(SHUTDOWN_TIMEOUT, running.child.wait())
+            let seconds = agent.options.shutdown_timeout_seconds;
+            if timeout(Duration::from_secs(seconds), running.child.wait())
                 .await
                 .is_err()
             {
-                tracing::warn!("shutdown timed out; killing mysqld");
+                tracing::warn!(
+                    seconds,
+                    "shutdown timed out; killing mysqld. To allow more time, raise \
+                     spec.podTemplate.terminationGracePeriodSeconds"
+                );
                 running.child.kill().await;
             }
         }

@@ -13,3 +13,4 @@ pub(crate) mod settings;
 pub(crate) mod slow_log;
 pub(crate) mod supervisor;
 mod system_tables;
+pub(crate) mod tls_reload;

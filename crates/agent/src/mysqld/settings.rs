@@ -129,12 +129,8 @@ fn temporary_server_command(options: &Options) -> Command {
     command
 }
 
-fn add_tls_arguments(command: &mut Command, options: &Options, prefix: &str) {
-    for (name, file) in [
-        ("ca", layout::TLS_CA),
-        ("cert", layout::TLS_CERT),
-        ("key", layout::TLS_KEY),
-    ] {
+fn add_tls_arguments(command: &mut Command, options: &Options, prefix: &str, files: [&str; 3]) {
+    for (name, file) in ["ca", "cert", "key"].into_iter().zip(files) {
         command.arg(format!(
             "--{prefix}-{name}={}",
             options.tls_path(file).display()
@@ -178,7 +174,12 @@ pub(crate) fn server_command(
             options.run_dir.join("mysqld.pid").display()
         ))
         .arg(format!("--init-file={}", init_file.display()));
-    add_tls_arguments(&mut command, options, "ssl");
+    let tls_files = options.server_tls_files();
+    add_tls_arguments(&mut command, options, "ssl", tls_files);
+    if tls_files.contains(&layout::TLS_SERVER_CERT) {
+        // `ssl_ca` does not verify a user-supplied certificate; see `tls_reload`.
+        command.arg("--tls-certificates-enforced-validation=OFF");
+    }
     command
 }
 
@@ -243,6 +244,7 @@ pub(crate) fn clone_recipient_command(
             options.run_dir.join("recipient.pid").display()
         ))
         .arg(format!("--init-file={}", init_file.display()));
-    add_tls_arguments(&mut command, options, "clone-ssl");
+    let client_files = [layout::TLS_CA, layout::TLS_CERT, layout::TLS_KEY];
+    add_tls_arguments(&mut command, options, "clone-ssl", client_files);
     command
 }

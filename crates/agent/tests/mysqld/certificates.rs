@@ -81,11 +81,7 @@ async fn rotates_ca_and_certificates_without_restart() {
     new.write_tls_files(&tls, &cluster.instances[0].name);
     fs::write(tls.join(layout::TLS_CA), &both).unwrap();
     wait_until_commands_accepted(&cluster, &new.client(operator)).await;
-    let begun = Instant::now();
-    while let Err(error) = verify_mysqld_certificate(&cluster, &new).await {
-        assert!(begun.elapsed() < WAIT_TIMEOUT, "{error}");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    wait_for_mysqld_certificate(&cluster, &new).await;
 
     fs::write(tls.join(layout::TLS_CA), new.pem()).unwrap();
     let signed_by_old = old.client_trusting(&new.pem(), operator);
@@ -102,4 +98,49 @@ async fn rotates_ca_and_certificates_without_restart() {
         mysqld,
         "nothing restarted"
     );
+}
+
+async fn wait_for_mysqld_certificate(cluster: &Cluster, authority: &TestCa) {
+    let begun = Instant::now();
+    while let Err(error) = verify_mysqld_certificate(cluster, authority).await {
+        assert!(begun.elapsed() < WAIT_TIMEOUT, "{error}");
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn supplied_ca_identifies_the_server_but_no_client() {
+    let cluster = Cluster::start_empty(1).await;
+    cluster.bootstrap().await;
+    cluster.execute(0, Command::Open { k: 0 }).await;
+    cluster.execute(0, Command::EnsureApp).await;
+    let (instance, own, company) = (&cluster.instances[0], cluster.ca(), TestCa::new());
+    let mysqld = instance.mysqld_pid();
+    let (tls, issued) = (instance.path("tls"), instance.path("issued"));
+    fs::create_dir(&issued).unwrap();
+    company.write_tls_files(&issued, &instance.name);
+    fs::write(tls.join(layout::TLS_CLUSTER_CA), own.pem()).unwrap();
+    fs::write(tls.join(layout::TLS_CA), own.pem() + &company.pem()).unwrap();
+    fs::rename(
+        issued.join(layout::TLS_KEY),
+        tls.join(layout::TLS_SERVER_KEY),
+    )
+    .unwrap();
+    fs::rename(
+        issued.join(layout::TLS_CERT),
+        tls.join(layout::TLS_SERVER_CERT),
+    )
+    .unwrap();
+    wait_for_mysqld_certificate(&cluster, &company).await;
+
+    let operator = layout::OPERATOR_COMMON_NAME;
+    try_command(&cluster, &cluster.tls_client(operator))
+        .await
+        .unwrap();
+    let impostor = company.client_trusting(&own.pem(), operator);
+    assert!(try_command(&cluster, &impostor).await.is_err());
+
+    fs::remove_file(tls.join(layout::TLS_SERVER_CERT)).unwrap();
+    wait_for_mysqld_certificate(&cluster, own).await;
+    assert_eq!(instance.mysqld_pid(), mysqld, "nothing restarted");
 }

@@ -62,6 +62,14 @@ pub(super) fn build(
     Ok((cluster, notes))
 }
 
+/// The source's Service holds the port.
+fn without_node_port(service: api::ServiceTemplate) -> api::ServiceTemplate {
+    api::ServiceTemplate {
+        node_port: None,
+        ..service
+    }
+}
+
 /// Lists every field, so that a new one needs a decision.
 fn copy_spec(source: &MySQLClusterSpec, restore: RestoreSpec) -> MySQLClusterSpec {
     let source = source.clone();
@@ -74,8 +82,10 @@ fn copy_spec(source: &MySQLClusterSpec, restore: RestoreSpec) -> MySQLClusterSpe
         config_map_ref: source.config_map_ref,
         components: source.components,
         pod_template: source.pod_template,
-        primary_service: source.primary_service,
-        replica_service: source.replica_service,
+        primary_service: without_node_port(source.primary_service),
+        replica_service: without_node_port(source.replica_service),
+        // The source's names and certificate do not identify the new cluster.
+        tls: None,
         durability: source.durability,
         deletion: source.deletion,
         backup: source.backup,

@@ -28,7 +28,7 @@ pub(super) struct BackupPod {
     pub(super) spec: PodSpec,
     pub(super) container: Container,
     labels: Labels,
-    annotations: Labels,
+    pub(super) annotations: Labels,
     /// The volumes of the first instance that are not mounted yet.
     instance_volumes: Vec<Volume>,
 }
@@ -36,11 +36,13 @@ pub(super) struct BackupPod {
 impl BackupPod {
     /// Starts from the first instance's Pod, with its user and scheduling constraints.
     pub(super) fn new(cluster: &ValidatedCluster, component: Component, agent_image: &str) -> Self {
-        let init_container = pod::agent_init_container(agent_image, None);
+        let init_container = pod::agent_init_container(cluster, agent_image, None);
         let mut spec = pod::pod_spec(cluster, FIRST_INSTANCE, init_container);
         let instance_volumes = spec.volumes.take().unwrap_or_default();
         spec.hostname = None;
         spec.subdomain = None;
+        // The instances' longer period is for the shutdown of their mysqld.
+        spec.termination_grace_period_seconds = Some(pod::TERMINATION_GRACE_SECONDS);
         let mut labels = image_check::labels_without_anti_affinity(cluster);
         labels.extend(selector_labels(&cluster.name, component));
         labels.insert(labels::MANAGED_BY.to_owned(), labels::KATAZUKE.to_owned());
@@ -48,7 +50,7 @@ impl BackupPod {
         let container = Container {
             name: CONTAINER.to_owned(),
             ports: Some(vec![pod::port(PORT_PROBES, layout::PROBE_PORT)]),
-            security_context: Some(pod::restricted_security_context()),
+            security_context: Some(pod::container_security(cluster)),
             termination_message_policy: Some("FallbackToLogsOnError".to_owned()),
             ..Container::default()
         };
@@ -127,6 +129,9 @@ impl BackupPod {
     }
 
     pub(super) fn into_template(mut self) -> PodTemplateSpec {
+        for init_container in self.spec.init_containers.iter_mut().flatten() {
+            init_container.resources = self.container.resources.as_ref().map(pod::init_resources);
+        }
         self.spec.containers = vec![self.container];
         PodTemplateSpec {
             metadata: Some(ObjectMeta {

@@ -30,6 +30,8 @@ spec:
     type: RollingUpdate
   template:
     metadata:
+      annotations:
+        cluster-autoscaler.kubernetes.io/safe-to-evict: 'true'
       labels:
         app.kubernetes.io/component: archiver
         app.kubernetes.io/managed-by: katazuke
@@ -125,5 +127,6 @@ spec:
         secret:
           defaultMode: 288
           secretName: shop-backup-tls
-      - emptyDir: {}
+      - emptyDir:
+          sizeLimit: 40Gi
         name: tmp

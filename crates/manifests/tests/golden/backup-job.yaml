@@ -86,13 +86,7 @@ spec:
         - /katazuke/bin/katazuke
         image: katazuke:1
         name: agent
-        resources:
-          limits:
-            cpu: '1'
-            memory: 64Mi
-          requests:
-            cpu: 10m
-            memory: 16Mi
+        resources: {}
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -135,7 +129,8 @@ spec:
           medium: Memory
           sizeLimit: 64Mi
         name: run
-      - emptyDir: {}
+      - emptyDir:
+          sizeLimit: 40Gi
         name: tmp
       - emptyDir: {}
         name: bin

@@ -2,9 +2,10 @@ apiVersion: v1
 kind: Pod
 metadata:
   annotations:
+    cluster-autoscaler.kubernetes.io/safe-to-evict: 'true'
     mysql.katazuke.dev/restart-hash: 2aca01cdfb3e10b3dcdece70a261e46be227ecc3c93b4aab6e8a4223e7aefda9
     mysql.katazuke.dev/spec-hash: 2b872d8208acb98d92660812e5a138a80acecb94180445b9eb38eb7bce1580c4
-    mysql.katazuke.dev/template: '3'
+    mysql.katazuke.dev/template: '4'
   labels:
     app.kubernetes.io/component: instance
     app.kubernetes.io/instance: shop
@@ -50,6 +51,7 @@ spec:
     - --advertise=shop-0.shop.db.svc
     - --generation=2
     - --memory-bytes=805306368
+    - --hosts-file=/etc/hosts
     command:
     - /katazuke/bin/katazuke
     image: localhost/katazuke/mysql:9.7
@@ -116,6 +118,9 @@ spec:
     - mountPath: /etc/katazuke/app
       name: app
       readOnly: true
+    - mountPath: /etc/hosts
+      name: bin
+      subPath: hosts
   enableServiceLinks: false
   hostname: shop-0
   initContainers:
@@ -130,11 +135,10 @@ spec:
     name: agent
     resources:
       limits:
-        cpu: '1'
-        memory: 64Mi
+        memory: 768Mi
       requests:
-        cpu: 10m
-        memory: 16Mi
+        cpu: 100m
+        memory: 384Mi
     securityContext:
       allowPrivilegeEscalation: false
       capabilities:
@@ -163,7 +167,8 @@ spec:
       medium: Memory
       sizeLimit: 64Mi
     name: run
-  - emptyDir: {}
+  - emptyDir:
+      sizeLimit: 10Gi
     name: tmp
   - emptyDir: {}
     name: bin

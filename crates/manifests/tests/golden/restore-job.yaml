@@ -105,11 +105,7 @@ spec:
         name: agent
         resources:
           limits:
-            cpu: '1'
-            memory: 64Mi
-          requests:
-            cpu: 10m
-            memory: 16Mi
+            memory: 2Gi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -144,7 +140,8 @@ spec:
           medium: Memory
           sizeLimit: 64Mi
         name: run
-      - emptyDir: {}
+      - emptyDir:
+          sizeLimit: 40Gi
         name: tmp
       - emptyDir: {}
         name: bin

@@ -13,9 +13,10 @@ use hyper::body::Incoming;
 use rustls::ClientConfig;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
-use wire::{CommandRequest, CommandResponse, WatchFrame};
+use wire::{CommandRequest, CommandResponse, HostAddresses, WatchFrame};
 
 use super::PassTrigger;
 use super::state_cache::{AgentSnapshot, AgentStateCache, STREAM_TIMEOUT, StateChange};
@@ -40,6 +41,8 @@ pub struct AgentAddress {
 pub(super) struct AgentConnector {
     pub(super) dialer: Arc<dyn Dialer>,
     pub(super) tls: Arc<ClientConfig>,
+    /// Sent after each connection and change.
+    pub(super) hosts: watch::Receiver<HostAddresses>,
 }
 
 /// A connection to an agent, closed on drop.
@@ -187,6 +190,8 @@ async fn connect_and_watch(
         .await
         .unwrap_or(Err(DialError::StreamTimeout(STREAM_TIMEOUT)))?;
     let _close_guard = connection.closed.clone().drop_guard();
+    let hosts = send_hosts(connection.clone(), connector.hosts.clone());
+    let _hosts = AbortOnDropHandle::new(tokio::spawn(hosts));
     *lock(&shared.connection) = Some(connection);
     let _connected = trigger.track_connection();
     read_frames(body, |frame| {
@@ -195,6 +200,19 @@ async fn connect_and_watch(
         trigger.on_state_change(change);
     })
     .await
+}
+
+/// Tells the agent the instances' addresses. An agent that does not get them uses DNS.
+async fn send_hosts(connection: Connection, mut hosts: watch::Receiver<HostAddresses>) {
+    loop {
+        let addresses = hosts.borrow_and_update().clone();
+        if let Err(error) = connection.post::<_, ()>(wire::PATH_HOSTS, &addresses).await {
+            tracing::debug!(%error, "failed to send the instances' addresses to an agent");
+        }
+        if hosts.changed().await.is_err() {
+            return;
+        }
+    }
 }
 
 /// Reads frames until the stream ends or times out.

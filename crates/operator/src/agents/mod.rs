@@ -16,9 +16,12 @@ use leader::{CurrentTerm, NotLeader};
 use prometheus_client::metrics::gauge::Gauge;
 use rustls::ClientConfig;
 use time::OffsetDateTime;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
-use wire::{CommandRequest, CommandResponse, ConfigValidationRequest, ConfigValidationResponse};
+use wire::{
+    CommandRequest, CommandResponse, ConfigValidationRequest, ConfigValidationResponse,
+    HostAddresses,
+};
 
 use crate::pki::{self, CertificateAndKey, PkiError};
 
@@ -111,6 +114,7 @@ pub struct AgentPool {
     trigger: PassTrigger,
     term: CurrentTerm,
     dialer: Arc<dyn Dialer>,
+    hosts: watch::Sender<HostAddresses>,
     /// Instances without a link count as unreachable since this time.
     created_at: Instant,
 }
@@ -124,6 +128,7 @@ impl AgentPool {
             trigger,
             term,
             dialer,
+            hosts: watch::Sender::default(),
             created_at: Instant::now(),
         }
     }
@@ -139,6 +144,13 @@ impl AgentPool {
         ca: Option<&CertificateAndKey>,
         now: OffsetDateTime,
     ) -> Result<(), PkiError> {
+        let hosts = addresses.values();
+        let hosts: HostAddresses = hosts
+            .map(|it| (it.server_name.clone(), it.socket.ip()))
+            .collect();
+        if *self.hosts.borrow() != hosts {
+            self.hosts.send_replace(hosts);
+        }
         let refreshed = ca.map_or(Ok(()), |ca| self.refresh_client_identity(ca, now));
         let Some(tls) = self.identity.as_ref().map(|identity| identity.tls.clone()) else {
             return refreshed;
@@ -153,7 +165,11 @@ impl AgentPool {
                 let (dialer, tls) = (self.dialer.clone(), tls.clone());
                 AgentLink::open(
                     address,
-                    AgentConnector { dialer, tls },
+                    AgentConnector {
+                        dialer,
+                        tls,
+                        hosts: self.hosts.subscribe(),
+                    },
                     self.trigger.clone(),
                 )
             });

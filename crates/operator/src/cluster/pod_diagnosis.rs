@@ -99,8 +99,27 @@ fn diagnose_from_status(pod: &Pod) -> Option<PodDiagnosis> {
     diagnose_scheduling(pod).or_else(|| {
         let init = status.init_container_statuses.iter().flatten();
         let main = status.container_statuses.iter().flatten();
+        let main = main.filter(|container| !is_sidecar(pod, container));
         init.chain(main).find_map(diagnose_container)
     })
+}
+
+/// Returns the first problem of a container that runs beside mysqld. It makes the Pod unready, but
+/// does not affect replication.
+pub(crate) fn diagnose_sidecars(pod: &Pod) -> Option<PodDiagnosis> {
+    let containers = pod.status.as_ref()?.container_statuses.iter().flatten();
+    let mut sidecars = containers.filter(|container| is_sidecar(pod, container));
+    sidecars.find_map(diagnose_container)
+}
+
+fn is_sidecar(pod: &Pod, container: &ContainerStatus) -> bool {
+    let is_mysqld = |container: &ContainerStatus| container.name == manifests::MYSQLD_CONTAINER;
+    let mut all = pod
+        .status
+        .iter()
+        .flat_map(|status| &status.container_statuses)
+        .flatten();
+    !is_mysqld(container) && all.any(is_mysqld)
 }
 
 fn diagnose_scheduling(pod: &Pod) -> Option<PodDiagnosis> {
@@ -168,6 +187,17 @@ fn diagnose_container(status: &ContainerStatus) -> Option<PodDiagnosis> {
 mod tests {
     use super::*;
     use serde_json::json;
+
+    #[test]
+    fn failing_sidecar_is_not_a_problem_of_the_instance() {
+        let container = |name, state| json!({"name": name, "state": state});
+        let pod = pod(&json!({"containerStatuses": [
+            container("exporter", json!({"waiting": {"reason": "ImagePullBackOff"}})),
+            container("mysqld", json!({"running": {}})),
+        ]}));
+        assert_eq!(diagnose_from_status(&pod), None);
+        assert_eq!(diagnose_sidecars(&pod).unwrap().reason, "ImagePullBackOff");
+    }
 
     fn pod(status: &serde_json::Value) -> Pod {
         serde_json::from_value(json!({"metadata": {"name": "shop-0"}, "status": status})).unwrap()

@@ -20,6 +20,7 @@ mod gitops;
 mod monitoring;
 mod mysql_image;
 mod nightly;
+mod platform;
 mod protection;
 mod real_clients;
 mod real_game_days;

@@ -214,7 +214,7 @@ fn provisioner_args(layout: &Layout) -> Vec<OsString> {
     ]
 }
 
-/// The CoreDNS configuration. Short TTLs avoid stale records after a failover.
+/// The CoreDNS configuration. Records are cached for 30 seconds, as in most clusters.
 fn corefile(layout: &Layout) -> String {
     format!(
         ".:53 {{
@@ -224,10 +224,10 @@ fn corefile(layout: &Layout) -> String {
     kubernetes cluster.local in-addr.arpa {{
         kubeconfig {}
         pods insecure
-        ttl 5
+        ttl 30
     }}
     prometheus {CONTROL_PLANE_ADDRESS}:9153
-    cache 5
+    cache 30
     loadbalance
 }}
 ",

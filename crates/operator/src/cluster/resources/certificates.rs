@@ -18,18 +18,21 @@ use super::apply::{ApplyHistory, ApplyOutcome, FieldDrift, apply, is_applied};
 use super::error::ReconcileError;
 use super::fetch::OwnedObjects;
 use super::secrets::{certificate_and_key, check_ownership, fetch_secret, key_pair, secret_value};
+use super::server_certificate::{self, ServerTls};
 use super::{ResourceReconciler, ValidatedSpec, game_days};
 use crate::cluster::pvc_usage::own_and_adopted_uids;
 use crate::context::object_reference;
 use crate::events::{ClusterEvent, EventReason};
 use crate::k8s::conflict::{last_external_manager, last_manager_sentence};
-use crate::pki::{self, CertificateAndKey, InstanceName, PkiError, RenewalReason};
+use crate::pki::{self, CertificateAndKey, PkiError, RenewalReason};
 
 /// The inputs for signing a certificate.
 #[derive(Clone, Copy)]
 pub(super) struct Issuer<'a> {
     /// The cluster's CA.
     pub ca: &'a CertificateAndKey,
+    /// The user-supplied certificate and CAs to distribute with the issued certificates.
+    pub server: &'a ServerTls,
     /// The time of issue.
     pub now: OffsetDateTime,
 }
@@ -71,12 +74,12 @@ impl CertificateSubject<'_> {
         }
     }
 
-    fn dns_names(self, cluster: &ValidatedCluster) -> Vec<String> {
+    fn alternative_names(self, cluster: &ValidatedCluster) -> Vec<String> {
         match self {
             Self::Instance {
                 ordinal,
                 game_day_certificate: _,
-            } => names::certificate_sans(&cluster.namespace, &cluster.name, ordinal),
+            } => names::certificate_sans(cluster, ordinal),
             Self::GameDays | Self::Backup => Vec::new(),
         }
     }
@@ -86,18 +89,14 @@ impl CertificateSubject<'_> {
         cluster: &ValidatedCluster,
         issuer: Issuer<'_>,
     ) -> Result<CertificateAndKey, PkiError> {
-        let Issuer { ca, now } = issuer;
+        let Issuer { ca, now, server: _ } = issuer;
         match self {
             Self::Instance {
                 ordinal,
                 game_day_certificate: _,
             } => {
-                let name = InstanceName {
-                    instance: &names::instance(&cluster.name, ordinal),
-                    cluster: &cluster.name,
-                    namespace: &cluster.namespace,
-                };
-                pki::issue_instance_certificate(ca, ordinal, name, now)
+                let instance = names::instance(&cluster.name, ordinal);
+                pki::issue_instance_certificate(ca, &instance, self.alternative_names(cluster), now)
             }
             Self::GameDays => pki::issue_game_day_certificate(ca, now),
             Self::Backup => pki::issue_backup_certificate(ca, &cluster.name, now),
@@ -170,7 +169,7 @@ impl ResourceReconciler {
                 EventReason::ObjectCreated,
                 format!("Created Secret {secret}."),
             ),
-            Some(RenewalReason::Due | RenewalReason::CaChanged | RenewalReason::MissingDnsName) => {
+            Some(RenewalReason::Due | RenewalReason::CaChanged | RenewalReason::NamesChanged) => {
                 let subject_name = subject.display_name(&cluster.name);
                 let note = format!("Renewed the TLS certificate of {subject_name}.");
                 ClusterEvent::new(EventReason::CertificateRenewed, note)
@@ -211,7 +210,8 @@ async fn apply_certificate_secret(
     let stored = cached.as_deref().and_then(|secret| {
         Some((
             certificate_and_key(secret)?,
-            secret_value(secret, layout::TLS_CA)?,
+            secret_value(secret, layout::TLS_CLUSTER_CA)
+                .or_else(|| secret_value(secret, layout::TLS_CA))?,
         ))
     });
     let stored = stored
@@ -221,7 +221,7 @@ async fn apply_certificate_secret(
     let renewal = pki::renewal_reason(
         stored,
         ca_certificate,
-        &subject.dns_names(cluster),
+        &subject.alternative_names(cluster),
         issuer.now,
     );
     let renewal = match renewal {
@@ -235,7 +235,7 @@ async fn apply_certificate_secret(
             .map_err(|source| ReconcileError::Certificate { secret, source })?,
     };
     let issued = key_pair(&issued, ca_certificate);
-    let desired = match subject {
+    let mut desired = match subject {
         CertificateSubject::Instance {
             ordinal,
             game_day_certificate,
@@ -243,6 +243,10 @@ async fn apply_certificate_secret(
         CertificateSubject::GameDays => game_day_secret(cluster, &issued),
         CertificateSubject::Backup => backup_tls_secret(cluster, &issued),
     };
+    server_certificate::add_trust(&mut desired, issuer.server, issuer.ca);
+    if let CertificateSubject::Instance { .. } = subject {
+        server_certificate::add_certificate(&mut desired, issuer.server);
+    }
     let applied = match cached {
         Some(stored) if has_unwanted_game_day_certificate(&stored, &desired) => {
             remove_game_day_certificate(client, history, &stored).await?

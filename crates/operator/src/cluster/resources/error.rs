@@ -40,6 +40,19 @@ pub(super) enum ReconcileError {
     /// A certificate could not be issued or parsed.
     #[error("Secret {secret}: {source}")]
     Certificate { secret: String, source: PkiError },
+    /// The certificate in `spec.tls.secretName` cannot be used.
+    #[error(
+        "Secret {secret} in spec.tls.secretName {problem}. mysqld presents its previous \
+         certificate while that is valid, and otherwise one from the cluster's CA. Correct the \
+         Secret"
+    )]
+    InvalidServerCertificate { secret: String, problem: String },
+    /// The certificate in `spec.tls.secretName` is valid but not in use yet.
+    #[error("mysqld does not present the certificate in Secret {secret} yet: {reason}")]
+    ServerCertificatePending {
+        secret: String,
+        reason: &'static str,
+    },
     /// The CA certificate expired. It is not replaced automatically, because external clients would
     /// not trust the new CA.
     #[error(
@@ -189,6 +202,8 @@ impl ReconcileError {
             }
             Self::SettingsWait { .. }
             | Self::Certificate { .. }
+            | Self::InvalidServerCertificate { .. }
+            | Self::ServerCertificatePending { .. }
             | Self::CaExpired { .. }
             | Self::MissingSecretKeys { .. }
             | Self::MissingUserSecretKeys { .. }
@@ -220,6 +235,8 @@ impl ReconcileError {
             Self::PvcExpansionRejected { .. }
             | Self::SettingsWait { .. }
             | Self::Certificate { .. }
+            | Self::InvalidServerCertificate { .. }
+            | Self::ServerCertificatePending { .. }
             | Self::CaExpired { .. }
             | Self::MissingSecretKeys { .. }
             | Self::MissingUserSecretKeys { .. }
@@ -238,6 +255,8 @@ impl ReconcileError {
             Self::PvcExpansionRejected { .. } => "VolumeCannotGrow",
             Self::SettingsWait { .. } => "SettingsWait",
             Self::Certificate { .. } => "CertificateFailed",
+            Self::InvalidServerCertificate { .. } => "ServerCertificateInvalid",
+            Self::ServerCertificatePending { .. } => "ServerCertificatePending",
             Self::CaExpired { .. } => "AuthorityExpired",
             Self::MissingSecretKeys { .. } | Self::MissingUserSecretKeys { .. } => {
                 "SecretIncomplete"

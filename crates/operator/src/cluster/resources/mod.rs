@@ -21,6 +21,7 @@ mod objects;
 mod oom_kills;
 mod option_file;
 mod pending_reasons;
+mod pod_review;
 mod pods;
 mod prune;
 mod pvcs;
@@ -28,6 +29,7 @@ mod references;
 mod repair;
 mod report;
 mod secrets;
+mod server_certificate;
 mod services;
 mod spec_review;
 mod update_loops;
@@ -103,10 +105,12 @@ pub async fn run(
         last_report: ResourceReport::default(),
         last_known_secrets: secrets::LastKnownSecrets::default(),
         image_aliases: instance_images::ImageAliases::default(),
+        admitted_pod_hash: None,
     };
     loop {
         let span = shared.passes.span(&reconciler.key, "resources");
-        let Some(delay) = reconciler.run_pass(&shared).instrument(span).await else {
+        let pass = Box::pin(reconciler.run_pass(&shared));
+        let Some(delay) = pass.instrument(span).await else {
             return;
         };
         tokio::select! {
@@ -131,6 +135,8 @@ struct ResourceReconciler {
     last_report: ResourceReport,
     last_known_secrets: secrets::LastKnownSecrets,
     image_aliases: instance_images::ImageAliases,
+    /// The spec hash of the last Pod that passed a dry run.
+    admitted_pod_hash: Option<String>,
 }
 
 impl ResourceReconciler {
@@ -201,6 +207,7 @@ impl ResourceReconciler {
         let (valid_spec, mut warnings) = (review.valid_spec, review.warnings);
         for (_, pod) in self.instance_pods() {
             warnings.extend(oom_kills::warning(&pod, jiff::Timestamp::now()));
+            warnings.extend(pod_review::sidecar_warning(&pod));
         }
         let mut resource_report = ResourceReport {
             generation: cluster.metadata.generation,
@@ -355,16 +362,28 @@ impl ResourceReconciler {
         let Some(ca) = &ca else {
             return repaired.err().into_iter().collect();
         };
-        let ca_certificate = &ca.certificate;
-        let application = self
-            .reconcile_app_secret(resource, valid_spec, objects, ca_certificate)
+        let (server, server_result) = self
+            .plan_server_tls(&valid_spec.cluster, objects, now)
             .await;
-        let issuer = certificates::Issuer { ca, now };
+        let application = self
+            .reconcile_app_secret(resource, valid_spec, objects, &server.trust_bundle(ca))
+            .await;
+        let issuer = certificates::Issuer {
+            ca,
+            server: &server,
+            now,
+        };
         let certificates_result = self
             .reconcile_certificates(resource, valid_spec, objects, issuer)
             .await;
         let ca_validity = secrets::check_ca_expiry(ca, &valid_spec.cluster, now);
-        let results = [certificates_result, application, ca_validity, repaired];
+        let results = [
+            certificates_result,
+            application,
+            ca_validity,
+            repaired,
+            server_result,
+        ];
         results.into_iter().filter_map(Result::err).collect()
     }
 

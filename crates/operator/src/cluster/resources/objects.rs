@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use super::apply::{apply, kind};
 use super::error::ReconcileError;
 use super::fetch::OwnedObjects;
-use super::{ResourceReconciler, ValidatedSpec};
+use super::{ResourceReconciler, ValidatedSpec, is_bootstrapped};
 
 impl ResourceReconciler {
     /// Checks an object for a name conflict and applies it.
@@ -65,9 +65,12 @@ impl ResourceReconciler {
         valid_spec: &ValidatedSpec,
         objects: &OwnedObjects,
     ) -> Result<(), ReconcileError> {
-        let Some(desired) = objects.desired_pdb(valid_spec) else {
+        let Some(mut desired) = objects.desired_pdb(valid_spec) else {
             return Ok(());
         };
+        if !is_bootstrapped(resource) {
+            manifests::allow_unready_evictions(&mut desired);
+        }
         let live = objects.pdbs.get(&desired.name_any()).cloned();
         self.reconcile_object(resource, FieldManager::Disruption, &desired, live)
             .await

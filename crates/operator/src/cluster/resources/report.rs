@@ -101,7 +101,9 @@ fn capitalized_message(error: &ReconcileError) -> String {
 pub(super) fn event_reason(condition: &Condition) -> Option<EventReason> {
     match (condition.kind, condition.status, condition.reason) {
         ("Reconciled", Some(false), "SpecRefused") => Some(EventReason::SpecRefused),
-        ("Reconciled", Some(false), reason) if reason != "ImageCheckPending" => {
+        ("Reconciled", Some(false), reason)
+            if !matches!(reason, "ImageCheckPending" | "ServerCertificatePending") =>
+        {
             Some(EventReason::ReconcileFailed)
         }
         ("ReferencesResolved", Some(false), _) => Some(EventReason::ReferenceMissing),

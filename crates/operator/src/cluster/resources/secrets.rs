@@ -153,7 +153,7 @@ impl ResourceReconciler {
             patch_ca_certificate(&client, cluster, ca_certificate).await?;
             if trusted.is_some() {
                 let note = format!(
-                    "Updated ca.crt in Secret {} to the current CA of cluster {}. Clients that \
+                    "Updated ca.crt in Secret {} to the current CAs of cluster {}. Clients that \
                      verify server certificates must reload it.",
                     stored.name_any(),
                     cluster.name

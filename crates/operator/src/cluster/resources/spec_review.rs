@@ -66,6 +66,7 @@ impl ResourceReconciler {
                 return Some(review);
             }
         };
+        desired.platform.clone_from(&self.context.platform);
         option_file::resolve_settings(&self.context.client, &mut desired, &mut review).await;
         if !review.is_accepted() && !self.has_previous_config() {
             return Some(review);
@@ -100,6 +101,9 @@ impl ResourceReconciler {
             spec.cluster.clone_from(&desired);
         }
         let mut spec = spec.with_other_fields_of(&desired);
+        if review.is_accepted() {
+            self.review_pods(&mut spec, resource, &mut review).await;
+        }
         let rolled_back = rolled_back_config(&spec, resource, &instances, &self.instance_pods());
         // Other changed fields, such as the memory limit, may need the new image or settings.
         let is_suspended = !review.is_accepted() || rolled_back.is_some();

@@ -92,6 +92,9 @@ impl FakeAgent {
             });
             return Response::new(StreamBody::new(frames).boxed_unsync());
         }
+        if request.uri().path() == wire::PATH_HOSTS {
+            return Response::new(Full::new(Bytes::from("null")).boxed_unsync());
+        }
         let is_trial = request.uri().path() == wire::PATH_CONFIG_VALIDATION;
         let body = request.into_body().collect().await.unwrap().to_bytes();
         let answer = if is_trial {

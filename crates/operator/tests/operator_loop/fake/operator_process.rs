@@ -88,6 +88,7 @@ impl OperatorProcess {
             operator_faults,
             listen: SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0),
             explain_listen: SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0),
+            platform: operator::platform::PlatformOptions::default(),
             log: logs::LogOptions::default(),
         };
         let stop = CancellationToken::new();
@@ -214,6 +215,10 @@ impl SimulatedAgent {
                 Some((Ok(Part::data(Bytes::from(line))), (this, Some(state))))
             });
             return Ok(Response::new(StreamBody::new(frames).boxed_unsync()));
+        }
+        if request.uri().path() == wire::PATH_HOSTS {
+            let body = Full::new(Bytes::from("null")).map_err(|never| match never {});
+            return Ok(Response::new(body.boxed_unsync()));
         }
         let is_trial = request.uri().path() == wire::PATH_CONFIG_VALIDATION;
         let body = request.into_body().collect().await;

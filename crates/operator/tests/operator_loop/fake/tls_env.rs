@@ -60,6 +60,7 @@ impl TlsTestEnv {
             operator_faults: FaultAllowlist::default(),
             listen: SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0),
             explain_listen: SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0),
+            platform: operator::platform::PlatformOptions::default(),
             log: logs::LogOptions::default(),
         };
         let stop = world.stop.clone();

@@ -1,0 +1,9 @@
+# at: spec.primaryService.nodePort
+# refused: must be a port
+apiVersion: mysql.katazuke.dev/v1alpha1
+kind: MySQLCluster
+metadata: {name: shop, namespace: default}
+spec:
+  image: mysql:9.7
+  storage: {size: 20Gi}
+  primaryService: {type: NodePort, nodePort: 70000}

@@ -1,0 +1,9 @@
+# at: spec.replicaService
+# refused: externalTrafficPolicy and nodePort require type: NodePort or LoadBalancer
+apiVersion: mysql.katazuke.dev/v1alpha1
+kind: MySQLCluster
+metadata: {name: shop, namespace: default}
+spec:
+  image: mysql:9.7
+  storage: {size: 20Gi}
+  replicaService: {nodePort: 30306}

@@ -1,0 +1,94 @@
+//! Verifies a user-supplied server certificate. Replicas and backups verify it like any client, so
+//! one that they would reject must never reach mysqld.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustls::RootCertStore;
+use rustls::client::WebPkiServerVerifier;
+use rustls::client::danger::ServerCertVerifier;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::sign::CertifiedKey;
+use time::OffsetDateTime;
+
+use super::CertificateAndKey;
+
+const PEM_END: &str = "-----END CERTIFICATE-----";
+const PEM_BEGIN: &str = "-----BEGIN CERTIFICATE-----";
+
+/// Returns each self-signed certificate of a PEM bundle. OpenSSL, which mysqld uses, does not
+/// accept an intermediate CA as the end of a chain.
+pub(crate) fn root_certificates(bundle: &str) -> Vec<String> {
+    let blocks = bundle.split_inclusive(PEM_END);
+    let blocks =
+        blocks.filter_map(|block| Some(format!("{}\n", block.get(block.find(PEM_BEGIN)?..)?)));
+    let is_root = |block: &String| {
+        CertificateDer::from_pem_slice(block.as_bytes()).is_ok_and(|der| {
+            let parsed = x509_parser::parse_x509_certificate(&der);
+            parsed.is_ok_and(|(_, certificate)| certificate.subject() == certificate.issuer())
+        })
+    };
+    blocks.filter(is_root).collect()
+}
+
+/// Checks the key, the chain at the time `at`, and each host name. The error completes a sentence
+/// that starts with the Secret's name, and never contains the key.
+pub(crate) fn verify(
+    pair: &CertificateAndKey,
+    roots: &[String],
+    hosts: &[String],
+    at: OffsetDateTime,
+) -> Result<(), String> {
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let chain = CertificateDer::pem_slice_iter(pair.certificate.as_bytes());
+    let chain: Vec<_> = chain.collect::<Result<_, _>>().unwrap_or_default();
+    let Some((leaf, intermediates)) = chain.split_first() else {
+        return Err("has no PEM certificate in tls.crt".to_owned());
+    };
+    let key = PrivateKeyDer::from_pem_slice(pair.key.as_bytes())
+        .map_err(|_| "has no unencrypted PEM private key in tls.key".to_owned())?;
+    CertifiedKey::from_der(chain.clone(), key, &provider).map_err(|error| {
+        format!("has a tls.key that is unsupported or does not match tls.crt ({error})")
+    })?;
+    let mut store = RootCertStore::empty();
+    let roots = roots
+        .iter()
+        .map(|root| CertificateDer::from_pem_slice(root.as_bytes()));
+    store.add_parsable_certificates(roots.filter_map(Result::ok));
+    let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(store), provider)
+        .build()
+        .map_err(|_| "has no root CA certificate in ca.crt".to_owned())?;
+    let seconds = u64::try_from(at.unix_timestamp()).unwrap_or_default();
+    let at = UnixTime::since_unix_epoch(Duration::from_secs(seconds));
+    for host in hosts {
+        let name =
+            ServerName::try_from(host.as_str()).map_err(|_| format!("cannot cover {host}"))?;
+        verifier
+            .verify_server_cert(leaf, intermediates, &name, &[], at)
+            .map_err(|error| describe(&error, host))?;
+    }
+    Ok(())
+}
+
+/// The texts contain no current time, so that the status does not change in every pass.
+fn describe(error: &rustls::Error, host: &str) -> String {
+    use rustls::CertificateError::{
+        BadSignature, ExpiredContext, NotValidForNameContext, NotValidYetContext, UnknownIssuer,
+    };
+    let rustls::Error::InvalidCertificate(cause) = error else {
+        return format!("has a certificate that fails verification ({error})");
+    };
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "rustls describes the rare causes"
+    )]
+    let problem = match cause {
+        ExpiredContext { .. } => "has expired or is about to".to_owned(),
+        NotValidYetContext { .. } => "is not valid yet".to_owned(),
+        NotValidForNameContext { .. } => format!("does not cover {host}"),
+        UnknownIssuer | BadSignature => "does not chain to a root CA in ca.crt".to_owned(),
+        other => format!("fails verification ({other})"),
+    };
+    format!("has a certificate that {problem}")
+}
