@@ -261,6 +261,7 @@ fn supplied_certificate_is_presented_and_renewed_without_restart() {
     assert!(bundle.contains(&ca.pem()));
 
     supply_certificate(&cluster, &ca, &names[1..], 2099);
+    request_pass(&cluster, "invalid");
     cluster.wait_for_problem(&[
         "Secret server in spec.tls.secretName",
         "does not cover shop-0",

@@ -270,7 +270,10 @@ impl Instance {
                 .await
                 .map_err(|e| text(&e))?;
         tokio::spawn(connection);
-        sender.send_request(request).await.map_err(|e| text(&e))
+        let response = sender.send_request(request);
+        // A request that is queued while the connection fails is cancelled only with its sender.
+        drop(sender);
+        response.await.map_err(|e| text(&e))
     }
 
     pub async fn try_send_as(
