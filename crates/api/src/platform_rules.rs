@@ -21,7 +21,7 @@ pub(crate) fn all() -> impl Iterator<Item = CelRule> {
         .chain(tls_rules())
 }
 
-fn pod_rules() -> [CelRule; 4] {
+fn pod_rules() -> [CelRule; 5] {
     let container = |path| {
         rule(
             path,
@@ -36,6 +36,11 @@ fn pod_rules() -> [CelRule; 4] {
             "spec.podTemplate.volumes.*.name",
             "!(self in ['data', 'run', 'bin', 'config', 'tls', 'app'])",
             "must not be data, run, bin, config, tls or app, the names of Katazuke's volumes",
+        ),
+        rule(
+            "spec.podTemplate.volumes.*",
+            "self.name != 'tmp' || has(self.emptyDir) || has(self.ephemeral)",
+            "tmp must be an emptyDir or ephemeral volume, so that it is deleted with its Pod",
         ),
         rule(
             "spec.podTemplate.terminationGracePeriodSeconds",

@@ -131,7 +131,7 @@ pub const OWNED_FIELDS: &[OwnedFields] = &[
         manager: FieldManager::Pods,
         kind: "Pod",
         fields: &[META[0], META[1], META[2], ".spec"],
-        configured_in: "the MySQLCluster: spec.image, spec.resources, spec.config, spec.podTemplate; written only at Pod creation",
+        configured_in: "the MySQLCluster: spec.image, spec.resources, spec.config, spec.podTemplate; the spec is written only at Pod creation",
     },
     OwnedFields {
         manager: FieldManager::Routing,

@@ -118,22 +118,24 @@ fn container(cluster: &ValidatedCluster) -> Container {
     }
 }
 
-/// Equal requests and limits, no larger than an instance's limits. They fit most LimitRanges that
-/// admit the instances, without needing room for another instance.
+/// An instance's amounts, capped at what the check needs. They fit most LimitRanges that admit the
+/// instances. Without amounts, the LimitRange's defaults apply as they do to the instances.
 fn resources(cluster: &ValidatedCluster) -> ResourceRequirements {
-    let mut amounts = quantities([("cpu", "500m"), ("memory", "512Mi")]);
-    for (name, amount) in &mut amounts {
-        if let Some(limit) = cluster.resources.limits.get(name)
-            && quantity::to_nano_units(limit) < quantity::to_nano_units(amount)
-        {
-            amount.clone_from(limit);
+    let mut resources = pod::init_resources(&pod::resource_requirements(&cluster.resources));
+    for amounts in resources.requests.iter_mut().chain(&mut resources.limits) {
+        for (name, cap) in quantities([
+            ("cpu", "500m"),
+            ("memory", "512Mi"),
+            ("ephemeral-storage", "1Gi"),
+        ]) {
+            if let Some(amount) = amounts.get_mut(&name)
+                && quantity::to_nano_units(amount) > quantity::to_nano_units(&cap)
+            {
+                *amount = cap;
+            }
         }
     }
-    ResourceRequirements {
-        requests: Some(amounts.clone()),
-        limits: Some(amounts),
-        claims: None,
-    }
+    resources
 }
 
 fn config_volume() -> Volume {

@@ -42,6 +42,11 @@ pub const RETAINED_GTIDS: &str = "mysql.katazuke.dev/retained-gtids";
 pub const SWITCHOVER: &str = "mysql.katazuke.dev/switchover";
 /// Cluster annotation: comma-separated names of manually fenced instances.
 pub const FENCED: &str = "mysql.katazuke.dev/fenced";
+/// Pod annotation. Without it, cluster-autoscaler does not remove a node that has a Pod with an
+/// emptyDir or an unknown controller. The PodDisruptionBudget still applies.
+pub const SAFE_TO_EVICT: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict";
+/// Pod annotation: the operator set [`SAFE_TO_EVICT`], and may therefore remove it.
+pub const SAFE_TO_EVICT_BY_DEFAULT: &str = "mysql.katazuke.dev/safe-to-evict-by-default";
 /// The tool that manages an object.
 pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 /// Value of [`MANAGED_BY`].

@@ -35,9 +35,6 @@ pub(crate) const TERMINATION_GRACE_SECONDS: i64 = 60;
 const SHUTDOWN_PREPARATION_SECONDS: i64 = 30;
 /// The smallest size limit of mysqld's temporary directory.
 const TMP_LIMIT_MIN_GIBIBYTES: i128 = 10;
-/// Without it, cluster-autoscaler does not remove a node that has a Pod with an emptyDir or an
-/// unknown controller. The PodDisruptionBudget still applies.
-pub(crate) const SAFE_TO_EVICT: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict";
 /// Readable by mysqld's group, but not world-readable.
 const SECRET_MODE: i32 = 0o440;
 
@@ -65,9 +62,9 @@ pub fn pod(cluster: &ValidatedCluster, instance: InstanceGeneration, agent_image
     customization::apply(&mut spec, &cluster.pod_template);
     let mut annotations = annotations.clone();
     // Evicting a single instance is an outage.
-    if cluster.replicas > 1 {
-        let safe_to_evict = annotations.entry(SAFE_TO_EVICT.to_owned());
-        safe_to_evict.or_insert_with(|| "true".to_owned());
+    if cluster.replicas > 1 && !annotations.contains_key(labels::SAFE_TO_EVICT) {
+        let keys = [labels::SAFE_TO_EVICT, labels::SAFE_TO_EVICT_BY_DEFAULT];
+        annotations.extend(keys.map(|key| (key.to_owned(), "true".to_owned())));
     }
     annotations.extend(spec_hash.map(|spec_hash| (SPEC_HASH.to_owned(), spec_hash)));
     let restart_hash = hash::compute_restart_hash(cluster, instance);

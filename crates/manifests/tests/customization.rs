@@ -89,6 +89,16 @@ fn image_check_pod_has_no_additions() {
 }
 
 #[test]
+fn image_check_requests_no_more_than_an_instance() {
+    let resources = json!({"requests": {"cpu": "100m", "memory": "64Gi"}, "limits": {"cpu": "8"}});
+    let cluster = cluster(&json!({"resources": resources}));
+    let pod = json!(manifests::image_check::pod(&cluster, "katazuke:1"));
+    let capped = json!({"requests": {"cpu": "100m", "memory": "512Mi"}, "limits": {"cpu": "500m"}});
+    assert_eq!(pod["spec"]["containers"][0]["resources"], capped);
+    assert_eq!(pod["spec"]["initContainers"][0]["resources"], capped);
+}
+
+#[test]
 fn init_container_keeps_the_qos_class_of_mysqld() {
     let amounts = json!({"cpu": "2", "memory": "1Gi"});
     for resources in [

@@ -56,6 +56,8 @@ fn redact_fields(fields: Map<String, Value>) -> Map<String, Value> {
             }
             ("data" | "stringData", value) if is_secret => redact_all_values(value),
             ("args" | "command", value) if is_third_party_container => redact_all_values(value),
+            // Probes and lifecycle hooks.
+            ("exec" | "httpHeaders", value) => redact_all_values(value),
             (key, Value::String(_)) if is_sensitive_key(key) => REDACTED.into(),
             (_, value) => redact_object(value),
         };
@@ -250,6 +252,15 @@ mod tests {
         }
         let token = format!("sent eyJ{} to", "PLANTED".repeat(10));
         assert_eq!(redact_text(&token), "sent (redacted) to");
+    }
+
+    #[test]
+    fn redacts_probe_commands_and_headers() {
+        let probes = json!([
+            {"exec": {"command": ["mysqladmin", "-pPLANTED", "ping"]}},
+            {"httpGet": {"httpHeaders": [{"name": "X-Key", "value": "PLANTED"}]}},
+        ]);
+        assert!(!redact_object(probes).to_string().contains("PLANTED"));
     }
 
     #[test]

@@ -12,7 +12,7 @@ use wire::layout;
 use super::pod::{BackupPod, StoreAccess, selector_labels};
 use super::{ValidatedBackup, cluster_argument, mysql_address};
 use crate::labels::{self, Component};
-use crate::pod::{SAFE_TO_EVICT, mount, probe, quantities, resource_requirements, to_strings};
+use crate::pod::{mount, probe, quantities, resource_requirements, to_strings};
 use crate::service::{self, PORT_PROBES};
 use crate::validate::ValidatedCluster;
 use crate::{names, owner};
@@ -73,7 +73,7 @@ fn pod_template(
     let mut pod = BackupPod::new(cluster, Component::Archiver, agent_image);
     pod.keep_only_node_constraints();
     pod.spec.init_containers = None;
-    let safe_to_evict = pod.annotations.entry(SAFE_TO_EVICT.to_owned());
+    let safe_to_evict = pod.annotations.entry(labels::SAFE_TO_EVICT.to_owned());
     safe_to_evict.or_insert_with(|| "true".to_owned());
     shorten_node_failure_tolerations(pod.spec.tolerations.get_or_insert_default());
     pod.container.image = Some(agent_image.to_owned());

@@ -11,7 +11,8 @@ use crate::pod::{AGENT_CONTAINER, MYSQLD_CONTAINER};
 
 const RESERVED_VOLUMES: [&str; 6] = ["data", "run", "bin", "config", "tls", "app"];
 /// Mounting at or below these would hide Katazuke's files, or move data off the PVC.
-const RESERVED_PATHS: [&str; 5] = [
+const RESERVED_PATHS: [&str; 6] = [
+    layout::TMP_DIR,
     layout::VOLUME,
     layout::RUN_DIR,
     layout::BIN_DIR,
@@ -40,6 +41,16 @@ impl SpecValidator {
                 self.add_error("spec.podTemplate.volumes", message);
             }
         }
+        // The agent keeps the Pod's copy of my.cnf there.
+        let mut tmp = template
+            .volumes
+            .iter()
+            .filter(|volume| volume.name == "tmp");
+        self.check(
+            tmp.all(|volume| volume.empty_dir.is_some() || volume.ephemeral.is_some()),
+            "spec.podTemplate.volumes",
+            "tmp must be an emptyDir or ephemeral volume, so that it is deleted with its Pod",
+        );
         for path in template.volume_mounts.iter().map(|it| &it.mount_path) {
             let absolute = std::path::Path::new("/").join(path);
             if let Some(reserved) = RESERVED_PATHS.iter().find(|it| absolute.starts_with(it)) {

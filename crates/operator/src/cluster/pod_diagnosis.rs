@@ -104,14 +104,7 @@ fn diagnose_from_status(pod: &Pod) -> Option<PodDiagnosis> {
     })
 }
 
-/// Returns the first problem of a container that runs beside mysqld. It makes the Pod unready, but
-/// does not affect replication.
-pub(crate) fn diagnose_sidecars(pod: &Pod) -> Option<PodDiagnosis> {
-    let containers = pod.status.as_ref()?.container_statuses.iter().flatten();
-    let mut sidecars = containers.filter(|container| is_sidecar(pod, container));
-    sidecars.find_map(diagnose_container)
-}
-
+/// A container beside mysqld affects the Pod's readiness, but not replication.
 fn is_sidecar(pod: &Pod, container: &ContainerStatus) -> bool {
     let is_mysqld = |container: &ContainerStatus| container.name == manifests::MYSQLD_CONTAINER;
     let mut all = pod
@@ -138,7 +131,7 @@ fn diagnose_scheduling(pod: &Pod) -> Option<PodDiagnosis> {
     })
 }
 
-fn diagnose_container(status: &ContainerStatus) -> Option<PodDiagnosis> {
+pub(crate) fn diagnose_container(status: &ContainerStatus) -> Option<PodDiagnosis> {
     let ContainerState {
         waiting,
         terminated,
@@ -196,7 +189,6 @@ mod tests {
             container("mysqld", json!({"running": {}})),
         ]}));
         assert_eq!(diagnose_from_status(&pod), None);
-        assert_eq!(diagnose_sidecars(&pod).unwrap().reason, "ImagePullBackOff");
     }
 
     fn pod(status: &serde_json::Value) -> Pod {

@@ -71,6 +71,14 @@ pub(crate) fn verify(
     Ok(())
 }
 
+/// Returns the expiry time once less than a sixth of the validity period remains. cert-manager
+/// renews when a third remains.
+pub(crate) fn overdue_expiry(certificate: &str, now: OffsetDateTime) -> Option<OffsetDateTime> {
+    let parsed = super::parse_certificate(certificate).ok()?;
+    let (start, end) = (parsed.not_before, parsed.not_after);
+    (end - now < (end - start) / 6_i32).then_some(end)
+}
+
 /// The texts contain no current time, so that the status does not change in every pass.
 fn describe(error: &rustls::Error, host: &str) -> String {
     use rustls::CertificateError::{

@@ -31,6 +31,7 @@ mod report;
 mod secrets;
 mod server_certificate;
 mod services;
+mod sidecars;
 mod spec_review;
 mod update_loops;
 mod validated_spec;
@@ -105,7 +106,7 @@ pub async fn run(
         last_report: ResourceReport::default(),
         last_known_secrets: secrets::LastKnownSecrets::default(),
         image_aliases: instance_images::ImageAliases::default(),
-        admitted_pod_hash: None,
+        admitted_pod: None,
     };
     loop {
         let span = shared.passes.span(&reconciler.key, "resources");
@@ -135,8 +136,7 @@ struct ResourceReconciler {
     last_report: ResourceReport,
     last_known_secrets: secrets::LastKnownSecrets,
     image_aliases: instance_images::ImageAliases,
-    /// The spec hash of the last Pod that passed a dry run.
-    admitted_pod_hash: Option<String>,
+    admitted_pod: Option<pod_review::AdmittedPod>,
 }
 
 impl ResourceReconciler {
@@ -207,8 +207,9 @@ impl ResourceReconciler {
         let (valid_spec, mut warnings) = (review.valid_spec, review.warnings);
         for (_, pod) in self.instance_pods() {
             warnings.extend(oom_kills::warning(&pod, jiff::Timestamp::now()));
-            warnings.extend(pod_review::sidecar_warning(&pod));
+            warnings.extend(sidecars::warning(&pod, jiff::Timestamp::now()));
         }
+        warnings.extend(self.server_certificate_warning());
         let mut resource_report = ResourceReport {
             generation: cluster.metadata.generation,
             conditions,

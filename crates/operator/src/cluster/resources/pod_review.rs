@@ -1,71 +1,75 @@
-//! Protects running instances from a Pod change that cannot work. The API server checks the new Pod
-//! in a dry run before any instance is restarted, and a failing sidecar suspends the restart.
+//! Has the API server check a changed Pod in a dry run, before any instance is restarted for it.
 
-use api::{ClusterWarning, MySQLCluster};
+use api::{ContainerResources, MySQLCluster, PodTemplate};
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::PostParams;
 use kube::{Api, ResourceExt};
-use manifests::FieldManager;
+use manifests::{FieldManager, ValidatedCluster};
 
 use super::error::ReconcileError;
 use super::instance_images::matches_spec;
 use super::spec_review::SpecReview;
 use super::{ResourceReconciler, ValidatedSpec};
-use crate::cluster::pod_diagnosis::diagnose_sidecars;
 use crate::k8s::api_error::is_namespace_terminating;
 
+/// The last Pod settings that the API server is known to admit. A new leader starts without them.
+pub(super) struct AdmittedPod {
+    spec_hash: Option<String>,
+    template: PodTemplate,
+    resources: ContainerResources,
+}
+
 impl ResourceReconciler {
-    /// Adds a refusal or an error to `review` if the rolling restart must wait. After a refusal,
-    /// `spec` gets the previous Pod settings, so that a lost Pod can still be recreated.
-    pub(super) async fn review_pods(
+    /// Adds a refusal or an error to `review` unless the desired Pod is admitted. `desired` then
+    /// gets the last admitted settings, so that a lost Pod can still be recreated. Returns false if
+    /// no Pod can be created at all.
+    pub(super) async fn review_pod(
         &mut self,
-        spec: &mut ValidatedSpec,
+        desired: &mut ValidatedCluster,
         resource: &MySQLCluster,
         review: &mut SpecReview,
-    ) {
-        let pods = self.instance_pods().into_iter();
-        let (current, outdated): (Vec<_>, Vec<_>) =
-            pods.partition(|(ordinal, pod)| matches_spec(spec, resource, *ordinal, pod));
-        let Some((ordinal, _)) = outdated.first() else {
-            return;
+    ) -> bool {
+        let pods = self.instance_pods();
+        let Some((ordinal, _)) = pods.first() else {
+            return true;
         };
-        for (_, pod) in &current {
-            review
-                .refusals
-                .extend(diagnose_sidecars(pod).map(|problem| {
-                    format!(
-                        "A sidecar of {} fails ({}). The rolling restart is suspended. Correct \
-                     spec.podTemplate.",
-                        pod.name_any(),
-                        problem.message
-                    )
-                }));
-        }
-        // The spec hash covers everything that a user can change in the Pod.
+        let spec = ValidatedSpec::new(desired.clone(), self.context.agent_image.clone());
         let pod = spec.pod(*ordinal, 0);
-        let hash = manifests::spec_hash(&pod).map(str::to_owned);
-        if hash == self.admitted_pod_hash {
-            return;
-        }
-        match self.create_in_dry_run(&pod).await {
-            Ok(None) => self.admitted_pod_hash = hash,
-            Ok(Some(reason)) => {
-                review.refusals.push(format!(
-                    "Kubernetes rejects the changed Pod: {}. No instance is restarted. Correct \
-                     spec.podTemplate or spec.resources.",
-                    reason.trim_end_matches('.')
-                ));
-                if let Some(previous) = &self.last_report.valid_spec {
-                    spec.cluster
-                        .pod_template
-                        .clone_from(&previous.cluster.pod_template);
-                    spec.cluster
-                        .resources
-                        .clone_from(&previous.cluster.resources);
-                }
+        // The hash covers everything that a user can change in the Pod.
+        let spec_hash = manifests::spec_hash(&pod).map(str::to_owned);
+        let is_known = self
+            .admitted_pod
+            .as_ref()
+            .is_some_and(|it| it.spec_hash == spec_hash)
+            || pods
+                .iter()
+                .any(|(ordinal, pod)| matches_spec(&spec, resource, *ordinal, pod));
+        let result = match is_known {
+            true => Ok(None),
+            false => self.create_in_dry_run(&pod).await,
+        };
+        match result {
+            Ok(None) => {
+                self.admitted_pod = Some(AdmittedPod {
+                    spec_hash,
+                    template: desired.pod_template.clone(),
+                    resources: desired.resources.clone(),
+                });
+                return true;
             }
+            Ok(Some(reason)) => review.refusals.push(format!(
+                "Kubernetes rejects the changed Pod: {}. No instance is restarted. Correct or \
+                 revert the change.",
+                reason.trim_end_matches('.')
+            )),
             Err(error) => review.errors.push(error),
         }
+        let Some(admitted) = &self.admitted_pod else {
+            return false;
+        };
+        desired.pod_template.clone_from(&admitted.template);
+        desired.resources.clone_from(&admitted.resources);
+        true
     }
 
     /// Returns the API server's reason for rejecting the Pod, if it does.
@@ -95,18 +99,4 @@ impl ResourceReconciler {
             source: Box::new(error),
         })
     }
-}
-
-/// Returns a warning if a sidecar of the Pod fails.
-pub(super) fn sidecar_warning(pod: &Pod) -> Option<ClusterWarning> {
-    let problem = diagnose_sidecars(pod).filter(|_| pod.metadata.deletion_timestamp.is_none())?;
-    Some(ClusterWarning {
-        reason: "SidecarFailing".to_owned(),
-        message: format!(
-            "A sidecar fails ({}). The Pod is not ready, so it serves no reads and blocks node \
-             drains. Check the container's logs and spec.podTemplate.sidecars.",
-            problem.message
-        ),
-        instances: vec![pod.name_any()],
-    })
 }

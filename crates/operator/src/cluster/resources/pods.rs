@@ -4,7 +4,11 @@ use std::collections::BTreeMap;
 
 use api::MySQLCluster;
 use k8s_openapi::api::core::v1::Pod;
+use kube::api::{Patch, PatchParams};
 use kube::{Api, ResourceExt};
+use manifests::FieldManager;
+use manifests::labels::{SAFE_TO_EVICT, SAFE_TO_EVICT_BY_DEFAULT};
+use serde_json::{Value, json};
 
 use super::apply::kind;
 use super::error::ReconcileError;
@@ -18,7 +22,7 @@ use crate::k8s::ownership::is_created_by;
 
 impl ResourceReconciler {
     /// Restores the owner reference and identity labels of each Pod, and deletes Pods left by an
-    /// adopted cluster. Pods are not otherwise updated here.
+    /// adopted cluster. Scaling also changes the annotation for cluster-autoscaler.
     pub(super) async fn reconcile_pods(
         &mut self,
         resource: &MySQLCluster,
@@ -44,6 +48,7 @@ impl ResourceReconciler {
                 .apply_repair(resource, &**pod, repair)
                 .await
                 .and(outcome);
+            outcome = self.update_safe_to_evict(pod, &desired).await.and(outcome);
             let drifted = label_repair::drifted_labels(desired.labels(), pod.labels());
             if drifted.is_empty() {
                 continue;
@@ -54,6 +59,33 @@ impl ResourceReconciler {
                 .and(outcome);
         }
         outcome
+    }
+
+    async fn update_safe_to_evict(&self, pod: &Pod, desired: &Pod) -> Result<(), ReconcileError> {
+        let Some(annotations) = safe_to_evict_patch(pod, desired) else {
+            return Ok(());
+        };
+        if self.apply_history.write_delay(pod).is_some() {
+            return Ok(());
+        }
+        let metadata =
+            json!({"annotations": annotations, "resourceVersion": pod.resource_version()});
+        let patch = Patch::Merge(json!({"metadata": metadata}));
+        let params = PatchParams {
+            field_manager: Some(FieldManager::Pods.name().to_owned()),
+            ..PatchParams::default()
+        };
+        let api: Api<Pod> = Api::namespaced(self.context.client.clone(), &self.key.namespace);
+        match api.patch(&pod.name_any(), &params, &patch).await {
+            // The Pod's change triggers another pass.
+            Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => Ok(()),
+            result => result.map(drop).map_err(|source| ReconcileError::Api {
+                verb: "annotate",
+                kind: kind::<Pod>(),
+                name: pod.name_any(),
+                source: Box::new(source),
+            }),
+        }
     }
 
     async fn restore_pod_labels(
@@ -93,5 +125,43 @@ impl ResourceReconciler {
                 .publish(&object_reference(resource), event);
         }
         Ok(())
+    }
+}
+
+/// Adds or removes the operator's default. A value from any other source is left alone.
+fn safe_to_evict_patch(pod: &Pod, desired: &Pod) -> Option<Value> {
+    let has_default = |pod: &Pod| pod.annotations().contains_key(SAFE_TO_EVICT_BY_DEFAULT);
+    let value = match pod.annotations().get(SAFE_TO_EVICT).map(String::as_str) {
+        None if has_default(desired) => json!("true"),
+        Some("true") if has_default(pod) && !has_default(desired) => Value::Null,
+        None | Some(_) => return None,
+    };
+    Some(json!({SAFE_TO_EVICT: value, SAFE_TO_EVICT_BY_DEFAULT: value}))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn changes_only_the_default_for_the_autoscaler() {
+        let pod = |annotations: &Value| -> Pod {
+            serde_json::from_value(json!({"metadata": {"annotations": annotations}})).unwrap()
+        };
+        let both = |value: Value| json!({SAFE_TO_EVICT: value, SAFE_TO_EVICT_BY_DEFAULT: value});
+        let (default, none) = (both(json!("true")), json!({}));
+        for (actual, desired, patch) in [
+            (&none, &default, Some(default.clone())),
+            (&default, &none, Some(both(Value::Null))),
+            (&default, &default, None),
+            (&json!({SAFE_TO_EVICT: "false"}), &default, None),
+            (&json!({SAFE_TO_EVICT: "true"}), &none, None),
+        ] {
+            assert_eq!(
+                safe_to_evict_patch(&pod(actual), &pod(desired)),
+                patch,
+                "{actual}"
+            );
+        }
     }
 }

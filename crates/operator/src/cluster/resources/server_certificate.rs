@@ -4,6 +4,9 @@
 //! Kubelets update mounted Secrets at different times. A new CA is therefore trusted everywhere
 //! before its certificate is presented, and an old one until its certificate is no longer in use.
 
+use std::sync::Arc;
+
+use api::ClusterWarning;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
@@ -85,6 +88,7 @@ impl ServerTls {
         let hosts: Vec<_> = instances
             .chain([names::primary_host(namespace, name)])
             .collect();
+        supplied::verify(pair, &self.roots, &hosts, now)?;
         supplied::verify(pair, &self.roots, &hosts, now + EXPIRY_MARGIN)
     }
 
@@ -113,6 +117,23 @@ impl ServerTls {
 }
 
 impl ResourceReconciler {
+    /// Returns a warning if the presented certificate should have been renewed by now.
+    pub(super) fn server_certificate_warning(&self) -> Option<ClusterWarning> {
+        let name = names::tls_secret(&self.key.name, 0);
+        let secret = self.context.caches.secrets.get(&self.key, &name)?;
+        let certificate = secret_value(&secret, layout::TLS_SERVER_CERT)?;
+        let expiry = supplied::overdue_expiry(&certificate, OffsetDateTime::now_utc())?;
+        Some(ClusterWarning {
+            reason: "ServerCertificateExpiring".to_owned(),
+            message: format!(
+                "The certificate from spec.tls.secretName expires on {}. Clients that trust only \
+                 its CA then cannot connect. Renew it.",
+                expiry.date()
+            ),
+            instances: Vec::new(),
+        })
+    }
+
     /// Returns what to distribute in this pass, and why that is not the user's certificate.
     pub(super) async fn plan_server_tls(
         &self,
@@ -163,6 +184,15 @@ impl ResourceReconciler {
                 stored,
                 pending("Pods with an older agent are being replaced"),
             );
+        }
+        let is_behind = |secret: &Arc<Secret>| {
+            let bundle = secret_value(secret, layout::TLS_CA).unwrap_or_default();
+            stored.roots.iter().any(|root| !bundle.contains(root))
+        };
+        let backup = objects.secret(&names::backup_tls_secret(&cluster.name));
+        let mut secrets = objects.ordinals.iter().filter_map(secret_of).chain(backup);
+        if stored.certificate != target.certificate && secrets.any(|secret| is_behind(&secret)) {
+            return (stored, pending("its CA is not in every TLS Secret yet"));
         }
         let next = stored.advance(&target, now.unix_timestamp());
         match next.certificate == target.certificate {

@@ -19,7 +19,7 @@ use super::image_check::CheckOutcome;
 use super::image_history::{ImageStep, InstanceImage};
 use super::instance_images::matches_spec;
 use super::name_conflicts::is_bootstrapped;
-use super::{ResourceReconciler, ValidatedSpec, option_file};
+use super::{ResourceReconciler, ValidatedSpec, option_file, sidecars};
 use crate::cluster::config_validation::ConfigValidationResult;
 use crate::context::{SharedClusterState, object_reference};
 use crate::events::{ClusterEvent, EventReason};
@@ -77,6 +77,7 @@ impl ResourceReconciler {
             review.valid_spec = Some(Arc::new(spec.with_other_fields_of(&desired)));
             return Some(review);
         }
+        let can_create_pods = self.review_pod(&mut desired, resource, &mut review).await;
         let instances = self.observe_images(&spec, resource, &shared.mysqld_states);
         spec.images.record_running(&mut spec.cluster, &instances);
         spec.images
@@ -101,17 +102,34 @@ impl ResourceReconciler {
             spec.cluster.clone_from(&desired);
         }
         let mut spec = spec.with_other_fields_of(&desired);
-        if review.is_accepted() {
-            self.review_pods(&mut spec, resource, &mut review).await;
-        }
-        let rolled_back = rolled_back_config(&spec, resource, &instances, &self.instance_pods());
-        // Other changed fields, such as the memory limit, may need the new image or settings.
-        let is_suspended = !review.is_accepted() || rolled_back.is_some();
-        let blocked = instances.iter().filter(|pod| pod.is_blocked);
+        let is_suspended = self.suspends_restarts(&spec, resource, &instances, &mut review);
+        let blocked = instances
+            .iter()
+            .filter(|pod| pod.is_blocked && can_create_pods);
         spec.restartable = is_suspended.then(|| blocked.map(|pod| pod.ordinal).collect());
-        review.refusals.extend(rolled_back);
         review.valid_spec = Some(Arc::new(spec));
         Some(review)
+    }
+
+    /// Whether the rolling restart must wait. Adds the reason to `review`, except for a sidecar,
+    /// which has its own warning.
+    fn suspends_restarts(
+        &self,
+        spec: &ValidatedSpec,
+        resource: &MySQLCluster,
+        instances: &[InstanceImage],
+        review: &mut SpecReview,
+    ) -> bool {
+        let pods = self.instance_pods();
+        review
+            .refusals
+            .extend(rolled_back_config(spec, resource, instances, &pods));
+        let waits_for_sidecar = pods.iter().any(|(ordinal, pod)| {
+            sidecars::unstable_sidecar(pod, jiff::Timestamp::now()).is_some()
+                && matches_spec(spec, resource, *ordinal, pod)
+        });
+        // Other changed fields, such as the memory limit, may need the new image or settings.
+        !review.is_accepted() || waits_for_sidecar
     }
 
     fn review_image(

@@ -112,3 +112,13 @@ fn rejects_certificates_that_replicas_would_reject() {
         assert!(error.contains(problem), "{problem}: {error}");
     }
 }
+
+#[test]
+fn renewal_is_overdue_in_the_last_sixth_of_the_validity_period() {
+    let pair = issued_by(&authority("company"), &NAMES)
+        .certificate
+        .unwrap();
+    let expiry_on_day = |day: i64| supplied::overdue_expiry(&pair.certificate, at(day * 86_400));
+    assert_eq!(expiry_on_day(74), None);
+    assert_eq!(expiry_on_day(76), Some(at(90 * 86_400)));
+}
