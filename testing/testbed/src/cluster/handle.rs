@@ -230,7 +230,7 @@ impl Cluster {
     }
 
     /// Imports an image archive on every running node.
-    pub(crate) fn import_image(&self, archive: &Path) -> Result<(), ClusterError> {
+    pub fn import_image(&self, archive: &Path) -> Result<(), ClusterError> {
         self.ctr_images(&["import".as_ref(), archive.as_os_str()])
     }
 

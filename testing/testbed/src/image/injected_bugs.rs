@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::ImageError;
-use super::katazuke::load_program;
+use super::katazuke::{BuildProfile, load_program};
 use crate::cluster::Cluster;
 use crate::host::{create_folder, project_root, read, run, write};
 use crate::source_edit::SourceEdit;
@@ -52,5 +52,5 @@ fn build(tree: &Path, target: &Path) -> Result<PathBuf, ImageError> {
         .env("CARGO_BUILD_BUILD_DIR", target)
         .args(["build", "--quiet", "--workspace", "--bin", "katazuke"]);
     run(&mut cargo)?;
-    Ok(target.join("x86_64-unknown-linux-gnu/debug/katazuke"))
+    Ok(BuildProfile::Debug.output_folder(target).join("katazuke"))
 }

@@ -23,19 +23,33 @@ pub enum BuildProfile {
 }
 
 impl BuildProfile {
-    /// Where Cargo puts the binaries of this profile within a target directory.
+    /// Where Cargo puts this machine's binaries of this profile within a target directory.
     pub(super) fn output_folder(self, target: &Path) -> PathBuf {
+        self.output_folder_for(target, &host_tuple())
+    }
+
+    fn output_folder_for(self, target: &Path, tuple: &str) -> PathBuf {
         let profile = match self {
             Self::Debug => "debug",
             Self::Release => "release",
         };
-        target.join("x86_64-unknown-linux-gnu").join(profile)
+        target.join(tuple).join(profile)
     }
+}
+
+/// The Rust target of this machine. The test infrastructure runs only on Linux with glibc.
+pub fn host_tuple() -> String {
+    format!("{}-unknown-linux-gnu", std::env::consts::ARCH)
 }
 
 /// The folder with this checkout's binaries: in the target directory that Cargo is
 /// configured to use, or in the default one if Cargo cannot be run.
 pub fn binary_dir(build: BuildProfile) -> PathBuf {
+    binary_dir_for(build, &host_tuple())
+}
+
+/// Like [`binary_dir`], for the Rust target `tuple`.
+pub fn binary_dir_for(build: BuildProfile, tuple: &str) -> PathBuf {
     static TARGET: LazyLock<PathBuf> = LazyLock::new(|| {
         let root = project_root();
         match MetadataCommand::new().current_dir(&root).no_deps().exec() {
@@ -43,7 +57,7 @@ pub fn binary_dir(build: BuildProfile) -> PathBuf {
             Err(_) => root.join("target"),
         }
     });
-    build.output_folder(&TARGET)
+    build.output_folder_for(&TARGET, tuple)
 }
 
 fn binary_path(build: BuildProfile) -> PathBuf {
@@ -67,7 +81,7 @@ pub(super) fn build_command(source: &Path, build: BuildProfile) -> Command {
 }
 
 /// Runs Cargo without capturing its output.
-pub(super) fn run_build(cargo: &mut Command) -> Result<(), ImageError> {
+pub fn run_build(cargo: &mut Command) -> Result<(), ImageError> {
     let command = format_command(cargo);
     let status = cargo.status().map_err(|source| HostError::Start {
         command: command.clone(),
@@ -124,8 +138,10 @@ pub(super) fn load_program_as(
     })
 }
 
+/// Copies a binary without its symbols.
+///
 /// Symbols are half of the file, and a panic reports its file and line without them.
-pub(super) fn strip(binary: &Path, output: &Path) -> Result<(), HostError> {
+pub fn strip(binary: &Path, output: &Path) -> Result<(), HostError> {
     let mut strip = Command::new("strip");
     run(strip.args(["--strip-all", "-o"]).arg(output).arg(binary)).map(drop)
 }
