@@ -20,6 +20,14 @@ spec:
         app.kubernetes.io/name: katazuke
     spec:
       affinity:
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms:
+            - matchExpressions:
+              - key: kubernetes.io/arch
+                operator: In
+                values:
+                - amd64
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
           - podAffinityTerm:
@@ -27,8 +35,6 @@ spec:
                 matchLabels:
                   app.kubernetes.io/component: operator
                   app.kubernetes.io/name: katazuke
-              namespaces:
-              - katazuke-system
               topologyKey: kubernetes.io/hostname
             weight: 100
       containers:
@@ -45,6 +51,10 @@ spec:
               fieldPath: metadata.namespace
         - name: KATAZUKE_IMAGE
           value: localhost/katazuke/katazuke:dev
+        - name: KATAZUKE_IMAGE_ARCHITECTURES
+          value: amd64
+        - name: KATAZUKE_PROTECT_CRD
+          value: 'true'
         image: localhost/katazuke/katazuke:dev
         livenessProbe:
           failureThreshold: 3

@@ -395,7 +395,7 @@ spec:
     rules:
     - alert: KatazukeOperatorNotLeading
       annotations:
-        description: MySQL keeps running, but without a leader there is no automatic failover or alerting on write outages. Check the Pods in katazuke-system and the API server.
+        description: MySQL keeps running, but without a leader there is no automatic failover or alerting on write outages. Check the operator Pods and the API server.
         runbook: docs/runbooks/KatazukeOperatorNotLeading.md
         summary: The Katazuke operator has no leader, or Prometheus cannot reach it
       expr: absent(katazuke_leading == 1)
@@ -404,7 +404,7 @@ spec:
         severity: critical
     - alert: KatazukePrimaryUnclear
       annotations:
-        description: The operator cannot confirm that these primaries have failed, so it does not fail over. Check the network between katazuke-system and the instance Pods.
+        description: The operator cannot confirm that these primaries have failed, so it does not fail over. Check the network between the operator and the instance Pods.
         runbook: docs/runbooks/KatazukePrimaryUnclear.md
         summary: The Katazuke operator cannot reach the primaries of {{ $value }} MySQL clusters
       expr: count(max by (namespace, cluster) (katazuke_cluster_situation{situation="PrimaryUnclear"}))

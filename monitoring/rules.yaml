@@ -430,7 +430,7 @@ groups:
       summary: The Katazuke operator has no leader, or Prometheus cannot reach it
       description: >-
         MySQL keeps running, but without a leader there is no automatic failover or alerting on
-        write outages. Check the Pods in katazuke-system and the API server.
+        write outages. Check the operator Pods and the API server.
       runbook: docs/runbooks/KatazukeOperatorNotLeading.md
 
   - alert: KatazukePrimaryUnclear
@@ -443,7 +443,7 @@ groups:
         The Katazuke operator cannot reach the primaries of {{ $value }} MySQL clusters
       description: >-
         The operator cannot confirm that these primaries have failed, so it does not fail over.
-        Check the network between katazuke-system and the instance Pods.
+        Check the network between the operator and the instance Pods.
       runbook: docs/runbooks/KatazukePrimaryUnclear.md
 
   - alert: KatazukeApiRefuses

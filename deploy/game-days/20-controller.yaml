@@ -19,6 +19,15 @@ spec:
         app.kubernetes.io/component: gameday
         app.kubernetes.io/name: katazuke
     spec:
+      affinity:
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms:
+            - matchExpressions:
+              - key: kubernetes.io/arch
+                operator: In
+                values:
+                - amd64
       containers:
       - args:
         - gameday

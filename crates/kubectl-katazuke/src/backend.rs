@@ -11,6 +11,9 @@ use tokio::io::AsyncWrite;
 
 use crate::PluginError;
 
+/// The namespace for which [`Backend::list_objects`] lists the whole Kubernetes cluster.
+pub const ALL_NAMESPACES: &str = "";
+
 /// The result of a command run in a container.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExecResult {

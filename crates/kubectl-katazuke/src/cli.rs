@@ -348,6 +348,9 @@ pub enum GameDayCommand {
     Allow {
         /// Name of the MySQLCluster
         cluster: String,
+        /// Namespace of the operator and the game day controller
+        #[arg(long, default_value = OPERATOR_NAMESPACE)]
+        operator_namespace: String,
     },
 }
 

@@ -81,7 +81,8 @@ pub(crate) async fn run(
     let target = invocation.object_ref(cluster);
     let resource = backend.get_cluster(target).await?;
     let rbac_objects = match resource.spec.game_days {
-        Some(_) => game_day::rbac_objects(target)?,
+        // Only their names are shown, which do not depend on the operator's namespace.
+        Some(_) => game_day::rbac_objects(target, manifests::OPERATOR_NAMESPACE)?,
         None => Vec::new(),
     };
     let preview = preview_deletion(&resource, &rbac_objects, &backend.list_pvcs(target).await?);

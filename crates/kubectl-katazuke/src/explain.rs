@@ -11,6 +11,7 @@ use crate::PluginError;
 use crate::backend::{Backend, ContainerRef, ExecInput, NamespacedName};
 use crate::command::{Invocation, print_json, print_text};
 use crate::exit::ExitStatus;
+use crate::operator_namespace::resolve;
 use crate::snapshot::OUTCOME_SEPARATOR;
 
 /// The operator's Lease, container and binary path must match `deploy/`.
@@ -62,8 +63,9 @@ pub(crate) async fn query_operator(
     target: NamespacedName<'_>,
     operator_namespace: &str,
 ) -> Result<ExplainResponse, PluginError> {
+    let operator_namespace = resolve(backend, target.namespace, operator_namespace).await;
     let lease = NamespacedName {
-        namespace: operator_namespace,
+        namespace: &operator_namespace,
         name: OPERATOR_LEASE,
     };
     match timeout(EXPLAIN_TIMEOUT, exec_in_leader(backend, target, lease)).await {

@@ -41,7 +41,10 @@ pub(crate) async fn run(
         }
         GameDayCommand::Stop { name } => stop::run(invocation, backend, out, name.as_deref()).await,
         GameDayCommand::Report { name } => report::run(invocation, backend, out, name).await,
-        GameDayCommand::Allow { cluster } => allow::run(invocation, backend, out, cluster).await,
+        GameDayCommand::Allow {
+            cluster,
+            operator_namespace,
+        } => allow::run(invocation, backend, out, (cluster, operator_namespace)).await,
     }
 }
 

@@ -30,7 +30,8 @@ use tokio::io::AsyncWrite;
 
 use crate::PluginError;
 use crate::backend::{
-    Backend, ContainerRef, ExecInput, ExecResult, LogOptions, NamespacedName, ResourceKind,
+    ALL_NAMESPACES, Backend, ContainerRef, ExecInput, ExecResult, LogOptions, NamespacedName,
+    ResourceKind,
 };
 use crate::exit::ExitStatus;
 
@@ -258,7 +259,10 @@ impl Backend for KubernetesBackend {
         let (group, version, name, plural) = kind.gvk_and_plural();
         let resource =
             ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(group, version, name), plural);
-        let api: Api<DynamicObject> = Api::namespaced_with(self.0.clone(), namespace, &resource);
+        let api: Api<DynamicObject> = match namespace {
+            ALL_NAMESPACES => Api::all_with(self.0.clone(), &resource),
+            _ => Api::namespaced_with(self.0.clone(), namespace, &resource),
+        };
         let target = NamespacedName {
             namespace,
             name: plural,

@@ -23,6 +23,7 @@ mod instance;
 mod kubernetes;
 mod logs;
 mod mysql;
+mod operator_namespace;
 mod pause;
 mod progress;
 mod rebuild;

@@ -14,6 +14,7 @@ use crate::command::{Invocation, print_json, print_text};
 use crate::exit::ExitStatus;
 use crate::explain;
 use crate::instance::find_instance;
+use crate::operator_namespace::resolve;
 use crate::text::{Severity, format_table};
 use line::LogLine;
 
@@ -91,9 +92,10 @@ async fn select_sources(
     let select_all = args.instance.is_none() && !args.operator;
     let mut sources = Vec::new();
     if select_all || args.operator {
-        match list_pod_names(backend, &args.operator_namespace, OPERATOR_SELECTOR).await {
+        let namespace = resolve(backend, &invocation.namespace, &args.operator_namespace).await;
+        match list_pod_names(backend, &namespace, OPERATOR_SELECTOR).await {
             Ok(pods) => sources.extend(pods.into_iter().map(|pod| LogSource {
-                namespace: args.operator_namespace.clone(),
+                namespace: namespace.clone(),
                 pod,
                 container: explain::OPERATOR_CONTAINER,
             })),

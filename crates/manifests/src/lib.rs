@@ -29,8 +29,9 @@ pub use disruption_budget::disruption_budget;
 pub use field_manager::{ConflictPolicy, FieldManager};
 pub use hash::{RESTART_HASH, SPEC_HASH, TEMPLATE_ANNOTATION, needs_restart, spec_hash};
 pub use install::{
-    GAME_DAYS_VARIABLE, InstallFile, OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT, game_days,
-    install, monitoring,
+    CRD_POLICY_NAME, GAME_DAYS_VARIABLE, InstallFile, OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT,
+    PROTECT_CRD_VARIABLE, crd_protection_policy, game_days, install, install_for_architectures,
+    monitoring, watch_namespace_rbac,
 };
 pub use owner::reference as owner_reference;
 pub use pod::{InstanceGeneration, MYSQLD_CONTAINER, pod};

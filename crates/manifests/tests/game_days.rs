@@ -68,7 +68,7 @@ fn cluster_role_writes_only_game_day_resources() {
 
 #[test]
 fn namespace_rbac_grants_pods_and_two_secrets() {
-    let documents = game_days::namespace_rbac("db", "shop").unwrap();
+    let documents = game_days::namespace_rbac("db", "shop", manifests::OPERATOR_NAMESPACE).unwrap();
     for document in &documents {
         assert_eq!(document["metadata"]["namespace"], "db");
     }

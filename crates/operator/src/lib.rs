@@ -8,6 +8,7 @@ pub mod agents;
 pub mod backup;
 pub mod cluster;
 pub mod context;
+mod crd_protection;
 pub mod events;
 pub mod faults;
 pub mod health;

@@ -29,6 +29,7 @@ use crate::cluster::resources::GameDayMode;
 use crate::cluster::supervisor::{self, ReconcileTrigger};
 use crate::cluster::{crd_check, explain};
 use crate::context::{Caches, Context, ContextParams};
+use crate::crd_protection;
 use crate::events::EventPublisher;
 use crate::faults::{self, FaultInjector};
 use crate::health;
@@ -56,6 +57,10 @@ pub struct Options {
     /// Manage only the clusters in this namespace. Defaults to all namespaces.
     #[arg(long, env = "KATAZUKE_WATCH_NAMESPACE")]
     pub watch_namespace: Option<String>,
+    /// Maintain an admission policy that protects the MySQLCluster CRD and labeled namespaces from
+    /// deletion, and that remains when the operator is uninstalled.
+    #[arg(long, env = manifests::PROTECT_CRD_VARIABLE, value_parser = BoolishValueParser::new())]
+    pub protect_crd: bool,
     /// Allow game days to inject faults into clusters that opt in with spec.gameDays.
     #[arg(long, env = manifests::GAME_DAYS_VARIABLE, value_parser = BoolishValueParser::new())]
     pub game_days: bool,
@@ -189,6 +194,7 @@ pub async fn run_with(
     while crd_check::wait_for_current_crd(&context, &stop).await
         && let Some(term) = elector.acquire(&stop).await
     {
+        let _task = options.protect_crd.then(|| crd_protection::spawn(&context));
         run_leader_term(&context, &trigger, &mut elector, term, &stop).await;
         if stop.is_cancelled() {
             elector.release().await;

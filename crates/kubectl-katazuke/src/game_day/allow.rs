@@ -11,10 +11,15 @@ use crate::PluginError;
 use crate::backend::{Backend, NamespacedName};
 use crate::command::{Invocation, print_json, print_text};
 use crate::exit::ExitStatus;
+use crate::operator_namespace::resolve;
 
 /// Returns the RBAC objects. They are not garbage collected with the cluster.
-pub(crate) fn rbac_objects(target: NamespacedName<'_>) -> Result<Vec<Value>, PluginError> {
-    let objects = manifests::game_days::namespace_rbac(target.namespace, target.name);
+pub(crate) fn rbac_objects(
+    target: NamespacedName<'_>,
+    operator_namespace: &str,
+) -> Result<Vec<Value>, PluginError> {
+    let objects =
+        manifests::game_days::namespace_rbac(target.namespace, target.name, operator_namespace);
     objects.map_err(|error| serialization_error(&error))
 }
 
@@ -28,7 +33,7 @@ pub(super) async fn run(
     invocation: &Invocation<'_>,
     backend: &impl Backend,
     out: &mut (dyn AsyncWrite + Unpin),
-    cluster: &str,
+    (cluster, operator_namespace): (&str, &str),
 ) -> Result<ExitStatus, PluginError> {
     let target = invocation.object_ref(cluster);
     // Warn in case the name is mistyped.
@@ -36,7 +41,11 @@ pub(super) async fn run(
         backend.warn(&format!("{problem}; printing its RBAC objects anyway"));
     }
     let namespace = target.namespace;
-    let objects = rbac_objects(target)?;
+    let resolved = resolve(backend, namespace, operator_namespace).await;
+    if resolved != operator_namespace {
+        backend.warn(&format!("granting access to the game day controller in namespace {resolved}, where the operator was found"));
+    }
+    let objects = rbac_objects(target, &resolved)?;
     if invocation.is_json() {
         let list = json!({"apiVersion": "v1", "kind": "List", "items": objects});
         print_json(out, &list).await?;

@@ -12,6 +12,7 @@ use crate::command::Invocation;
 use crate::explain;
 use crate::logs::line::LogLine;
 use crate::logs::{OPERATOR_SELECTOR, object_name};
+use crate::operator_namespace::resolve;
 use crate::rolled_back::mysqld_container;
 use crate::timeline;
 
@@ -26,6 +27,7 @@ pub(super) async fn collect_bundle(
 ) -> SupportBundle {
     let mut bundle = SupportBundle::default();
     let target = invocation.object_ref(cluster);
+    let operator_namespace = &resolve(backend, target.namespace, operator_namespace).await;
     collect_versions(backend, &mut bundle).await;
     let pods = collect_cluster_objects(backend, &mut bundle, target).await;
     let operators = collect_operator_objects(backend, &mut bundle, operator_namespace).await;

@@ -15,12 +15,15 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::{Value, to_value};
 use wire::{layout, operator_fault};
 
-use super::operator::{downward_api_env, non_root_security_context};
+use super::operator::{architecture_affinity, downward_api_env, non_root_security_context};
 use super::rbac::{
     EDIT_VERBS, EDITOR_ROLES, READ_VERBS, READER_ROLES, aggregated_role, leader_election_rules,
     restrict_to_names, rule,
 };
-use super::{InstallFile, OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT, component_labels};
+use super::{
+    DEFAULT_ARCHITECTURES, InstallFile, OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT,
+    component_labels,
+};
 use crate::labels::selector;
 use crate::names;
 use crate::pod::{port, probe, quantities, restricted_security_context, to_strings};
@@ -47,7 +50,7 @@ pub fn install(image: &str) -> Result<Vec<InstallFile>, serde_json::Error> {
     let cluster_binding = ClusterRoleBinding {
         metadata: cluster_scoped_metadata(SERVICE_ACCOUNT),
         role_ref: role_ref("ClusterRole", SERVICE_ACCOUNT),
-        subjects: Some(vec![controller_subject()]),
+        subjects: Some(vec![controller_subject(OPERATOR_NAMESPACE)]),
     };
     let role = Role {
         metadata: namespaced_metadata(OPERATOR_NAMESPACE, SERVICE_ACCOUNT),
@@ -63,10 +66,9 @@ pub fn install(image: &str) -> Result<Vec<InstallFile>, serde_json::Error> {
         to_value(cluster_binding)?,
         to_value(role)?,
         to_value(role_binding(
+            namespaced_metadata(OPERATOR_NAMESPACE, SERVICE_ACCOUNT),
+            role_ref("Role", SERVICE_ACCOUNT),
             OPERATOR_NAMESPACE,
-            SERVICE_ACCOUNT,
-            "Role",
-            SERVICE_ACCOUNT,
         ))?,
         to_value(cluster_role(POD_ACCESS_ROLE, pod_rules()))?,
         to_value(aggregated_role(
@@ -100,7 +102,11 @@ pub fn install(image: &str) -> Result<Vec<InstallFile>, serde_json::Error> {
 
 /// Builds the RBAC objects that let game days target a cluster: access to the namespace's Pods and
 /// two named Secrets, and permission to create reports. Deleting them only revokes that access.
-pub fn namespace_rbac(namespace: &str, cluster: &str) -> Result<Vec<Value>, serde_json::Error> {
+pub fn namespace_rbac(
+    namespace: &str,
+    cluster: &str,
+    controller_namespace: &str,
+) -> Result<Vec<Value>, serde_json::Error> {
     let secrets = names::game_day_secret(cluster);
     let pods = format!("{secrets}-pods");
     let role = Role {
@@ -116,13 +122,16 @@ pub fn namespace_rbac(namespace: &str, cluster: &str) -> Result<Vec<Value>, serd
     };
     Ok(vec![
         to_value(role_binding(
-            namespace,
-            &pods,
-            "ClusterRole",
-            POD_ACCESS_ROLE,
+            namespaced_metadata(namespace, &pods),
+            role_ref("ClusterRole", POD_ACCESS_ROLE),
+            controller_namespace,
         ))?,
         to_value(role)?,
-        to_value(role_binding(namespace, &secrets, "Role", &secrets))?,
+        to_value(role_binding(
+            namespaced_metadata(namespace, &secrets),
+            role_ref("Role", &secrets),
+            controller_namespace,
+        ))?,
     ])
 }
 
@@ -198,6 +207,7 @@ fn pod(image: &str) -> PodSpec {
         service_account_name: Some(SERVICE_ACCOUNT.to_owned()),
         enable_service_links: Some(false),
         security_context: Some(non_root_security_context()),
+        affinity: Some(architecture_affinity(&DEFAULT_ARCHITECTURES)),
         containers: vec![container(image)],
         volumes: Some(vec![Volume {
             name: "history".to_owned(),
@@ -247,19 +257,23 @@ fn cluster_role(name: &str, rules: Vec<PolicyRule>) -> ClusterRole {
 }
 
 /// Binds a role to the controller in one namespace.
-fn role_binding(namespace: &str, name: &str, kind: &str, role: &str) -> RoleBinding {
+fn role_binding(
+    metadata: ObjectMeta,
+    role_ref: RoleRef,
+    controller_namespace: &str,
+) -> RoleBinding {
     RoleBinding {
-        metadata: namespaced_metadata(namespace, name),
-        role_ref: role_ref(kind, role),
-        subjects: Some(vec![controller_subject()]),
+        metadata,
+        role_ref,
+        subjects: Some(vec![controller_subject(controller_namespace)]),
     }
 }
 
-fn controller_subject() -> Subject {
+fn controller_subject(namespace: &str) -> Subject {
     Subject {
         kind: "ServiceAccount".to_owned(),
         name: SERVICE_ACCOUNT.to_owned(),
-        namespace: Some(OPERATOR_NAMESPACE.to_owned()),
+        namespace: Some(namespace.to_owned()),
         api_group: None,
     }
 }

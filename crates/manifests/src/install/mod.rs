@@ -11,7 +11,10 @@ use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::{Value, to_value};
 
-use crate::labels::{COMPONENT, KATAZUKE, Labels};
+pub use protection::{CRD_POLICY_NAME, crd_protection_policy};
+pub use rbac::watch_namespace_rbac;
+
+use crate::labels::{COMPONENT, KATAZUKE, Labels, PROTECTED};
 
 /// The operator's namespace.
 pub const OPERATOR_NAMESPACE: &str = "katazuke-system";
@@ -20,6 +23,10 @@ pub const OPERATOR_SERVICE_ACCOUNT: &str = "katazuke-operator";
 /// Environment variable. If `true`, the operator enables fault injection for clusters that allow
 /// game days.
 pub const GAME_DAYS_VARIABLE: &str = "KATAZUKE_GAME_DAYS";
+/// Environment variable. If `true`, the operator maintains [`crd_protection_policy`].
+pub const PROTECT_CRD_VARIABLE: &str = "KATAZUKE_PROTECT_CRD";
+/// The architectures for which `deploy/` schedules Pods.
+const DEFAULT_ARCHITECTURES: [&str; 1] = ["amd64"];
 
 /// A manifest file under `deploy/`. Files are applied in name order.
 #[derive(Clone, Debug, PartialEq)]
@@ -30,9 +37,17 @@ pub struct InstallFile {
     pub documents: Vec<Value>,
 }
 
-/// Builds the installation manifests for an operator image. Fails only on a serialization error.
+/// Builds the installation manifests for an amd64 image. Fails only on a serialization error.
 pub fn install(image: &str) -> Result<Vec<InstallFile>, serde_json::Error> {
-    let operator = operator::objects(image);
+    install_for_architectures(image, &DEFAULT_ARCHITECTURES)
+}
+
+/// Like [`install`], for an image with the given values of the Node label `kubernetes.io/arch`.
+pub fn install_for_architectures(
+    image: &str,
+    architectures: &[&str],
+) -> Result<Vec<InstallFile>, serde_json::Error> {
+    let operator = operator::objects(image, architectures);
     let rbac = rbac::objects();
     let crd = vec![
         to_value(protection::protected_crd())?,
@@ -92,6 +107,8 @@ fn namespace() -> Namespace {
         "pod-security.kubernetes.io/enforce".to_owned(),
         "restricted".to_owned(),
     );
+    // The namespace may also hold databases.
+    labels.insert(PROTECTED.to_owned(), "true".to_owned());
     Namespace {
         metadata: ObjectMeta {
             name: Some(OPERATOR_NAMESPACE.to_owned()),

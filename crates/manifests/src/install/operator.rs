@@ -1,14 +1,14 @@
 //! The operator's two-replica Deployment and its PodDisruptionBudget.
 
-use super::{OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT, namespaced_metadata, operator_labels};
+use super::{OPERATOR_SERVICE_ACCOUNT, PROTECT_CRD_VARIABLE, namespaced_metadata, operator_labels};
 use crate::labels::selector;
 use crate::pod::{port, probe, quantities, restricted_security_context, to_strings};
 use crate::service::PORT_PROBES;
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentSpec};
 use k8s_openapi::api::core::v1::{
-    Affinity, Container, EnvVar, EnvVarSource, ObjectFieldSelector, PodAffinityTerm,
-    PodAntiAffinity, PodSecurityContext, PodSpec, PodTemplateSpec, ResourceRequirements,
-    SeccompProfile, WeightedPodAffinityTerm,
+    Affinity, Container, EnvVar, EnvVarSource, NodeAffinity, NodeSelector, NodeSelectorRequirement,
+    NodeSelectorTerm, ObjectFieldSelector, PodAffinityTerm, PodAntiAffinity, PodSecurityContext,
+    PodSpec, PodTemplateSpec, ResourceRequirements, SeccompProfile, WeightedPodAffinityTerm,
 };
 use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -23,7 +23,7 @@ pub(super) struct OperatorObjects {
     pub(super) disruption_budget: PodDisruptionBudget,
 }
 
-pub(super) fn objects(image: &str) -> OperatorObjects {
+pub(super) fn objects(image: &str, architectures: &[&str]) -> OperatorObjects {
     OperatorObjects {
         deployment: Deployment {
             metadata: namespaced_metadata(OPERATOR_SERVICE_ACCOUNT),
@@ -35,7 +35,7 @@ pub(super) fn objects(image: &str) -> OperatorObjects {
                         labels: Some(operator_labels()),
                         ..ObjectMeta::default()
                     }),
-                    spec: Some(pod(image)),
+                    spec: Some(pod(image, architectures)),
                 },
                 ..DeploymentSpec::default()
             }),
@@ -53,15 +53,18 @@ pub(super) fn objects(image: &str) -> OperatorObjects {
     }
 }
 
-fn pod(image: &str) -> PodSpec {
+fn pod(image: &str, architectures: &[&str]) -> PodSpec {
     PodSpec {
         service_account_name: Some(OPERATOR_SERVICE_ACCOUNT.to_owned()),
         // The leader releases its Lease immediately on SIGTERM.
         termination_grace_period_seconds: Some(10),
         enable_service_links: Some(false),
         security_context: Some(non_root_security_context()),
-        affinity: Some(anti_affinity()),
-        containers: vec![container(image)],
+        affinity: Some(Affinity {
+            pod_anti_affinity: Some(anti_affinity()),
+            ..architecture_affinity(architectures)
+        }),
+        containers: vec![container(image, architectures)],
         ..PodSpec::default()
     }
 }
@@ -80,7 +83,7 @@ pub(super) fn non_root_security_context() -> PodSecurityContext {
     }
 }
 
-fn container(image: &str) -> Container {
+fn container(image: &str, architectures: &[&str]) -> Container {
     Container {
         name: "operator".to_owned(),
         image: Some(image.to_owned()),
@@ -89,11 +92,9 @@ fn container(image: &str) -> Container {
             downward_api_env("POD_NAME", "metadata.name"),
             downward_api_env("POD_NAMESPACE", "metadata.namespace"),
             // The init container of every instance copies the agent from it.
-            EnvVar {
-                name: "KATAZUKE_IMAGE".to_owned(),
-                value: Some(image.to_owned()),
-                value_from: None,
-            },
+            env("KATAZUKE_IMAGE", image),
+            env("KATAZUKE_IMAGE_ARCHITECTURES", &architectures.join(",")),
+            env(PROTECT_CRD_VARIABLE, "true"),
         ]),
         ports: Some(vec![port(PORT_PROBES, layout::PROBE_PORT)]),
         resources: Some(ResourceRequirements {
@@ -105,6 +106,14 @@ fn container(image: &str) -> Container {
         liveness_probe: Some(probe("/livez", 10, 3)),
         readiness_probe: Some(probe("/readyz", 5, 2)),
         ..Container::default()
+    }
+}
+
+fn env(name: &str, value: &str) -> EnvVar {
+    EnvVar {
+        name: name.to_owned(),
+        value: Some(value.to_owned()),
+        value_from: None,
     }
 }
 
@@ -122,23 +131,39 @@ pub(super) fn downward_api_env(name: &str, path: &str) -> EnvVar {
     }
 }
 
-/// Prefers separate nodes.
-fn anti_affinity() -> Affinity {
+/// Requires a node that can run the image.
+pub(super) fn architecture_affinity(architectures: &[&str]) -> Affinity {
+    let requirement = NodeSelectorRequirement {
+        key: "kubernetes.io/arch".to_owned(),
+        operator: "In".to_owned(),
+        values: Some(architectures.iter().map(|&name| name.to_owned()).collect()),
+    };
+    let term = NodeSelectorTerm {
+        match_expressions: Some(vec![requirement]),
+        match_fields: None,
+    };
     Affinity {
-        pod_anti_affinity: Some(PodAntiAffinity {
-            preferred_during_scheduling_ignored_during_execution: Some(vec![
-                WeightedPodAffinityTerm {
-                    weight: 100,
-                    pod_affinity_term: PodAffinityTerm {
-                        label_selector: Some(selector(operator_labels())),
-                        namespaces: Some(vec![OPERATOR_NAMESPACE.to_owned()]),
-                        topology_key: "kubernetes.io/hostname".to_owned(),
-                        ..PodAffinityTerm::default()
-                    },
-                },
-            ]),
-            required_during_scheduling_ignored_during_execution: None,
+        node_affinity: Some(NodeAffinity {
+            required_during_scheduling_ignored_during_execution: Some(NodeSelector {
+                node_selector_terms: vec![term],
+            }),
+            preferred_during_scheduling_ignored_during_execution: None,
         }),
         ..Affinity::default()
+    }
+}
+
+/// Prefers separate nodes.
+fn anti_affinity() -> PodAntiAffinity {
+    PodAntiAffinity {
+        preferred_during_scheduling_ignored_during_execution: Some(vec![WeightedPodAffinityTerm {
+            weight: 100,
+            pod_affinity_term: PodAffinityTerm {
+                label_selector: Some(selector(operator_labels())),
+                topology_key: "kubernetes.io/hostname".to_owned(),
+                ..PodAffinityTerm::default()
+            },
+        }]),
+        required_during_scheduling_ignored_during_execution: None,
     }
 }

@@ -1,7 +1,7 @@
 //! Deletion protection through ValidatingAdmissionPolicies, which also work while the operator is
 //! down. Clusters opt in through their spec; PVCs, namespaces and CRDs through a label.
 
-use super::{OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT, cluster_scoped_metadata};
+use super::{OPERATOR_SERVICE_ACCOUNT, cluster_scoped_metadata};
 use crate::labels;
 use crate::pod::to_strings;
 use k8s_openapi::api::admissionregistration::v1::{
@@ -31,6 +31,8 @@ pub(super) fn protected_crd() -> CustomResourceDefinition {
 
 const CLUSTER_POLICY_NAME: &str = "katazuke-protected-clusters";
 const LABEL_POLICY_NAME: &str = "katazuke-protected-objects";
+/// Name of the policy and binding from [`crd_protection_policy`].
+pub const CRD_POLICY_NAME: &str = "katazuke-protected-crd";
 
 /// DELETE requests have only `oldObject` (Kubernetes documentation, "Validating Admission Policy").
 /// Deleting a collection evaluates the policy for each object.
@@ -51,8 +53,40 @@ fn cluster_protection_policy() -> PolicyWithBinding {
     policy_with_binding(CLUSTER_POLICY_NAME, matched, Vec::new(), validation)
 }
 
-/// Exempts the operator, which deletes PVCs according to the spec even if they are protected.
+/// Exempts the operator, which deletes PVCs according to the spec even if they are protected. One
+/// policy serves the operators of all namespaces.
 fn label_protection_policy() -> PolicyWithBinding {
+    let rules = vec![
+        delete_rule("", "namespaces"),
+        delete_rule("", "persistentvolumeclaims"),
+        delete_rule("apiextensions.k8s.io", "customresourcedefinitions"),
+    ];
+    let operator = format!("^system:serviceaccount:[^:]+:{OPERATOR_SERVICE_ACCOUNT}$");
+    let not_operator = MatchCondition {
+        name: "not-the-operator".to_owned(),
+        expression: format!(
+            "request.resource.resource != 'persistentvolumeclaims' \
+             || !request.userInfo.username.matches('{operator}')"
+        ),
+    };
+    deny_deleting_labeled(LABEL_POLICY_NAME, rules, vec![not_operator])
+}
+
+/// Protects the labeled CRD and namespaces after an uninstallation. The operator creates this
+/// policy. It is not in the manifests, so deleting them repeatedly cannot delete a database.
+pub fn crd_protection_policy() -> (ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding) {
+    let rules = vec![
+        delete_rule("", "namespaces"),
+        delete_rule("apiextensions.k8s.io", "customresourcedefinitions"),
+    ];
+    deny_deleting_labeled(CRD_POLICY_NAME, rules, Vec::new())
+}
+
+fn deny_deleting_labeled(
+    name: &str,
+    rules: Vec<NamedRuleWithOperations>,
+    conditions: Vec<MatchCondition>,
+) -> PolicyWithBinding {
     let label = labels::PROTECTED;
     let message = format!(
         "request.resource.resource == 'namespaces' \
@@ -66,17 +100,8 @@ fn label_protection_policy() -> PolicyWithBinding {
             match_labels: Some(BTreeMap::from([(label.to_owned(), "true".to_owned())])),
             match_expressions: None,
         }),
-        resource_rules: Some(vec![
-            delete_rule("", "namespaces"),
-            delete_rule("", "persistentvolumeclaims"),
-            delete_rule("apiextensions.k8s.io", "customresourcedefinitions"),
-        ]),
+        resource_rules: Some(rules),
         ..MatchResources::default()
-    };
-    let operator = format!("system:serviceaccount:{OPERATOR_NAMESPACE}:{OPERATOR_SERVICE_ACCOUNT}");
-    let not_operator = MatchCondition {
-        name: "not-the-operator".to_owned(),
-        expression: format!("request.userInfo.username != '{operator}'"),
     };
     let validation = Validation {
         expression: "false".to_owned(),
@@ -84,7 +109,7 @@ fn label_protection_policy() -> PolicyWithBinding {
         reason: Some("Forbidden".to_owned()),
         ..Validation::default()
     };
-    policy_with_binding(LABEL_POLICY_NAME, matched, vec![not_operator], validation)
+    policy_with_binding(name, matched, conditions, validation)
 }
 
 fn delete_rule(group: &str, resource: &str) -> NamedRuleWithOperations {

@@ -2,7 +2,8 @@
 //! code that needs it.
 
 use super::{
-    OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT, cluster_scoped_metadata, namespaced_metadata,
+    CRD_POLICY_NAME, OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT, cluster_scoped_metadata,
+    namespaced_metadata,
 };
 use crate::pod::to_strings;
 use k8s_openapi::api::core::v1::ServiceAccount;
@@ -10,6 +11,7 @@ use k8s_openapi::api::rbac::v1::{
     ClusterRole, ClusterRoleBinding, PolicyRule, Role, RoleBinding, RoleRef, Subject,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use serde_json::{Value, to_value};
 
 pub(super) const READ_VERBS: [&str; 3] = ["get", "list", "watch"];
 /// Granted in addition to the read verbs.
@@ -37,12 +39,12 @@ pub(super) fn objects() -> RbacObjects {
         },
         cluster_role: ClusterRole {
             metadata: cluster_scoped_metadata(OPERATOR_SERVICE_ACCOUNT),
-            rules: Some(cluster_wide_rules()),
+            rules: Some([namespaced_rules(), cluster_scoped_rules()].concat()),
             aggregation_rule: None,
         },
         cluster_role_binding: ClusterRoleBinding {
             metadata: cluster_scoped_metadata(OPERATOR_SERVICE_ACCOUNT),
-            role_ref: role_ref("ClusterRole"),
+            role_ref: role_ref("ClusterRole", OPERATOR_SERVICE_ACCOUNT),
             subjects: Some(vec![operator_subject()]),
         },
         role: Role {
@@ -51,7 +53,7 @@ pub(super) fn objects() -> RbacObjects {
         },
         role_binding: RoleBinding {
             metadata: namespaced_metadata(OPERATOR_SERVICE_ACCOUNT),
-            role_ref: role_ref("Role"),
+            role_ref: role_ref("Role", OPERATOR_SERVICE_ACCOUNT),
             subjects: Some(vec![operator_subject()]),
         },
         view: aggregated_role(
@@ -69,7 +71,52 @@ pub(super) fn objects() -> RbacObjects {
     }
 }
 
-fn cluster_wide_rules() -> Vec<PolicyRule> {
+/// Builds the Role and RoleBinding that replace the ClusterRole of an operator that manages only
+/// `namespace`.
+pub fn watch_namespace_rbac(namespace: &str) -> Result<Vec<Value>, serde_json::Error> {
+    let name = "katazuke-operator-clusters";
+    let metadata = ObjectMeta {
+        namespace: Some(namespace.to_owned()),
+        ..cluster_scoped_metadata(name)
+    };
+    let role = Role {
+        metadata: metadata.clone(),
+        rules: Some(namespaced_rules()),
+    };
+    let binding = RoleBinding {
+        metadata,
+        role_ref: role_ref("Role", name),
+        subjects: Some(vec![operator_subject()]),
+    };
+    Ok(vec![to_value(role)?, to_value(binding)?])
+}
+
+/// An operator that manages only one namespace works without these.
+fn cluster_scoped_rules() -> Vec<PolicyRule> {
+    let crds = rule(
+        "apiextensions.k8s.io",
+        &["customresourcedefinitions"],
+        &["get"],
+    );
+    let policies = rule(
+        "admissionregistration.k8s.io",
+        &[
+            "validatingadmissionpolicies",
+            "validatingadmissionpolicybindings",
+        ],
+        &["get", "create", "patch"],
+    );
+    vec![
+        // To detect Pods on out-of-service nodes.
+        rule("", &["nodes"], &READ_VERBS),
+        // To maintain the policy that protects the CRD, which is also its owner. Server-side apply
+        // names the object, so the restriction also applies to create.
+        restrict_to_names(crds, &[&format!("mysqlclusters.{}", api::GROUP)]),
+        restrict_to_names(policies, &[CRD_POLICY_NAME]),
+    ]
+}
+
+fn namespaced_rules() -> Vec<PolicyRule> {
     vec![
         rule(api::GROUP, &["mysqlclusters"], &READ_VERBS),
         rule(api::GROUP, &["mysqlclusters/status"], &["patch"]),
@@ -91,8 +138,12 @@ fn cluster_wide_rules() -> Vec<PolicyRule> {
         rule("policy", &["poddisruptionbudgets"], &MANAGE_VERBS),
         // To observe routing and create a fallback slice when the EndpointSlice controller lags.
         rule("discovery.k8s.io", &["endpointslices"], &MANAGE_VERBS),
-        // To detect Pods on out-of-service nodes.
-        rule("", &["nodes"], &READ_VERBS),
+        // OpenShift requires this for a slice with addresses in the Pod network.
+        rule(
+            "discovery.k8s.io",
+            &["endpointslices/restricted"],
+            &["create"],
+        ),
         rule("events.k8s.io", &["events"], &["create", "patch"]),
         // Only Events explain why volume provisioning or container creation fails.
         rule("", &["events"], &["list"]),
@@ -141,11 +192,11 @@ fn operator_subject() -> Subject {
     }
 }
 
-fn role_ref(kind: &str) -> RoleRef {
+fn role_ref(kind: &str, name: &str) -> RoleRef {
     RoleRef {
         api_group: Some("rbac.authorization.k8s.io".to_owned()),
         kind: kind.to_owned(),
-        name: OPERATOR_SERVICE_ACCOUNT.to_owned(),
+        name: name.to_owned(),
     }
 }
 

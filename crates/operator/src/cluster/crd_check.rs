@@ -29,7 +29,8 @@ const MAX_ATTEMPTS: u32 = 20;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the installed MySQLCluster CRD is older than this operator and lacks {f}, so failover \
-     would be unsafe. Update the CRD: kubectl apply --server-side -f deploy/00-crd.yaml",
+     would be unsafe. Upgrade the Helm release that owns the CRD, or run: \
+     kubectl apply --server-side -f deploy/00-crd.yaml",
     f = .0.join(", ")
 )]
 pub struct MissingCrdFields(pub Vec<String>);

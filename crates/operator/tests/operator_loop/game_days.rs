@@ -88,8 +88,8 @@ async fn operator_without_flag_removes_certificates() {
     assert_eq!(
         said(&env)["message"],
         "Game days cannot run: spec.gameDays allows faults up to blast class 2, but game days \
-         are disabled in the operator. Remove spec.gameDays, or enable them: kubectl --namespace \
-         katazuke-system set env deployment/katazuke-operator KATAZUKE_GAME_DAYS=true"
+         are disabled in the operator. Remove spec.gameDays, or enable them with the Helm value \
+         gameDays.enabled or with KATAZUKE_GAME_DAYS=true in Deployment katazuke-operator."
     );
     assert!(env.is_healthy("shop"));
     assert_idle(&env).await;

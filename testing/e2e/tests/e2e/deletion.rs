@@ -50,6 +50,8 @@ fn c3_deletes_namespace_with_operator_and_cluster() {
             ClusterFixture::create_in(manifests::OPERATOR_NAMESPACE, &json!({"replicas": 2}));
         cluster.wait_until_healthy();
         let uid = cluster.uid();
+        let unprotected = format!("{}-", manifests::labels::PROTECTED);
+        cluster.kubectl(&["label", "namespace", &cluster.name.namespace, &unprotected]);
         let begun = Instant::now();
         cluster.delete_namespace();
         cluster.wait_for_namespace_deletion(NAMESPACE_SECONDS_MAX);

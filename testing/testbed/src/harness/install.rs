@@ -51,7 +51,7 @@ impl TestHarness {
     /// still limits the faults.
     pub fn allow_game_days(&self, of: &MysqlClusterName) -> Result<(), HarnessError> {
         let MysqlClusterName { namespace, name } = of;
-        for object in game_days::namespace_rbac(namespace, name)? {
+        for object in game_days::namespace_rbac(namespace, name, OPERATOR_NAMESPACE)? {
             self.apply_text(&object.to_string())?;
         }
         let allowed = format!("{GAME_DAYS}={GAME_DAYS_ALLOWED}");

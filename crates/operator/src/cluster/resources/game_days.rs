@@ -4,7 +4,7 @@
 
 use k8s_openapi::api::core::v1::Secret;
 use katazuke_core::conditions::Condition;
-use manifests::{GAME_DAYS_VARIABLE, OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT, names};
+use manifests::{GAME_DAYS_VARIABLE, OPERATOR_SERVICE_ACCOUNT, names};
 use wire::layout;
 
 use super::ValidatedSpec;
@@ -55,8 +55,8 @@ pub(super) fn condition(valid_spec: &ValidatedSpec, game_days: GameDayMode) -> O
             format!(
                 "Game days cannot run: spec.gameDays allows faults up to blast class {max_class}, \
                  but game days are disabled in the operator. Remove spec.gameDays, or enable \
-                 them: kubectl --namespace {OPERATOR_NAMESPACE} set env \
-                 deployment/{OPERATOR_SERVICE_ACCOUNT} {GAME_DAYS_VARIABLE}=true"
+                 them with the Helm value gameDays.enabled or with {GAME_DAYS_VARIABLE}=true in \
+                 Deployment {OPERATOR_SERVICE_ACCOUNT}."
             ),
         ),
     };

@@ -84,6 +84,7 @@ impl OperatorProcess {
             identity: name.into(),
             agent_image: "katazuke:test".into(),
             watch_namespace: None,
+            protect_crd: false,
             game_days: !env.simulation.lock().unwrap().game_days_disabled,
             operator_faults,
             listen: SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0),

@@ -81,6 +81,8 @@ fn operator_objects(image: &str, namespace: &str) -> Result<Vec<Value>, serde_js
             "CustomResourceDefinition" => object["metadata"]["labels"] = json!({}),
             "ClusterRole" if is_operator => {
                 let mut rules: Vec<Value> = serde_json::from_value(object["rules"].take())?;
+                // Named objects belong to the CRD protection, which the demo turns off.
+                rules.retain(|rule| rule["resourceNames"].is_null());
                 let nodes = json!(["nodes"]);
                 namespaced_rules.extend(rules.extract_if(.., |rule| rule["resources"] != nodes));
                 object["rules"] = json!(rules);
@@ -95,7 +97,12 @@ fn operator_objects(image: &str, namespace: &str) -> Result<Vec<Value>, serde_js
                 object["spec"]["replicas"] = json!(1);
                 let watch = json!({"name": "KATAZUKE_WATCH_NAMESPACE", "value": namespace});
                 let container = &mut object["spec"]["template"]["spec"]["containers"][0];
-                append(&mut container["env"], [watch]);
+                if let Some(env) = container["env"].as_array_mut() {
+                    env.retain(|variable| variable["name"] != manifests::PROTECT_CRD_VARIABLE);
+                    env.push(watch);
+                }
+                // The image was built for the nodes, which need not be amd64.
+                remove_architecture_requirement(&mut object["spec"]["template"]["spec"]);
             }
             "ServiceAccount" | "RoleBinding" => {}
             _ => continue,
@@ -108,6 +115,13 @@ fn operator_objects(image: &str, namespace: &str) -> Result<Vec<Value>, serde_js
         objects.push(object);
     }
     Ok(objects)
+}
+
+fn remove_architecture_requirement(pod: &mut Value) {
+    pod["affinity"]["nodeAffinity"] = Value::Null;
+    if let Some(env) = pod["containers"][0]["env"].as_array_mut() {
+        env.retain(|variable| variable["name"] != "KATAZUKE_IMAGE_ARCHITECTURES");
+    }
 }
 
 fn append(list: &mut Value, items: impl IntoIterator<Item = Value>) {
