@@ -20,7 +20,7 @@ pub(super) fn files() -> Result<Vec<GeneratedFile>, GenerateError> {
     ])
 }
 
-fn rule_object() -> Result<Value, GenerateError> {
+pub(super) fn rule_object() -> Result<Value, GenerateError> {
     let rules: Value = serde_yaml_ng::from_str(RULES)?;
     Ok(json!({
         "apiVersion": "monitoring.coreos.com/v1",

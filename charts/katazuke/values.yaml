@@ -1,0 +1,80 @@
+# The image of the operator, the agents, the backup Pods and the game day controller.
+image:
+  repository: localhost/katazuke/katazuke
+  tag: "dev"
+  # For example sha256:0123...; takes precedence over the tag.
+  digest: ""
+  # Applies to the operator and the game day controller. Empty selects the Kubernetes default.
+  pullPolicy: ""
+  # Pods are scheduled only on nodes with one of these values of kubernetes.io/arch.
+  architectures: [amd64]
+
+# For example [{name: registry}]. Database Pods use spec.podTemplate.imagePullSecrets instead.
+imagePullSecrets: []
+
+# Manage only this existing namespace, with Roles instead of a ClusterRole.
+watchNamespace: ""
+
+# Install the CRDs, the admission policies and the ClusterRoles for users. Set this to false if
+# another release or an administrator provides them.
+clusterResources: true
+
+# The DNS domain of the Kubernetes cluster. Empty detects it.
+clusterDomain: ""
+
+# Let the platform assign user and group IDs to all Pods, as OpenShift requires.
+platformAssignedIds: false
+
+# The log filter of the operator and the game day controller, for example info,operator=debug.
+logLevel: info
+
+operator:
+  replicas: 2
+  resources:
+    requests: {cpu: 100m, memory: 64Mi}
+    limits: {memory: 512Mi}
+  nodeSelector: {}
+  tolerations: []
+  # The architecture requirement is added to nodeAffinity. podAntiAffinity replaces the default,
+  # which prefers separate nodes.
+  affinity: {}
+  topologySpreadConstraints: []
+  priorityClassName: ""
+  podLabels: {}
+  podAnnotations: {}
+
+gameDays:
+  # Install the game day controller. Each cluster and its namespace must also opt in.
+  enabled: false
+  # Clusters (namespace/name) whose game days may inject faults into the operator itself.
+  operatorFaults: []
+  resources:
+    requests: {cpu: 100m, memory: 64Mi}
+    limits: {memory: 512Mi}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+  topologySpreadConstraints: []
+  priorityClassName: ""
+  podLabels: {}
+  podAnnotations: {}
+
+# These objects need the CRDs of the Prometheus Operator.
+monitoring:
+  podMonitors: false
+  prometheusRule: false
+  # Labels by which Prometheus selects them.
+  labels: {}
+
+# Restricts ingress to Katazuke's Pods. Egress is not restricted.
+networkPolicy:
+  enabled: false
+  # Existing namespaces whose instance and backup Pods are covered, besides watchNamespace.
+  namespaces: []
+  # NetworkPolicy peers that may connect to MySQL. The default is the cluster's own namespace.
+  clients:
+    - podSelector: {}
+  # NetworkPolicy peers that may read metrics.
+  monitoring:
+    - namespaceSelector:
+        matchLabels: {kubernetes.io/metadata.name: monitoring}
