@@ -1,5 +1,6 @@
 //! Development tasks behind `cargo xtask`.
 
+pub mod dist;
 pub mod fuzz;
 pub mod generate;
 pub mod mutants;

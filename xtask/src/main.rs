@@ -36,6 +36,8 @@ enum Task {
     Tidy,
     /// Regenerate manifests and reference pages.
     Generate(commands::generate::Arguments),
+    /// Build the release artifacts: image, Helm chart, manifests and kubectl plugin.
+    Dist(xtask::dist::Options),
     /// Inject faults and verify that no acknowledged write is lost.
     Demo(commands::demo::Arguments),
     /// Run fault drills on the local cluster.
@@ -65,6 +67,7 @@ fn main() -> ExitCode {
         Task::Mutants(arguments) => commands::mutants::run(&arguments),
         Task::Crashes(arguments) => commands::crashes::run(&arguments),
         Task::Generate(arguments) => commands::generate::run(&arguments),
+        Task::Dist(options) => commands::dist::run(&options),
         Task::Demo(arguments) => commands::demo::run(&arguments),
         Task::E2e(arguments) => commands::e2e::run(&arguments),
         Task::Soak(arguments) => commands::soak::run(&arguments),

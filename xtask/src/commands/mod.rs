@@ -5,6 +5,7 @@ pub(crate) mod cgroup_v2_test;
 pub(crate) mod cluster;
 pub(crate) mod crashes;
 pub(crate) mod demo;
+pub(crate) mod dist;
 pub(crate) mod e2e;
 pub(crate) mod fuzz;
 pub(crate) mod generate;
