@@ -11,6 +11,7 @@ mod alerts;
 mod children;
 mod clients;
 mod diagnostics;
+mod helm;
 mod idle;
 mod mysql_objects;
 mod shared_cluster;
@@ -19,6 +20,7 @@ mod sql;
 
 pub use alerts::{AlertWatcher, SIMULATED_ALERTS};
 pub use clients::{BackgroundClient, ClientConfig, http_get, python_program, scripts_directory};
+pub use helm::{HelmRelease, chart_directory, conda_program, helm_command};
 pub use idle::audit_log_position;
 pub use shared_cluster::{SharedCluster, Topology, Undo};
 pub use situations::create_unhealthy_clusters;
@@ -65,8 +67,8 @@ pub fn test_bed() -> &'static TestHarness {
     })
 }
 
-/// Installs the last release; [`harness`] then does not install this checkout.
-pub fn install_release() {
+/// Requires a cluster without Katazuke; [`test_bed`] then does not install this checkout.
+pub fn require_fresh_cluster() {
     let harness = bare_test_bed();
     let crd = api::MySQLCluster::crd_name();
     let installed = harness
@@ -74,9 +76,14 @@ pub fn install_release() {
         .kubectl(["get", "crd", crd, "--ignore-not-found"]);
     assert!(
         installed.unwrap().is_empty() && TEST_BED.set(harness).is_ok(),
-        "Katazuke is already installed, but the upgrade test must run alone on a fresh \
-         cluster: cargo xtask test --tier upgrade"
+        "Katazuke is already installed, but this test must run alone on a fresh cluster: \
+         cargo xtask cluster up --fresh"
     );
+}
+
+/// Installs the last release on a fresh cluster.
+pub fn install_release() {
+    require_fresh_cluster();
     if let Err(error) = self::test_bed().install_release(&mut Terminal::new()) {
         panic_with(&format!("{error}\n{error:?}"));
     }

@@ -96,6 +96,10 @@ fn quick(tier: Tier) -> Vec<Step> {
             let monitoring = tests("e2e", &["monitoring::"], 2, Fixture::None);
             vec![step("promtool and Prometheus", 15, monitoring)]
         }
+        Tier::Packaging => {
+            let packaging = tests("e2e", &["packaging::"], 2, Fixture::None);
+            vec![step("chart, licenses and workflows", 15, packaging)]
+        }
         Tier::LocalCluster => vec![
             step("go vet", 20, Go("vet")),
             step("go test", 20, Go("test")),
@@ -105,6 +109,7 @@ fn quick(tier: Tier) -> Vec<Step> {
             step("deletion protection", 10, e2e(&["protection::"], 2)),
         ],
         Tier::Cluster => vec![step("operator", 25, e2e(QUICK_CLUSTER_TESTS, 1))],
+        Tier::Install => vec![step("Helm release", 15, e2e(&["helm::"], 1))],
         Tier::Demo => vec![step("demo on MySQL 9.7", 60, Xtask("demo"))],
         Tier::Drills => vec![step("isolated primary", 60, Xtask("e2e --scenario 6"))],
         Tier::Upgrade | Tier::CgroupV2 | Tier::Nightly => Vec::new(),
@@ -132,7 +137,7 @@ fn full(tier: Tier) -> Vec<Step> {
             step("verify", 10, mysqld("lost_writes", &[], 2)),
         ],
         Tier::Conformance => quick_and(&[step("MySQL model", 20, mysqld("model", &[], 1))]),
-        Tier::Alerts | Tier::Apiserver => quick(tier),
+        Tier::Alerts | Tier::Packaging | Tier::Apiserver => quick(tier),
         Tier::LocalCluster => {
             let lifecycle = tests("local_cluster", &[], 1, Fixture::None);
             quick_and(&[step("up, faults and down", 60, lifecycle)])
@@ -153,6 +158,7 @@ fn full(tier: Tier) -> Vec<Step> {
             step("backup and restore", 30, e2e(&["backup::"], 1)),
             step("MySQL 8.4 image", 15, e2e(&["mysql_image::"], 1)),
         ],
+        Tier::Install => quick_and(&installation_steps()),
         Tier::Demo => quick_and(&[
             step("demo on MySQL 8.4", 20, Xtask("demo --mysql 8.4")),
             step("demo --context", 30, e2e(&["demo_context::"], 1)),
@@ -169,6 +175,14 @@ fn full(tier: Tier) -> Vec<Step> {
             step("game days", 90, e2e(&["real_game_days::"], 1)),
         ],
     }
+}
+
+fn installation_steps() -> [Step; 3] {
+    [
+        step("from deploy/ to Helm", 15, e2e(&["helm_migration::"], 1)),
+        step("one namespace", 30, e2e(&["helm_namespace::"], 1)),
+        step("Flux", 30, e2e(&["flux::"], 1)),
+    ]
 }
 
 const fn step(title: &'static str, timeout_minutes: u64, action: Action) -> Step {

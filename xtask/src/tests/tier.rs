@@ -15,12 +15,16 @@ pub enum Tier {
     Conformance,
     /// Alert rules and the dashboard, with promtool and Prometheus.
     Alerts,
+    /// The rendered Helm chart and kustomization, dependency licenses and GitHub workflows.
+    Packaging,
     /// The local Kubernetes cluster itself, and its Go code.
     LocalCluster,
     /// CRD validation and admission policies on a real API server.
     Apiserver,
     /// The operator and MySQL on the local cluster.
     Cluster,
+    /// Installation from the release artifacts, with Helm and Flux.
+    Install,
     /// `cargo xtask demo`.
     Demo,
     /// Injected faults under write load.
@@ -38,7 +42,12 @@ impl Tier {
     pub(super) fn needs_kubernetes(self) -> bool {
         !matches!(
             self,
-            Self::Pure | Self::Sim | Self::Mysqld | Self::Conformance | Self::Alerts
+            Self::Pure
+                | Self::Sim
+                | Self::Mysqld
+                | Self::Conformance
+                | Self::Alerts
+                | Self::Packaging
         )
     }
 }

@@ -1,0 +1,141 @@
+//! Runs Helm and the other packaging tools, and checks that an installation step restarts nothing.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::process::Command;
+
+use serde_json::json;
+use testbed::harness::mysqld_processes;
+use testbed::host::{HostError, Progress, conda_environment, project_root, run};
+use testbed::workload::Writer;
+
+use crate::{ClusterFixture, test_bed};
+
+/// Acknowledged writes required between two steps.
+const WRITES_PER_STEP: usize = 110;
+
+/// A command for `program` from a conda-forge package.
+pub fn conda_program(program: &str, package: &str) -> Command {
+    let prefix = conda_environment(program, &[package], &Progress::stderr()).unwrap();
+    Command::new(prefix.join("bin").join(program))
+}
+
+/// A Helm command without a Kubernetes cluster.
+pub fn helm_command() -> Command {
+    let mut helm = conda_program("helm", "kubernetes-helm=4.2.0");
+    helm.env("KUBECONFIG", "/dev/null");
+    helm
+}
+
+/// The chart in this checkout.
+pub fn chart_directory() -> PathBuf {
+    project_root().join("charts/katazuke")
+}
+
+/// A Helm release on the local cluster. Helm runs outside the checkout.
+#[derive(Debug)]
+pub struct HelmRelease {
+    /// The release name.
+    pub name: &'static str,
+    /// The release namespace.
+    pub namespace: &'static str,
+    /// A chart directory or package.
+    pub chart: PathBuf,
+}
+
+impl HelmRelease {
+    /// Installs or upgrades the release and waits for it. Arguments are separated by spaces.
+    pub fn apply(&self, arguments: &str) -> Result<String, HostError> {
+        let mut helm = self.command();
+        helm.args([
+            "upgrade",
+            "--install",
+            "--create-namespace",
+            "--wait",
+            self.name,
+        ]);
+        run(helm.arg(&self.chart).args(arguments.split_whitespace()))
+    }
+
+    /// Uninstalls the release if it exists.
+    pub fn uninstall(&self) {
+        run(self
+            .command()
+            .args(["uninstall", "--ignore-not-found", "--wait", self.name]))
+        .unwrap();
+    }
+
+    /// Runs kubectl in the release namespace. Arguments are separated by spaces.
+    pub fn kubectl(&self, arguments: &str) -> String {
+        let all = ["--namespace", self.namespace]
+            .into_iter()
+            .chain(arguments.split(' '));
+        test_bed().cluster.kubectl(all).unwrap()
+    }
+
+    fn command(&self) -> Command {
+        let mut helm = helm_command();
+        helm.current_dir(std::env::temp_dir())
+            .env("KUBECONFIG", test_bed().cluster.kubeconfig())
+            .args(["--namespace", self.namespace]);
+        helm
+    }
+}
+
+impl ClusterFixture {
+    /// The Pod UID and mysqld PID of each instance that is not terminating.
+    pub fn running_instances(&self) -> BTreeMap<String, i32> {
+        let processes = mysqld_processes();
+        let pods = test_bed().pods(&self.name).unwrap().into_iter();
+        let pods = pods.filter(|pod| pod.metadata.deletion_timestamp.is_none());
+        let uids = pods.filter_map(|pod| pod.metadata.uid);
+        uids.filter_map(|uid| processes.get(&uid).map(|pid| (uid.clone(), *pid)))
+            .collect()
+    }
+
+    /// Waits until the writer has more acknowledged writes.
+    pub fn wait_for_writes(&self, writer: &mut Writer) {
+        let mut acknowledged = || writer.history().unwrap().acknowledged_writes().count();
+        let target = acknowledged() + WRITES_PER_STEP;
+        self.poll_until("writes to be acknowledged", || acknowledged() >= target);
+    }
+
+    /// Waits until the release's current Pods have reconciled a change that needs no restart.
+    pub fn wait_for_reconciliation(&self, release: &HelmRelease, marker: &str) {
+        let pods = "get pods --selector app.kubernetes.io/component=operator \
+                    --output jsonpath={.items[*].metadata.deletionTimestamp}";
+        self.poll_until("the previous operator Pods to exit", || {
+            release.kubectl(pods).is_empty()
+        });
+        let patch = json!({"spec": {"primaryService": {"labels": {"step": marker}}}}).to_string();
+        self.kubectl(&[
+            "patch",
+            "mysqlcluster/shop",
+            "--type=merge",
+            "--patch",
+            &patch,
+        ]);
+        self.wait_until("the operator to reconcile the spec", |status| {
+            status.is_ready_and_healthy()
+                && self.field("service/shop-primary", "/metadata/labels/step") == marker
+        });
+    }
+
+    /// Kills the primary's mysqld and waits until a replica has replaced it.
+    pub fn fail_over(&self) {
+        let status = self.wait_until_healthy();
+        let old = status.primary().unwrap();
+        test_bed().kill_mysqld(&self.name.namespace, old).unwrap();
+        self.wait_until("a replica to be promoted", |status| {
+            status.is_ready_and_healthy() && status.primary().is_some_and(|name| name != old)
+        });
+    }
+
+    /// Runs a kubectl plugin binary for this namespace. Arguments are separated by spaces.
+    pub fn run_plugin(&self, plugin: &std::path::Path, arguments: &str) -> String {
+        let mut command = Command::new(plugin);
+        command.env("KUBECONFIG", test_bed().cluster.kubeconfig());
+        command.args(["--namespace", &self.name.namespace]);
+        run(command.args(arguments.split(' '))).unwrap()
+    }
+}

@@ -1,0 +1,262 @@
+//! Checks of the chart, the kustomization, the licenses and the workflows that need no cluster.
+
+use std::collections::BTreeMap;
+
+use e2e::{chart_directory, conda_program, helm_command};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use testbed::host::{HostError, project_root, read, run, run_with_stdin, write};
+use testbed::image::KATAZUKE;
+
+/// Objects by `kind/name`.
+type Objects = BTreeMap<String, Value>;
+
+const OPERATOR: &str = "Deployment/katazuke-operator";
+const GAME_DAYS: &str = "Deployment/katazuke-gameday";
+
+fn parse(yaml: &str) -> Objects {
+    let documents = serde_yaml_ng::Deserializer::from_str(yaml);
+    let objects = documents.map(|document| Value::deserialize(document).unwrap());
+    by_name(objects.filter(|object| !object.is_null()))
+}
+
+fn by_name(objects: impl Iterator<Item = Value>) -> Objects {
+    let key = |it: &Value| format!("{}/{}", it["kind"], it["metadata"]["name"]).replace('"', "");
+    objects.map(|object| (key(&object), object)).collect()
+}
+
+fn render(namespace: &str, values: &Value) -> Result<Objects, HostError> {
+    let mut helm = helm_command();
+    helm.args(["template", "any-name"]).arg(chart_directory());
+    helm.args(["--namespace", namespace, "--values", "-"]);
+    Ok(parse(&run_with_stdin(&mut helm, &values.to_string())?))
+}
+
+fn pod<'a>(objects: &'a Objects, deployment: &str) -> &'a Value {
+    &objects[deployment]["spec"]["template"]["spec"]
+}
+
+fn env(pod: &Value) -> Value {
+    let variables = pod["containers"][0]["env"].as_array().unwrap().iter();
+    let literal = variables.filter(|it| it["value"].is_string());
+    literal
+        .map(|it| (it["name"].as_str().unwrap(), it["value"].clone()))
+        .collect()
+}
+
+#[test]
+fn the_chart_passes_helm_lint() {
+    run(helm_command()
+        .args(["lint", "--strict"])
+        .arg(chart_directory()))
+    .unwrap();
+}
+
+#[test]
+fn the_default_values_yield_deploy_and_keep_the_crds_and_policies() {
+    let files = manifests::install(KATAZUKE).unwrap().into_iter();
+    let mut expected = by_name(files.flat_map(|file| file.documents));
+    expected.remove("Namespace/katazuke-system").unwrap();
+    for (name, object) in &mut expected {
+        if name.starts_with("CustomResourceDefinition") || name.starts_with("ValidatingAdmission") {
+            object["metadata"]["annotations"] = json!({"helm.sh/resource-policy": "keep"});
+        }
+    }
+    let rendered = render("katazuke-system", &json!({})).unwrap();
+    assert!(rendered.keys().eq(expected.keys()), "{:?}", rendered.keys());
+    for (name, object) in &expected {
+        assert_eq!(&rendered[name], object, "{name}");
+    }
+}
+
+#[test]
+fn the_values_reach_both_deployments() {
+    let zone = json!({"key": "zone", "operator": "In", "values": ["a"]});
+    let required = "requiredDuringSchedulingIgnoredDuringExecution";
+    let section = json!({
+        "resources": {"limits": {"memory": "1Gi"}},
+        "tolerations": [{"operator": "Exists"}],
+        "priorityClassName": "high",
+        "podLabels": {"team": "db", "app.kubernetes.io/name": "other"},
+        "affinity": {"nodeAffinity": {required: {"nodeSelectorTerms": [{"matchExpressions": [zone]}, {}]}}},
+    });
+    let digest = format!("sha256:{}", "0".repeat(64));
+    let mut values = json!({
+        "image": {"repository": "example.com/k", "digest": digest, "architectures": ["amd64", "arm64"]},
+        "imagePullSecrets": [{"name": "registry"}],
+        "platformAssignedIds": true, "clusterDomain": "k8s.example", "logLevel": "debug",
+        "operator": section, "gameDays": section,
+    });
+    values["gameDays"]["enabled"] = json!(true);
+    values["gameDays"]["operatorFaults"] = json!(["db/shop", "db/mall"]);
+    let objects = render("123", &values).unwrap();
+    assert!(!json!(objects).to_string().contains("katazuke-system"));
+
+    let image = format!("example.com/k@{digest}");
+    let arch = json!({"key": "kubernetes.io/arch", "operator": "In", "values": ["amd64", "arm64"]});
+    for name in [OPERATOR, GAME_DAYS] {
+        assert_eq!(objects[name]["metadata"]["namespace"], "123");
+        let labels = &objects[name]["spec"]["template"]["metadata"]["labels"];
+        assert_eq!(
+            [&labels["team"], &labels["app.kubernetes.io/name"]],
+            ["db", "katazuke"]
+        );
+        let pod = pod(&objects, name);
+        assert_eq!(pod["containers"][0]["image"], image);
+        assert_eq!(pod["containers"][0]["resources"]["limits"]["memory"], "1Gi");
+        assert_eq!(pod["imagePullSecrets"], values["imagePullSecrets"]);
+        assert_eq!(pod["tolerations"], section["tolerations"]);
+        assert_eq!(pod["priorityClassName"], "high");
+        let security = json!({"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}});
+        assert_eq!(pod["securityContext"], security);
+        let terms = json!([{"matchExpressions": [zone, arch]}, {"matchExpressions": [arch]}]);
+        assert_eq!(
+            pod["affinity"]["nodeAffinity"][required]["nodeSelectorTerms"],
+            terms
+        );
+    }
+    assert_eq!(env(pod(&objects, GAME_DAYS)), json!({"RUST_LOG": "debug"}));
+    let expected = json!({
+        "KATAZUKE_IMAGE": image, "KATAZUKE_IMAGE_ARCHITECTURES": "amd64,arm64",
+        "KATAZUKE_CLUSTER_DOMAIN": "k8s.example", "KATAZUKE_PLATFORM_ASSIGNED_IDS": "true",
+        "KATAZUKE_GAME_DAYS": "true", "KATAZUKE_OPERATOR_FAULTS": "db/shop,db/mall",
+        "KATAZUKE_PROTECT_CRD": "true", "RUST_LOG": "debug",
+    });
+    assert_eq!(env(pod(&objects, OPERATOR)), expected);
+}
+
+#[test]
+fn a_namespace_scoped_release_needs_no_cluster_scoped_object() {
+    let values = json!({"watchNamespace": "db", "clusterResources": false});
+    let objects = render("ops", &values).unwrap();
+    let places = objects
+        .iter()
+        .map(|(name, it)| (name, it["metadata"]["namespace"].clone()));
+    let expected = json!({
+        OPERATOR: "ops",
+        "PodDisruptionBudget/katazuke-operator": "ops",
+        "ServiceAccount/katazuke-operator": "ops",
+        "Role/katazuke-operator": "ops",
+        "RoleBinding/katazuke-operator": "ops",
+        "Role/katazuke-operator-clusters": "db",
+        "RoleBinding/katazuke-operator-clusters": "db",
+    });
+    assert_eq!(places.collect::<Value>(), expected);
+    let env = env(pod(&objects, OPERATOR));
+    assert_eq!(env["KATAZUKE_WATCH_NAMESPACE"], "db");
+    assert_eq!(env["KATAZUKE_PROTECT_CRD"], Value::Null);
+}
+
+#[test]
+fn monitoring_objects_keep_the_alert_templates() {
+    let monitoring =
+        json!({"podMonitors": true, "prometheusRule": true, "labels": {"release": "p"}});
+    let values = json!({"monitoring": monitoring, "gameDays": {"enabled": true}});
+    let rendered = render("katazuke-system", &values).unwrap();
+    let expected = read(&project_root().join("monitoring/prometheus-operator.yaml")).unwrap();
+    for (name, mut object) in parse(&expected) {
+        object["metadata"]["labels"]["release"] = json!("p");
+        assert_eq!(rendered[&name], object, "{name}");
+    }
+    let scoped = render(
+        "ops",
+        &json!({"monitoring": monitoring, "watchNamespace": "db"}),
+    )
+    .unwrap();
+    let selector = &scoped["PodMonitor/katazuke-agent"]["spec"]["namespaceSelector"];
+    assert_eq!(*selector, json!({"matchNames": ["db"]}));
+}
+
+/// The local cluster does not enforce NetworkPolicies, so this compares them with the Pods.
+#[test]
+fn network_policies_select_the_pods_and_have_no_rule_without_peers() {
+    let policy = json!({"enabled": true, "namespaces": ["db"], "clients": [], "monitoring": []});
+    let objects = render("ops", &json!({"networkPolicy": policy})).unwrap();
+    let spec = |name: &str| &objects[&format!("NetworkPolicy/katazuke-{name}")]["spec"];
+    let peer = |name: &str| json!({"podSelector": spec(name)["podSelector"]});
+    let operator = json!({
+        "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "ops"}},
+        "podSelector": objects[OPERATOR]["spec"]["selector"],
+    });
+    let rule = |port: u16, from: Value| json!({"ports": [{"port": port, "protocol": "TCP"}], "from": from});
+    let mysql = rule(3306, json!([peer("instances"), peer("backups")]));
+    let agent = rule(8443, json!([operator, peer("instances")]));
+    assert_eq!(spec("instances")["ingress"], json!([mysql, agent]));
+    let status = rule(8080, json!([operator, peer("instances")]));
+    assert_eq!(spec("backups")["ingress"], json!([status]));
+    assert_eq!(spec("controllers")["ingress"], Value::Null);
+
+    let key = &spec("backups")["podSelector"]["matchExpressions"][0]["key"];
+    assert_eq!(key, manifests::backup::POD_LABEL);
+    let instance = read(&project_root().join("crates/manifests/tests/golden/pod.yaml")).unwrap();
+    let instance = parse(&instance).into_values().next().unwrap();
+    for (key, value) in spec("instances")["podSelector"]["matchLabels"]
+        .as_object()
+        .unwrap()
+    {
+        assert_eq!(&instance["metadata"]["labels"][key], value);
+    }
+}
+
+#[test]
+fn invalid_values_are_refused() {
+    for (values, words) in [
+        (json!({"watchNamespaces": "db"}), "watchNamespaces"),
+        (json!({"watchNamespace": "a,b"}), "watchNamespace"),
+        (
+            json!({"image": {"repository": "example.com/k:1"}}),
+            "repository",
+        ),
+        (json!({"image": {"architectures": []}}), "architectures"),
+        (json!({"operator": {"replicas": "two"}}), "replicas"),
+        (
+            json!({"watchNamespace": "db", "gameDays": {"enabled": true}}),
+            "cannot be combined with watchNamespace",
+        ),
+    ] {
+        let error = render("ops", &values).unwrap_err().to_string();
+        assert!(error.contains(words), "{values}: {error}");
+    }
+}
+
+#[test]
+fn a_kustomize_overlay_changes_every_use_of_the_image() {
+    let overlay = tempfile::tempdir().unwrap();
+    std::os::unix::fs::symlink(project_root().join("deploy"), overlay.path().join("base")).unwrap();
+    let image =
+        json!({"name": "localhost/katazuke/katazuke", "newName": "example.com/k", "newTag": "1"});
+    let kustomization = json!({"resources": ["base", "base/game-days"], "images": [image]});
+    write(
+        &overlay.path().join("kustomization.yaml"),
+        kustomization.to_string(),
+    )
+    .unwrap();
+    let mut kubectl = conda_program("kubectl", "kubernetes-client=1.34.3");
+    let rendered = parse(&run(kubectl.arg("kustomize").arg(overlay.path())).unwrap());
+    let files = [
+        manifests::install("example.com/k:1"),
+        manifests::game_days::install("example.com/k:1"),
+    ];
+    let files = files.into_iter().flat_map(Result::unwrap);
+    let expected = by_name(files.flat_map(|file| file.documents));
+    assert!(rendered.keys().eq(expected.keys()), "{:?}", rendered.keys());
+    for (name, object) in &expected {
+        assert_eq!(&rendered[name], object, "{name}");
+    }
+}
+
+#[test]
+fn dependencies_have_allowed_licenses_and_sources() {
+    let mut deny = conda_program("cargo-deny", "cargo-deny=0.19.0");
+    run(deny
+        .current_dir(project_root())
+        .args(["--locked", "check", "licenses", "sources"]))
+    .unwrap();
+}
+
+#[test]
+fn workflows_pass_actionlint() {
+    let workflows = project_root().join(".github/workflows").read_dir().unwrap();
+    let files = workflows.map(|entry| entry.unwrap().path());
+    run(conda_program("actionlint", "actionlint=1.7.12").args(files)).unwrap();
+}
