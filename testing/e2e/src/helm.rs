@@ -132,7 +132,7 @@ impl ClusterFixture {
     }
 
     /// Runs a kubectl plugin binary for this namespace. Arguments are separated by spaces.
-    pub fn run_plugin(&self, plugin: &std::path::Path, arguments: &str) -> String {
+    pub fn run_plugin_binary(&self, plugin: &std::path::Path, arguments: &str) -> String {
         let mut command = Command::new(plugin);
         command.env("KUBECONFIG", test_bed().cluster.kubeconfig());
         command.args(["--namespace", &self.name.namespace]);

@@ -110,9 +110,9 @@ fn check_plugin(cluster: &ClusterFixture, dist: &Path) {
     .unwrap();
     let plugin = dist.join(platform["bin"].as_str().unwrap());
 
-    let explained = cluster.run_plugin(&plugin, "explain shop");
+    let explained = cluster.run_plugin_binary(&plugin, "explain shop");
     assert!(explained.contains("Healthy"), "{explained}");
-    let rbac = cluster.run_plugin(&plugin, "gameday allow shop --output json");
+    let rbac = cluster.run_plugin_binary(&plugin, "gameday allow shop --output json");
     let rbac: Value = serde_json::from_str(&rbac).unwrap();
     assert_eq!(rbac["items"][0]["subjects"][0]["namespace"], "platform");
 }

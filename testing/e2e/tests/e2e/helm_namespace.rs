@@ -60,9 +60,9 @@ fn a_namespace_scoped_operator_fails_over_and_cannot_read_other_secrets() {
     cluster.kubectl(&["label", "--overwrite", "pvc/data-shop-0-0", &protected]);
     cluster.kubectl(&["delete", "pvc/data-shop-0-0", "--dry-run=server", OPERATOR]);
 
-    let explained = cluster.run_plugin(&plugin, "explain shop");
+    let explained = cluster.run_plugin_binary(&plugin, "explain shop");
     assert!(explained.contains("Healthy"), "{explained}");
-    let answer = cluster.run_plugin(&plugin, "mysql shop --execute SELECT(6*7)");
+    let answer = cluster.run_plugin_binary(&plugin, "mysql shop --execute SELECT(6*7)");
     assert!(answer.contains("42"), "{answer}");
 }
 
