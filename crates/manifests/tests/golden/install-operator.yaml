@@ -19,6 +19,14 @@ spec:
         app.kubernetes.io/name: katazuke
     spec:
       affinity:
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms:
+            - matchExpressions:
+              - key: kubernetes.io/arch
+                operator: In
+                values:
+                - amd64
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
           - podAffinityTerm:
@@ -26,8 +34,6 @@ spec:
                 matchLabels:
                   app.kubernetes.io/component: operator
                   app.kubernetes.io/name: katazuke
-              namespaces:
-              - katazuke-system
               topologyKey: kubernetes.io/hostname
             weight: 100
       containers:
@@ -44,6 +50,10 @@ spec:
               fieldPath: metadata.namespace
         - name: KATAZUKE_IMAGE
           value: localhost/katazuke/katazuke:0.1.0
+        - name: KATAZUKE_IMAGE_ARCHITECTURES
+          value: amd64
+        - name: KATAZUKE_PROTECT_CRD
+          value: 'true'
         image: localhost/katazuke/katazuke:0.1.0
         livenessProbe:
           failureThreshold: 3

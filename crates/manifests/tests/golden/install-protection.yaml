@@ -44,7 +44,7 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConditions:
-  - expression: request.userInfo.username != 'system:serviceaccount:katazuke-system:katazuke-operator'
+  - expression: request.resource.resource != 'persistentvolumeclaims' || !request.userInfo.username.matches('^system:serviceaccount:[^:]+:katazuke-operator$')
     name: not-the-operator
   matchConstraints:
     objectSelector:

@@ -114,13 +114,11 @@ rules:
   - patch
   - delete
 - apiGroups:
-  - ''
+  - discovery.k8s.io
   resources:
-  - nodes
+  - endpointslices/restricted
   verbs:
-  - get
-  - list
-  - watch
+  - create
 - apiGroups:
   - events.k8s.io
   resources:
@@ -134,6 +132,33 @@ rules:
   - events
   verbs:
   - list
+- apiGroups:
+  - ''
+  resources:
+  - nodes
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - apiextensions.k8s.io
+  resourceNames:
+  - mysqlclusters.mysql.katazuke.dev
+  resources:
+  - customresourcedefinitions
+  verbs:
+  - get
+- apiGroups:
+  - admissionregistration.k8s.io
+  resourceNames:
+  - katazuke-protected-crd
+  resources:
+  - validatingadmissionpolicies
+  - validatingadmissionpolicybindings
+  verbs:
+  - get
+  - create
+  - patch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
