@@ -30,28 +30,30 @@ pub(crate) async fn resolve(
         ]
         .concat(),
     };
-    match candidates(&deployments, cluster_namespace).as_slice() {
-        [only] => (*only).to_owned(),
-        all if all.is_empty() || all.contains(&OPERATOR_NAMESPACE) => requested.to_owned(),
-        all => {
-            backend.warn(&format!(
-                "found operators for namespace {cluster_namespace} in namespaces {}; select one \
-                 with --operator-namespace",
-                all.join(", ")
-            ));
-            requested.to_owned()
-        }
-    }
+    let selected = select(&deployments, cluster_namespace).unwrap_or_else(|candidates| {
+        backend.warn(&format!(
+            "found operators for namespace {cluster_namespace} in namespaces {}; select one with \
+             --operator-namespace",
+            candidates.join(", ")
+        ));
+        OPERATOR_NAMESPACE
+    });
+    selected.to_owned()
 }
 
-/// The namespaces of the operators that manage `cluster_namespace`.
-fn candidates<'a>(deployments: &'a [Value], cluster_namespace: &str) -> Vec<&'a str> {
-    deployments
+/// The namespace of the operator that manages `cluster_namespace`, or the ambiguous candidates.
+fn select<'a>(deployments: &'a [Value], cluster_namespace: &str) -> Result<&'a str, Vec<&'a str>> {
+    let candidates: Vec<&str> = deployments
         .iter()
         .filter(|it| it["metadata"]["name"] == OPERATOR_SERVICE_ACCOUNT)
         .filter(|it| watch_namespace(it).is_none_or(|watched| watched == cluster_namespace))
         .filter_map(|it| it["metadata"]["namespace"].as_str())
-        .collect()
+        .collect();
+    match candidates.as_slice() {
+        [only] => Ok(only),
+        all if all.is_empty() || all.contains(&OPERATOR_NAMESPACE) => Ok(OPERATOR_NAMESPACE),
+        _ => Err(candidates),
+    }
 }
 
 fn watch_namespace(deployment: &Value) -> Option<&str> {
@@ -75,13 +77,15 @@ mod tests {
     }
 
     #[test]
-    fn operators_of_other_namespaces_are_not_candidates() {
+    fn selects_the_default_namespace_or_the_only_candidate() {
         let deployments = [
             operator(OPERATOR_NAMESPACE, Some("mall")),
             operator("ops", Some("db")),
             operator("platform", None),
         ];
-        assert_eq!(candidates(&deployments, "db"), ["ops", "platform"]);
-        assert_eq!(candidates(&deployments, "other"), ["platform"]);
+        assert_eq!(select(&deployments, "other"), Ok("platform"));
+        assert_eq!(select(&deployments, "mall"), Ok(OPERATOR_NAMESPACE));
+        assert_eq!(select(&deployments, "db"), Err(vec!["ops", "platform"]));
+        assert_eq!(select(&[], "db"), Ok(OPERATOR_NAMESPACE));
     }
 }
