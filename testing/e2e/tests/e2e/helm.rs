@@ -66,9 +66,10 @@ fn a_release_is_installed_upgraded_and_uninstalled_without_harm_to_the_database(
     );
     done("uninstalled the release twice");
 
-    // The single-file manifests are valid, and agree with the objects that Helm kept.
+    // The single-file manifests are valid, and can take over the objects that Helm kept.
     for file in ["katazuke-crds.yaml", "katazuke.yaml"] {
-        test_bed().apply(&dist.join(file)).unwrap();
+        let manifest = read(&dist.join(file)).unwrap();
+        test_bed().apply_as("kubectl", &manifest).unwrap();
     }
     let operator = "--namespace katazuke-system get deployments --output jsonpath={..image}";
     assert_eq!(

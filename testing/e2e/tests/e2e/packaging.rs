@@ -240,8 +240,10 @@ fn a_kustomize_overlay_changes_every_use_of_the_image() {
     let files = files.into_iter().flat_map(Result::unwrap);
     let expected = by_name(files.flat_map(|file| file.documents));
     assert!(rendered.keys().eq(expected.keys()), "{:?}", rendered.keys());
+    // Kustomize prints the schemas' limit 1.0 as 1.
+    let text = |object: &Value| object.to_string().replace(".0,", ",").replace(".0}", "}");
     for (name, object) in &expected {
-        assert_eq!(&rendered[name], object, "{name}");
+        assert_eq!(text(&rendered[name]), text(object), "{name}");
     }
 }
 

@@ -74,7 +74,8 @@ impl TestHarness {
     pub fn ensure_namespace(&self, name: &str) -> Result<(), HarnessError> {
         let kind = "{\"apiVersion\":\"v1\",\"kind\":\"Namespace\"";
         let text = format!("{kind},\"metadata\":{{\"name\":\"{name}\"}}}}");
-        self.apply_text(&text)
+        // kubectl's default field manager would remove the labels that `deploy/` applied.
+        self.apply_as("testbed", &text)
     }
 
     /// Applies a manifest.
