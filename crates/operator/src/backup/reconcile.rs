@@ -297,7 +297,7 @@ impl BackupReconciler {
 fn not_installed(impact: &str) -> ConditionState {
     let message = format!(
         "{impact}, because the operator cannot watch MySQLBackups, Jobs or Deployments. Update \
-         its CRDs and RBAC rules: kubectl apply --server-side -f deploy/"
+         its CRDs and RBAC rules by upgrading the Helm release or applying all of deploy/."
     );
     ConditionState::new(Some(false), "NotInstalled", message)
 }
