@@ -34,17 +34,16 @@ impl FromStr for Target {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        match TARGETS.into_iter().find(|(tuple, _, _)| *tuple == text) {
-            Some((tuple, os, architecture)) => Ok(Self {
-                tuple,
-                os,
-                architecture,
-            }),
-            None => {
-                let tuples = TARGETS.map(|(tuple, _, _)| tuple).join(", ");
-                Err(format!("unsupported target {text}; use one of {tuples}"))
-            }
-        }
+        let found = TARGETS.into_iter().find(|(tuple, _, _)| *tuple == text);
+        let (tuple, os, architecture) = found.ok_or_else(|| {
+            let tuples = TARGETS.map(|(tuple, _, _)| tuple).join(", ");
+            format!("unsupported target {text}; use one of {tuples}")
+        })?;
+        Ok(Self {
+            tuple,
+            os,
+            architecture,
+        })
     }
 }
 

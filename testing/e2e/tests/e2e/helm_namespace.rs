@@ -70,23 +70,23 @@ fn a_namespace_scoped_operator_fails_over_and_cannot_read_other_secrets() {
 fn install_plugin_from_git(root: &Path) -> PathBuf {
     let url = format!("file://{}", project_root().display());
     let target = cache_folder().join("plugin-from-git");
-    let mut cargo = cargo_command();
-    cargo
-        .current_dir(root)
-        .env("CARGO_BUILD_BUILD_DIR", &target)
-        .args([
-            "install",
-            "--debug",
-            "--locked",
-            "--git",
-            &url,
-            "kubectl-katazuke",
-        ]);
-    run(cargo
-        .arg("--target-dir")
-        .arg(&target)
-        .arg("--root")
-        .arg(root))
+    let cargo = |subcommand: &str| {
+        let mut cargo = cargo_command();
+        cargo
+            .current_dir(root)
+            .env("CARGO_BUILD_BUILD_DIR", &target);
+        cargo
+            .args([subcommand, "--locked", "--target-dir"])
+            .arg(&target);
+        cargo
+    };
+    // Cargo assumes that its Git checkouts never change, and would reuse another commit's crates.
+    let manifest = project_root().join("Cargo.toml");
+    run(cargo("clean")
+        .args(["--workspace", "--manifest-path"])
+        .arg(manifest))
     .unwrap();
+    let install = ["--debug", "--git", &url, "kubectl-katazuke", "--root"];
+    run(cargo("install").args(install).arg(root)).unwrap();
     root.join("bin/kubectl-katazuke")
 }
