@@ -33,8 +33,9 @@ pub use hash::{
     supports_server_certificate,
 };
 pub use install::{
-    GAME_DAYS_VARIABLE, InstallFile, OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT, game_days,
-    install, monitoring,
+    CRD_POLICY_NAME, GAME_DAYS_VARIABLE, InstallFile, OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT,
+    PROTECT_CRD_VARIABLE, crd_protection_policy, game_days, install, install_for_architectures,
+    monitoring, watch_namespace_rbac,
 };
 pub use owner::reference as owner_reference;
 pub use platform::Platform;

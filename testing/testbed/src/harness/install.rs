@@ -51,7 +51,7 @@ impl TestHarness {
     /// still limits the faults.
     pub fn allow_game_days(&self, of: &MysqlClusterName) -> Result<(), HarnessError> {
         let MysqlClusterName { namespace, name } = of;
-        for object in game_days::namespace_rbac(namespace, name)? {
+        for object in game_days::namespace_rbac(namespace, name, OPERATOR_NAMESPACE)? {
             self.apply_text(&object.to_string())?;
         }
         let allowed = format!("{GAME_DAYS}={GAME_DAYS_ALLOWED}");
@@ -74,7 +74,8 @@ impl TestHarness {
     pub fn ensure_namespace(&self, name: &str) -> Result<(), HarnessError> {
         let kind = "{\"apiVersion\":\"v1\",\"kind\":\"Namespace\"";
         let text = format!("{kind},\"metadata\":{{\"name\":\"{name}\"}}}}");
-        self.apply_text(&text)
+        // kubectl's default field manager would remove the labels that `deploy/` applied.
+        self.apply_as("testbed", &text)
     }
 
     /// Applies a manifest.
