@@ -19,8 +19,10 @@ use tokio_util::sync::CancellationToken;
 const LEASE_DURATION_SECONDS: i32 = 6;
 /// How often the leader renews the Lease and a standby polls it.
 const RENEW_INTERVAL: Duration = Duration::from_millis(1500);
-/// Short enough to retry a slow request.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+/// Leaves a second of the term to retry a renewal that hangs.
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(2500);
+/// The time from the start of a failed renewal to the next attempt.
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 /// The leader stops this long before a standby may take over.
 const EXPIRY_MARGIN: Duration = Duration::from_secs(1);
 
@@ -79,6 +81,11 @@ impl LeaderTerm {
         self.expires_after_ms.store(millis(until), Ordering::SeqCst);
     }
 
+    fn remaining(&self) -> Duration {
+        let length = Duration::from_millis(self.expires_after_ms.load(Ordering::SeqCst));
+        length.saturating_sub(self.started_at.elapsed())
+    }
+
     fn end(&self) {
         self.expires_after_ms.store(0, Ordering::SeqCst);
         self.ended.cancel();
@@ -96,12 +103,32 @@ pub struct LeaderElector {
     identity: String,
     /// The Lease's last resource version, and when this standby first saw it.
     last_change: Option<(String, Instant)>,
+    /// The Lease as this process last wrote it. Cleared by any failure.
+    last_written: Option<Lease>,
 }
 
 /// The result of trying to acquire or renew the Lease.
 enum LeaseOutcome {
-    Acquired,
+    /// The write that was sent at this time succeeded.
+    Acquired(Instant),
     HeldBy(String),
+    /// The Lease changed since it was read, possibly by this process's own timed-out write.
+    Conflict,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum LeaseError {
+    #[error(transparent)]
+    Api(#[from] kube::Error),
+    #[error("the API server did not respond in time")]
+    Timeout,
+}
+
+async fn with_timeout<T>(
+    request: impl Future<Output = Result<T, kube::Error>>,
+) -> Result<T, LeaseError> {
+    let response = tokio::time::timeout(REQUEST_TIMEOUT, request).await;
+    Ok(response.map_err(|_| LeaseError::Timeout)??)
 }
 
 impl LeaderElector {
@@ -112,15 +139,16 @@ impl LeaderElector {
             name: name.to_owned(),
             identity,
             last_change: None,
+            last_written: None,
         }
     }
 
     /// Waits until this process is the leader. Returns `None` if `stop` is cancelled first.
     pub async fn acquire(&mut self, stop: &CancellationToken) -> Option<LeaderTerm> {
+        self.last_written = None;
         loop {
-            let requested_at = Instant::now();
-            match tokio::time::timeout(REQUEST_TIMEOUT, self.try_acquire_or_renew()).await {
-                Ok(Ok(LeaseOutcome::Acquired)) => {
+            match self.try_acquire_or_renew().await {
+                Ok(LeaseOutcome::Acquired(requested_at)) => {
                     let term = LeaderTerm {
                         started_at: requested_at,
                         ..LeaderTerm::inactive()
@@ -129,11 +157,11 @@ impl LeaderElector {
                     tracing::info!(identity = self.identity, "acquired the leader Lease");
                     return Some(term);
                 }
-                Ok(Ok(LeaseOutcome::HeldBy(holder))) => {
+                Ok(LeaseOutcome::HeldBy(holder)) => {
                     tracing::debug!(holder, "waiting for the leader Lease");
                 }
-                Ok(Err(error)) => tracing::warn!(%error, "failed to acquire the leader Lease"),
-                Err(_) => tracing::warn!("timed out acquiring the leader Lease"),
+                Ok(LeaseOutcome::Conflict) => tracing::debug!("the leader Lease changed"),
+                Err(error) => tracing::warn!(%error, "failed to acquire the leader Lease"),
             }
             tokio::select! {
                 biased;
@@ -145,31 +173,39 @@ impl LeaderElector {
 
     /// Renews the Lease until it is lost or `stop` is cancelled, then ends the term.
     pub async fn keep_renewing(&mut self, term: &LeaderTerm, stop: &CancellationToken) {
+        // Intervals start when a request is sent, so that latency does not add to them.
+        let mut next_attempt = term.started_at + RENEW_INTERVAL;
         loop {
+            let delay = next_attempt.saturating_duration_since(Instant::now());
             tokio::select! {
                 biased;
                 () = stop.cancelled() => break,
-                () = tokio::time::sleep(RENEW_INTERVAL) => {}
+                () = tokio::time::sleep(delay.min(term.remaining())) => {}
             }
-            let requested_at = Instant::now();
-            match tokio::time::timeout(REQUEST_TIMEOUT, self.try_acquire_or_renew()).await {
-                Ok(Ok(LeaseOutcome::Acquired)) => {
-                    if term.check().is_err() {
-                        tracing::warn!("lost leadership: the Lease was renewed too late");
-                        break;
-                    }
+            next_attempt = Instant::now() + RETRY_INTERVAL;
+            let outcome = match term.check() {
+                Ok(()) => tokio::time::timeout(term.remaining(), self.try_acquire_or_renew())
+                    .await
+                    .ok(),
+                Err(NotLeader) => None,
+            };
+            match outcome.filter(|_| term.check().is_ok()) {
+                Some(Ok(LeaseOutcome::Acquired(requested_at))) => {
                     term.extend(requested_at);
+                    next_attempt = requested_at + RENEW_INTERVAL;
                 }
-                Ok(Ok(LeaseOutcome::HeldBy(holder))) => {
+                Some(Ok(LeaseOutcome::HeldBy(holder))) => {
                     tracing::warn!(holder, "lost leadership: another replica holds the Lease");
                     break;
                 }
-                Ok(Err(error)) => tracing::warn!(%error, "failed to renew the leader Lease"),
-                Err(_) => tracing::warn!("timed out renewing the leader Lease"),
-            }
-            if term.check().is_err() {
-                tracing::warn!("lost leadership: the Lease expired");
-                break;
+                Some(Ok(LeaseOutcome::Conflict)) => {
+                    tracing::info!("the leader Lease changed, reading it again");
+                }
+                Some(Err(error)) => tracing::warn!(%error, "failed to renew the leader Lease"),
+                None => {
+                    tracing::warn!("lost leadership: the Lease expired");
+                    break;
+                }
             }
         }
         term.end();
@@ -190,19 +226,21 @@ impl LeaderElector {
                 .await
                 .map(|_| ())
         };
-        match tokio::time::timeout(REQUEST_TIMEOUT, releasing).await {
-            Ok(Ok(())) => tracing::info!("released the leader Lease"),
-            Ok(Err(error)) => {
-                let error: kube::Error = error;
-                tracing::warn!(%error, "failed to release the leader Lease");
-            }
-            Err(_) => tracing::warn!("timed out releasing the leader Lease"),
+        match with_timeout(releasing).await {
+            Ok(()) => tracing::info!("released the leader Lease"),
+            Err(error) => tracing::warn!(%error, "failed to release the leader Lease"),
         }
     }
 
     /// Acquires or renews the Lease unless another replica holds it and it has not expired.
-    async fn try_acquire_or_renew(&mut self) -> Result<LeaseOutcome, kube::Error> {
-        let Some(mut lease) = self.api.get_opt(&self.name).await? else {
+    /// A renewal is a single request, because the resource version detects other writers.
+    async fn try_acquire_or_renew(&mut self) -> Result<LeaseOutcome, LeaseError> {
+        let current = match self.last_written.take() {
+            Some(lease) => Some(lease),
+            None => with_timeout(self.api.get_opt(&self.name)).await?,
+        };
+        let (params, requested_at) = (PostParams::default(), Instant::now());
+        let Some(mut lease) = current else {
             let lease = Lease {
                 metadata: ObjectMeta {
                     name: Some(self.name.clone()),
@@ -210,7 +248,8 @@ impl LeaderElector {
                 },
                 spec: Some(self.lease_spec(0)),
             };
-            return Self::outcome_of_write(self.api.create(&PostParams::default(), &lease).await);
+            let response = with_timeout(self.api.create(&params, &lease)).await;
+            return self.outcome_of_write(response, requested_at);
         };
         let spec = lease.spec.clone().unwrap_or_default();
         let holder = spec.holder_identity.clone().unwrap_or_default();
@@ -224,20 +263,23 @@ impl LeaderElector {
             acquire_time: acquired.or(Some(now())),
             ..self.lease_spec(transitions)
         });
-        Self::outcome_of_write(
-            self.api
-                .replace(&self.name, &PostParams::default(), &lease)
-                .await,
-        )
+        let response = with_timeout(self.api.replace(&self.name, &params, &lease)).await;
+        self.outcome_of_write(response, requested_at)
     }
 
-    /// A conflict means that another replica wrote first. The next attempt reads its identity.
-    fn outcome_of_write(response: Result<Lease, kube::Error>) -> Result<LeaseOutcome, kube::Error> {
+    fn outcome_of_write(
+        &mut self,
+        response: Result<Lease, LeaseError>,
+        requested_at: Instant,
+    ) -> Result<LeaseOutcome, LeaseError> {
         match response {
-            Ok(_) => Ok(LeaseOutcome::Acquired),
-            Err(kube::Error::Api(status)) if status.code == 409 => Ok(LeaseOutcome::HeldBy(
-                "unknown (concurrent update)".to_owned(),
-            )),
+            Ok(lease) => {
+                self.last_written = Some(lease);
+                Ok(LeaseOutcome::Acquired(requested_at))
+            }
+            Err(LeaseError::Api(kube::Error::Api(status))) if status.code == 409 => {
+                Ok(LeaseOutcome::Conflict)
+            }
             Err(error) => Err(error),
         }
     }

@@ -1,0 +1,108 @@
+//! Leader election against a slow or failing API server, in virtual time.
+
+#![allow(clippy::unwrap_used, reason = "a failed setup fails the test")]
+
+use std::time::Duration;
+
+use fake_api::crash::CrashInjector;
+use fake_api::fault::Fault;
+use fake_api::{ApiConnection, FakeApi};
+use leader::{LeaderElector, LeaderTerm};
+use tokio::time::{Instant, timeout};
+use tokio_util::sync::CancellationToken;
+
+const SLOW: Fault = Fault::Delay(Duration::from_millis(2100));
+
+fn elector(api: &FakeApi, identity: &str) -> (LeaderElector, CrashInjector) {
+    let calls = CrashInjector::default();
+    let connection = ApiConnection {
+        api: api.clone(),
+        server: 0,
+        crash_injector: calls.clone(),
+    };
+    let client = kube::Client::new(connection, "ops");
+    let elector = LeaderElector::new(client, "ops", "operator", identity.to_owned());
+    (elector, calls)
+}
+
+async fn acquire(elector: &mut LeaderElector) -> LeaderTerm {
+    let stop = CancellationToken::new();
+    let acquired = timeout(Duration::from_mins(1), elector.acquire(&stop)).await;
+    acquired.unwrap().unwrap()
+}
+
+/// Whether the term lasts for a minute of renewals.
+async fn keeps_term(elector: &mut LeaderElector, term: &LeaderTerm) -> bool {
+    let stop = CancellationToken::new();
+    let renewal = timeout(Duration::from_mins(1), elector.keep_renewing(term, &stop));
+    renewal.await.is_err() && term.check().is_ok()
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_failed_renewal_keeps_the_term() {
+    for fault in [
+        SLOW,
+        Fault::Hang,
+        Fault::LoseResponse,
+        Fault::Disconnect,
+        Fault::Reject(409),
+        Fault::Reject(500),
+    ] {
+        let api = FakeApi::default();
+        let (mut leader, _) = elector(&api, "a");
+        let term = acquire(&mut leader).await;
+        let mut once = Some(fault);
+        api.set_faults(Some(Box::new(move |call| {
+            once.take_if(|_| call.is_write())
+        })));
+        assert!(keeps_term(&mut leader, &term).await, "{fault:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn sustained_latency_allows_and_keeps_a_term() {
+    let api = FakeApi::default();
+    api.set_faults(Some(Box::new(|_| Some(SLOW))));
+    let (mut leader, calls) = elector(&api, "a");
+    let term = acquire(&mut leader).await;
+    assert!(keeps_term(&mut leader, &term).await);
+    let calls = calls.calls();
+    let reads = calls.iter().filter(|call| call.starts_with("GET"));
+    assert_eq!(reads.count(), 1, "{calls:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn another_holder_ends_the_term_at_the_next_renewal() {
+    let api = FakeApi::default();
+    let (mut leader, _) = elector(&api, "a");
+    let term = acquire(&mut leader).await;
+    api.change("leases", "operator", |lease| {
+        lease["spec"]["holderIdentity"] = "b".into();
+    });
+    let started_at = Instant::now();
+    assert!(!keeps_term(&mut leader, &term).await);
+    assert!(started_at.elapsed() < Duration::from_secs(2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn outage_ends_the_term_before_a_standby_takes_over() {
+    for fault in [Fault::Hang, Fault::Disconnect, Fault::Reject(409)] {
+        let api = FakeApi::default();
+        let ((mut leader, _), (mut standby, _)) = (elector(&api, "a"), elector(&api, "b"));
+        let term = acquire(&mut leader).await;
+        api.set_faults(Some(Box::new(move |call| {
+            (call.body["spec"]["holderIdentity"] == "a").then_some(fault)
+        })));
+        let started_at = Instant::now();
+        let ended = async {
+            assert!(!keeps_term(&mut leader, &term).await, "{fault:?}");
+            assert!(term.ended().is_cancelled());
+            started_at.elapsed().as_millis()
+        };
+        let taken_over = async {
+            acquire(&mut standby).await;
+            started_at.elapsed().as_millis()
+        };
+        assert_eq!(tokio::join!(ended, taken_over), (5000, 6000), "{fault:?}");
+    }
+}
