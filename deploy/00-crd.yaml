@@ -308,6 +308,8 @@ spec:
                     default: 5
                     description: 'Seconds without replication traffic before the primary is suspected to have failed: 1 to 300. An observed mysqld exit skips this timeout.'
                     format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
                     type: integer
                     x-kubernetes-validations:
                     - message: must be between 1 and 300 seconds
@@ -319,6 +321,8 @@ spec:
                   blastClassMax:
                     description: 'Maximum blast radius. 1: one replica. 2: also the primary. 3: several instances, or the operator if its configuration allows.'
                     format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
                     type: integer
                     x-kubernetes-validations:
                     - message: must be 1 (one replica), 2 (also the primary) or 3 (several instances); to disallow game days, remove gameDays
@@ -337,6 +341,8 @@ spec:
                 default: 60
                 description: Replication lag above which a replica is removed from the Service <name>-replica. It returns at half this lag. If all replicas lag, those still in the Service stay. 0 means no limit.
                 format: int32
+                maximum: 2147483647.0
+                minimum: -2147483648.0
                 type: integer
                 x-kubernetes-validations:
                 - message: must be between 0 (no limit) and 86400 seconds
@@ -376,19 +382,24 @@ spec:
                                         properties:
                                           key:
                                             description: The label key that the selector applies to.
+                                            maxLength: 65536
                                             type: string
                                           operator:
                                             description: Represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists, DoesNotExist. Gt, and Lt.
+                                            maxLength: 65536
                                             type: string
                                           values:
                                             description: An array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. If the operator is Gt or Lt, the values array must have a single element, which will be interpreted as an integer. This array is replaced during a strategic merge patch.
                                             items:
+                                              maxLength: 65536
                                               type: string
+                                            maxItems: 256
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
+                                      maxItems: 256
                                       type: array
                                     matchFields:
                                       description: A list of node selector requirements by node's fields.
@@ -397,29 +408,37 @@ spec:
                                         properties:
                                           key:
                                             description: The label key that the selector applies to.
+                                            maxLength: 65536
                                             type: string
                                           operator:
                                             description: Represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists, DoesNotExist. Gt, and Lt.
+                                            maxLength: 65536
                                             type: string
                                           values:
                                             description: An array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. If the operator is Gt or Lt, the values array must have a single element, which will be interpreted as an integer. This array is replaced during a strategic merge patch.
                                             items:
+                                              maxLength: 65536
                                               type: string
+                                            maxItems: 256
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
+                                      maxItems: 256
                                       type: array
                                   type: object
                                 weight:
                                   description: Weight associated with matching the corresponding nodeSelectorTerm, in the range 1-100.
                                   format: int32
+                                  maximum: 2147483647.0
+                                  minimum: -2147483648.0
                                   type: integer
                               required:
                               - preference
                               - weight
                               type: object
+                            maxItems: 256
                             type: array
                           requiredDuringSchedulingIgnoredDuringExecution:
                             description: If the affinity requirements specified by this field are not met at scheduling time, the pod will not be scheduled onto the node. If the affinity requirements specified by this field cease to be met at some point during pod execution (e.g. due to an update), the system may or may not try to eventually evict the pod from its node.
@@ -436,19 +455,24 @@ spec:
                                         properties:
                                           key:
                                             description: The label key that the selector applies to.
+                                            maxLength: 65536
                                             type: string
                                           operator:
                                             description: Represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists, DoesNotExist. Gt, and Lt.
+                                            maxLength: 65536
                                             type: string
                                           values:
                                             description: An array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. If the operator is Gt or Lt, the values array must have a single element, which will be interpreted as an integer. This array is replaced during a strategic merge patch.
                                             items:
+                                              maxLength: 65536
                                               type: string
+                                            maxItems: 256
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
+                                      maxItems: 256
                                       type: array
                                     matchFields:
                                       description: A list of node selector requirements by node's fields.
@@ -457,21 +481,27 @@ spec:
                                         properties:
                                           key:
                                             description: The label key that the selector applies to.
+                                            maxLength: 65536
                                             type: string
                                           operator:
                                             description: Represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists, DoesNotExist. Gt, and Lt.
+                                            maxLength: 65536
                                             type: string
                                           values:
                                             description: An array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. If the operator is Gt or Lt, the values array must have a single element, which will be interpreted as an integer. This array is replaced during a strategic merge patch.
                                             items:
+                                              maxLength: 65536
                                               type: string
+                                            maxItems: 256
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
+                                      maxItems: 256
                                       type: array
                                   type: object
+                                maxItems: 256
                                 type: array
                             required:
                             - nodeSelectorTerms
@@ -498,35 +528,46 @@ spec:
                                             properties:
                                               key:
                                                 description: key is the label key that the selector applies to.
+                                                maxLength: 65536
                                                 type: string
                                               operator:
                                                 description: operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
+                                                maxLength: 65536
                                                 type: string
                                               values:
                                                 description: values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
                                                 items:
+                                                  maxLength: 65536
                                                   type: string
+                                                maxItems: 256
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 256
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 65536
                                             type: string
                                           description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                          maxProperties: 256
                                           type: object
                                       type: object
                                     matchLabelKeys:
                                       description: MatchLabelKeys is a set of pod label keys to select which pods will be taken into consideration. The keys are used to lookup values from the incoming pod labels, those key-value labels are merged with `labelSelector` as `key in (value)` to select the group of existing pods which pods will be taken into consideration for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming pod labels will be ignored. The default value is empty. The same key is forbidden to exist in both matchLabelKeys and labelSelector. Also, matchLabelKeys cannot be set when labelSelector isn't set.
                                       items:
+                                        maxLength: 65536
                                         type: string
+                                      maxItems: 256
                                       type: array
                                     mismatchLabelKeys:
                                       description: MismatchLabelKeys is a set of pod label keys to select which pods will be taken into consideration. The keys are used to lookup values from the incoming pod labels, those key-value labels are merged with `labelSelector` as `key notin (value)` to select the group of existing pods which pods will be taken into consideration for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming pod labels will be ignored. The default value is empty. The same key is forbidden to exist in both mismatchLabelKeys and labelSelector. Also, mismatchLabelKeys cannot be set when labelSelector isn't set.
                                       items:
+                                        maxLength: 65536
                                         type: string
+                                      maxItems: 256
                                       type: array
                                     namespaceSelector:
                                       description: A label query over the set of namespaces that the term applies to. The term is applied to the union of the namespaces selected by this field and the ones listed in the namespaces field. null selector and null or empty namespaces list means "this pod's namespace". An empty selector ({}) matches all namespaces.
@@ -538,33 +579,43 @@ spec:
                                             properties:
                                               key:
                                                 description: key is the label key that the selector applies to.
+                                                maxLength: 65536
                                                 type: string
                                               operator:
                                                 description: operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
+                                                maxLength: 65536
                                                 type: string
                                               values:
                                                 description: values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
                                                 items:
+                                                  maxLength: 65536
                                                   type: string
+                                                maxItems: 256
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 256
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 65536
                                             type: string
                                           description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                          maxProperties: 256
                                           type: object
                                       type: object
                                     namespaces:
                                       description: namespaces specifies a static list of namespace names that the term applies to. The term is applied to the union of the namespaces listed in this field and the ones selected by namespaceSelector. null or empty namespaces list and null namespaceSelector means "this pod's namespace".
                                       items:
+                                        maxLength: 65536
                                         type: string
+                                      maxItems: 256
                                       type: array
                                     topologyKey:
                                       description: This pod should be co-located (affinity) or not co-located (anti-affinity) with the pods matching the labelSelector in the specified namespaces, where co-located is defined as running on a node whose value of the label with key topologyKey matches that of any node on which any of the selected pods is running. Empty topologyKey is not allowed.
+                                      maxLength: 65536
                                       type: string
                                   required:
                                   - topologyKey
@@ -572,11 +623,14 @@ spec:
                                 weight:
                                   description: weight associated with matching the corresponding podAffinityTerm, in the range 1-100.
                                   format: int32
+                                  maximum: 2147483647.0
+                                  minimum: -2147483648.0
                                   type: integer
                               required:
                               - podAffinityTerm
                               - weight
                               type: object
+                            maxItems: 256
                             type: array
                           requiredDuringSchedulingIgnoredDuringExecution:
                             description: If the affinity requirements specified by this field are not met at scheduling time, the pod will not be scheduled onto the node. If the affinity requirements specified by this field cease to be met at some point during pod execution (e.g. due to a pod label update), the system may or may not try to eventually evict the pod from its node. When there are multiple elements, the lists of nodes corresponding to each podAffinityTerm are intersected, i.e. all terms must be satisfied.
@@ -593,35 +647,46 @@ spec:
                                         properties:
                                           key:
                                             description: key is the label key that the selector applies to.
+                                            maxLength: 65536
                                             type: string
                                           operator:
                                             description: operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
+                                            maxLength: 65536
                                             type: string
                                           values:
                                             description: values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
                                             items:
+                                              maxLength: 65536
                                               type: string
+                                            maxItems: 256
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
+                                      maxItems: 256
                                       type: array
                                     matchLabels:
                                       additionalProperties:
+                                        maxLength: 65536
                                         type: string
                                       description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                      maxProperties: 256
                                       type: object
                                   type: object
                                 matchLabelKeys:
                                   description: MatchLabelKeys is a set of pod label keys to select which pods will be taken into consideration. The keys are used to lookup values from the incoming pod labels, those key-value labels are merged with `labelSelector` as `key in (value)` to select the group of existing pods which pods will be taken into consideration for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming pod labels will be ignored. The default value is empty. The same key is forbidden to exist in both matchLabelKeys and labelSelector. Also, matchLabelKeys cannot be set when labelSelector isn't set.
                                   items:
+                                    maxLength: 65536
                                     type: string
+                                  maxItems: 256
                                   type: array
                                 mismatchLabelKeys:
                                   description: MismatchLabelKeys is a set of pod label keys to select which pods will be taken into consideration. The keys are used to lookup values from the incoming pod labels, those key-value labels are merged with `labelSelector` as `key notin (value)` to select the group of existing pods which pods will be taken into consideration for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming pod labels will be ignored. The default value is empty. The same key is forbidden to exist in both mismatchLabelKeys and labelSelector. Also, mismatchLabelKeys cannot be set when labelSelector isn't set.
                                   items:
+                                    maxLength: 65536
                                     type: string
+                                  maxItems: 256
                                   type: array
                                 namespaceSelector:
                                   description: A label query over the set of namespaces that the term applies to. The term is applied to the union of the namespaces selected by this field and the ones listed in the namespaces field. null selector and null or empty namespaces list means "this pod's namespace". An empty selector ({}) matches all namespaces.
@@ -633,37 +698,48 @@ spec:
                                         properties:
                                           key:
                                             description: key is the label key that the selector applies to.
+                                            maxLength: 65536
                                             type: string
                                           operator:
                                             description: operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
+                                            maxLength: 65536
                                             type: string
                                           values:
                                             description: values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
                                             items:
+                                              maxLength: 65536
                                               type: string
+                                            maxItems: 256
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
+                                      maxItems: 256
                                       type: array
                                     matchLabels:
                                       additionalProperties:
+                                        maxLength: 65536
                                         type: string
                                       description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                      maxProperties: 256
                                       type: object
                                   type: object
                                 namespaces:
                                   description: namespaces specifies a static list of namespace names that the term applies to. The term is applied to the union of the namespaces listed in this field and the ones selected by namespaceSelector. null or empty namespaces list and null namespaceSelector means "this pod's namespace".
                                   items:
+                                    maxLength: 65536
                                     type: string
+                                  maxItems: 256
                                   type: array
                                 topologyKey:
                                   description: This pod should be co-located (affinity) or not co-located (anti-affinity) with the pods matching the labelSelector in the specified namespaces, where co-located is defined as running on a node whose value of the label with key topologyKey matches that of any node on which any of the selected pods is running. Empty topologyKey is not allowed.
+                                  maxLength: 65536
                                   type: string
                               required:
                               - topologyKey
                               type: object
+                            maxItems: 256
                             type: array
                         type: object
                       podAntiAffinity:
@@ -687,35 +763,46 @@ spec:
                                             properties:
                                               key:
                                                 description: key is the label key that the selector applies to.
+                                                maxLength: 65536
                                                 type: string
                                               operator:
                                                 description: operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
+                                                maxLength: 65536
                                                 type: string
                                               values:
                                                 description: values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
                                                 items:
+                                                  maxLength: 65536
                                                   type: string
+                                                maxItems: 256
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 256
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 65536
                                             type: string
                                           description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                          maxProperties: 256
                                           type: object
                                       type: object
                                     matchLabelKeys:
                                       description: MatchLabelKeys is a set of pod label keys to select which pods will be taken into consideration. The keys are used to lookup values from the incoming pod labels, those key-value labels are merged with `labelSelector` as `key in (value)` to select the group of existing pods which pods will be taken into consideration for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming pod labels will be ignored. The default value is empty. The same key is forbidden to exist in both matchLabelKeys and labelSelector. Also, matchLabelKeys cannot be set when labelSelector isn't set.
                                       items:
+                                        maxLength: 65536
                                         type: string
+                                      maxItems: 256
                                       type: array
                                     mismatchLabelKeys:
                                       description: MismatchLabelKeys is a set of pod label keys to select which pods will be taken into consideration. The keys are used to lookup values from the incoming pod labels, those key-value labels are merged with `labelSelector` as `key notin (value)` to select the group of existing pods which pods will be taken into consideration for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming pod labels will be ignored. The default value is empty. The same key is forbidden to exist in both mismatchLabelKeys and labelSelector. Also, mismatchLabelKeys cannot be set when labelSelector isn't set.
                                       items:
+                                        maxLength: 65536
                                         type: string
+                                      maxItems: 256
                                       type: array
                                     namespaceSelector:
                                       description: A label query over the set of namespaces that the term applies to. The term is applied to the union of the namespaces selected by this field and the ones listed in the namespaces field. null selector and null or empty namespaces list means "this pod's namespace". An empty selector ({}) matches all namespaces.
@@ -727,33 +814,43 @@ spec:
                                             properties:
                                               key:
                                                 description: key is the label key that the selector applies to.
+                                                maxLength: 65536
                                                 type: string
                                               operator:
                                                 description: operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
+                                                maxLength: 65536
                                                 type: string
                                               values:
                                                 description: values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
                                                 items:
+                                                  maxLength: 65536
                                                   type: string
+                                                maxItems: 256
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 256
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 65536
                                             type: string
                                           description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                          maxProperties: 256
                                           type: object
                                       type: object
                                     namespaces:
                                       description: namespaces specifies a static list of namespace names that the term applies to. The term is applied to the union of the namespaces listed in this field and the ones selected by namespaceSelector. null or empty namespaces list and null namespaceSelector means "this pod's namespace".
                                       items:
+                                        maxLength: 65536
                                         type: string
+                                      maxItems: 256
                                       type: array
                                     topologyKey:
                                       description: This pod should be co-located (affinity) or not co-located (anti-affinity) with the pods matching the labelSelector in the specified namespaces, where co-located is defined as running on a node whose value of the label with key topologyKey matches that of any node on which any of the selected pods is running. Empty topologyKey is not allowed.
+                                      maxLength: 65536
                                       type: string
                                   required:
                                   - topologyKey
@@ -761,11 +858,14 @@ spec:
                                 weight:
                                   description: weight associated with matching the corresponding podAffinityTerm, in the range 1-100.
                                   format: int32
+                                  maximum: 2147483647.0
+                                  minimum: -2147483648.0
                                   type: integer
                               required:
                               - podAffinityTerm
                               - weight
                               type: object
+                            maxItems: 256
                             type: array
                           requiredDuringSchedulingIgnoredDuringExecution:
                             description: If the anti-affinity requirements specified by this field are not met at scheduling time, the pod will not be scheduled onto the node. If the anti-affinity requirements specified by this field cease to be met at some point during pod execution (e.g. due to a pod label update), the system may or may not try to eventually evict the pod from its node. When there are multiple elements, the lists of nodes corresponding to each podAffinityTerm are intersected, i.e. all terms must be satisfied.
@@ -782,35 +882,46 @@ spec:
                                         properties:
                                           key:
                                             description: key is the label key that the selector applies to.
+                                            maxLength: 65536
                                             type: string
                                           operator:
                                             description: operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
+                                            maxLength: 65536
                                             type: string
                                           values:
                                             description: values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
                                             items:
+                                              maxLength: 65536
                                               type: string
+                                            maxItems: 256
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
+                                      maxItems: 256
                                       type: array
                                     matchLabels:
                                       additionalProperties:
+                                        maxLength: 65536
                                         type: string
                                       description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                      maxProperties: 256
                                       type: object
                                   type: object
                                 matchLabelKeys:
                                   description: MatchLabelKeys is a set of pod label keys to select which pods will be taken into consideration. The keys are used to lookup values from the incoming pod labels, those key-value labels are merged with `labelSelector` as `key in (value)` to select the group of existing pods which pods will be taken into consideration for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming pod labels will be ignored. The default value is empty. The same key is forbidden to exist in both matchLabelKeys and labelSelector. Also, matchLabelKeys cannot be set when labelSelector isn't set.
                                   items:
+                                    maxLength: 65536
                                     type: string
+                                  maxItems: 256
                                   type: array
                                 mismatchLabelKeys:
                                   description: MismatchLabelKeys is a set of pod label keys to select which pods will be taken into consideration. The keys are used to lookup values from the incoming pod labels, those key-value labels are merged with `labelSelector` as `key notin (value)` to select the group of existing pods which pods will be taken into consideration for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming pod labels will be ignored. The default value is empty. The same key is forbidden to exist in both mismatchLabelKeys and labelSelector. Also, mismatchLabelKeys cannot be set when labelSelector isn't set.
                                   items:
+                                    maxLength: 65536
                                     type: string
+                                  maxItems: 256
                                   type: array
                                 namespaceSelector:
                                   description: A label query over the set of namespaces that the term applies to. The term is applied to the union of the namespaces selected by this field and the ones listed in the namespaces field. null selector and null or empty namespaces list means "this pod's namespace". An empty selector ({}) matches all namespaces.
@@ -822,37 +933,48 @@ spec:
                                         properties:
                                           key:
                                             description: key is the label key that the selector applies to.
+                                            maxLength: 65536
                                             type: string
                                           operator:
                                             description: operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
+                                            maxLength: 65536
                                             type: string
                                           values:
                                             description: values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
                                             items:
+                                              maxLength: 65536
                                               type: string
+                                            maxItems: 256
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
+                                      maxItems: 256
                                       type: array
                                     matchLabels:
                                       additionalProperties:
+                                        maxLength: 65536
                                         type: string
                                       description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                      maxProperties: 256
                                       type: object
                                   type: object
                                 namespaces:
                                   description: namespaces specifies a static list of namespace names that the term applies to. The term is applied to the union of the namespaces listed in this field and the ones selected by namespaceSelector. null or empty namespaces list and null namespaceSelector means "this pod's namespace".
                                   items:
+                                    maxLength: 65536
                                     type: string
+                                  maxItems: 256
                                   type: array
                                 topologyKey:
                                   description: This pod should be co-located (affinity) or not co-located (anti-affinity) with the pods matching the labelSelector in the specified namespaces, where co-located is defined as running on a node whose value of the label with key topologyKey matches that of any node on which any of the selected pods is running. Empty topologyKey is not allowed.
+                                  maxLength: 65536
                                   type: string
                               required:
                               - topologyKey
                               type: object
+                            maxItems: 256
                             type: array
                         type: object
                     type: object
@@ -881,10 +1003,12 @@ spec:
                       properties:
                         name:
                           description: 'Name of the referent. This field is effectively required, but due to backwards compatibility is allowed to be empty. Instances of this type with an empty value here are almost certainly wrong. More info: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#names'
+                          maxLength: 65536
                           type: string
                       required:
                       - name
                       type: object
+                    maxItems: 256
                     type: array
                   labels:
                     additionalProperties:
@@ -931,12 +1055,15 @@ spec:
                       properties:
                         effect:
                           description: Effect indicates the taint effect to match. Empty means match all taint effects. When specified, allowed values are NoSchedule, PreferNoSchedule and NoExecute.
+                          maxLength: 65536
                           type: string
                         key:
                           description: Key is the taint key that the toleration applies to. Empty means match all taint keys. If the key is empty, operator must be Exists; this combination means to match all values and all keys.
+                          maxLength: 65536
                           type: string
                         operator:
                           description: Operator represents a key's relationship to the value. Valid operators are Exists, Equal, Lt, and Gt. Defaults to Equal. Exists is equivalent to wildcard for value, so that a pod can tolerate all taints of a particular category. Lt and Gt perform numeric comparisons (requires feature gate TaintTolerationComparisonOperators).
+                          maxLength: 65536
                           type: string
                         tolerationSeconds:
                           description: TolerationSeconds represents the period of time the toleration (which must be of effect NoExecute, otherwise this field is ignored) tolerates the taint. By default, it is not set, which means tolerate the taint forever (do not evict). Zero and negative values will be treated as 0 (evict immediately) by the system.
@@ -944,8 +1071,10 @@ spec:
                           type: integer
                         value:
                           description: Value is the taint value the toleration matches to. If the operator is Exists, the value should be empty, otherwise just a regular string.
+                          maxLength: 65536
                           type: string
                       type: object
+                    maxItems: 256
                     type: array
                   topologySpreadConstraints:
                     description: Pod topology spread constraints.
@@ -962,24 +1091,31 @@ spec:
                                 properties:
                                   key:
                                     description: key is the label key that the selector applies to.
+                                    maxLength: 65536
                                     type: string
                                   operator:
                                     description: operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
+                                    maxLength: 65536
                                     type: string
                                   values:
                                     description: values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
                                     items:
+                                      maxLength: 65536
                                       type: string
+                                    maxItems: 256
                                     type: array
                                 required:
                                 - key
                                 - operator
                                 type: object
+                              maxItems: 256
                               type: array
                             matchLabels:
                               additionalProperties:
+                                maxLength: 65536
                                 type: string
                               description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
+                              maxProperties: 256
                               type: object
                           type: object
                         matchLabelKeys:
@@ -988,11 +1124,15 @@ spec:
 
                             This is a beta field and requires the MatchLabelKeysInPodTopologySpread feature gate to be enabled (enabled by default).
                           items:
+                            maxLength: 65536
                             type: string
+                          maxItems: 256
                           type: array
                         maxSkew:
                           description: 'MaxSkew describes the degree to which pods may be unevenly distributed. When `whenUnsatisfiable=DoNotSchedule`, it is the maximum permitted difference between the number of matching pods in the target topology and the global minimum. The global minimum is the minimum number of matching pods in an eligible domain or zero if the number of eligible domains is less than MinDomains. For example, in a 3-zone cluster, MaxSkew is set to 1, and pods with the same labelSelector spread as 2/2/1: In this case, the global minimum is 1. | zone1 | zone2 | zone3 | |  P P  |  P P  |   P   | - if MaxSkew is 1, incoming pod can only be scheduled to zone3 to become 2/2/2; scheduling it onto zone1(zone2) would make the ActualSkew(3-1) on zone1(zone2) violate MaxSkew(1). - if MaxSkew is 2, incoming pod can be scheduled onto any zone. When `whenUnsatisfiable=ScheduleAnyway`, it is used to give higher precedence to topologies that satisfy it. It''s a required field. Default value is 1 and 0 is not allowed.'
                           format: int32
+                          maximum: 2147483647.0
+                          minimum: -2147483648.0
                           type: integer
                         minDomains:
                           description: |-
@@ -1000,21 +1140,26 @@ spec:
 
                             For example, in a 3-zone cluster, MaxSkew is set to 2, MinDomains is set to 5 and pods with the same labelSelector spread as 2/2/2: | zone1 | zone2 | zone3 | |  P P  |  P P  |  P P  | The number of domains is less than 5(MinDomains), so "global minimum" is treated as 0. In this situation, new pod with the same labelSelector cannot be scheduled, because computed skew will be 3(3 - 0) if new Pod is scheduled to any of the three zones, it will violate MaxSkew.
                           format: int32
+                          maximum: 2147483647.0
+                          minimum: -2147483648.0
                           type: integer
                         nodeAffinityPolicy:
                           description: |-
                             NodeAffinityPolicy indicates how we will treat Pod's nodeAffinity/nodeSelector when calculating pod topology spread skew. Options are: - Honor: only nodes matching nodeAffinity/nodeSelector are included in the calculations. - Ignore: nodeAffinity/nodeSelector are ignored. All nodes are included in the calculations.
 
                             If this value is nil, the behavior is equivalent to the Honor policy.
+                          maxLength: 65536
                           type: string
                         nodeTaintsPolicy:
                           description: |-
                             NodeTaintsPolicy indicates how we will treat node taints when calculating pod topology spread skew. Options are: - Honor: nodes without taints, along with tainted nodes for which the incoming pod has a toleration, are included. - Ignore: node taints are ignored. All nodes are included.
 
                             If this value is nil, the behavior is equivalent to the Ignore policy.
+                          maxLength: 65536
                           type: string
                         topologyKey:
                           description: TopologyKey is the key of node labels. Nodes that have a label with this key and identical values are considered to be in the same topology. We consider each <key, value> as a "bucket", and try to put balanced number of pods into each bucket. We define a domain as a particular instance of a topology. Also, we define an eligible domain as a domain whose nodes meet the requirements of nodeAffinityPolicy and nodeTaintsPolicy. e.g. If TopologyKey is "kubernetes.io/hostname", each Node is a domain of that topology. And, if TopologyKey is "topology.kubernetes.io/zone", each zone is a domain of that topology. It's a required field.
+                          maxLength: 65536
                           type: string
                         whenUnsatisfiable:
                           description: |-
@@ -1022,12 +1167,14 @@ spec:
                               but giving higher precedence to topologies that would help reduce the
                               skew.
                             A constraint is considered "Unsatisfiable" for an incoming pod if and only if every possible node assignment for that pod would violate "MaxSkew" on some topology. For example, in a 3-zone cluster, MaxSkew is set to 1, and pods with the same labelSelector spread as 3/1/1: | zone1 | zone2 | zone3 | | P P P |   P   |   P   | If WhenUnsatisfiable is set to DoNotSchedule, incoming pod can only be scheduled to zone2(zone3) to become 3/2/1(3/1/2) as ActualSkew(2-1) on zone2(zone3) satisfies MaxSkew(1). In other words, the cluster can still be imbalanced, but scheduler won't make it *more* imbalanced. It's a required field.
+                          maxLength: 65536
                           type: string
                       required:
                       - maxSkew
                       - topologyKey
                       - whenUnsatisfiable
                       type: object
+                    maxItems: 256
                     type: array
                 type: object
               primaryService:
@@ -1144,6 +1291,8 @@ spec:
                 default: 3
                 description: 'Number of instances, including the primary: 1 to 9. A single instance has no failover. An even count tolerates no more failures than the odd count below it. Scaling down removes the highest ordinals one at a time, switching over if needed, and preserves acknowledged writes. See deletion.onScaleDown.'
                 format: int32
+                maximum: 2147483647.0
+                minimum: -2147483648.0
                 type: integer
                 x-kubernetes-validations:
                 - message: 'must be between 1 and 9; to stop all instances, set offline: true'
@@ -1348,9 +1497,11 @@ spec:
                       properties:
                         id:
                           description: Identifier in the store, for spec.restore.backup.
+                          maxLength: 1572864
                           type: string
                         name:
                           description: Name of the MySQLBackup that requested it.
+                          maxLength: 1572864
                           type: string
                         sizeBytes:
                           description: Compressed size in bytes.
@@ -1360,6 +1511,7 @@ spec:
                         takenAt:
                           description: The point in time that the backup contains.
                           format: date-time
+                          maxLength: 1572864
                           type: string
                         verification:
                           description: 'Result of the test restore: Passed, Failed or Skipped.'
@@ -1375,13 +1527,16 @@ spec:
                       - takenAt
                       - verification
                       type: object
+                    maxItems: 65536
                     type: array
                   restorableFrom:
                     description: Earliest time from which every later archived time can be restored. The latest is the metric katazuke_backup_restorable_until_timestamp_seconds.
                     format: date-time
+                    maxLength: 1572864
                     type: string
                   schedule:
                     description: Cron schedule in effect, in spec.backup.timeZone.
+                    maxLength: 1572864
                     type: string
                 type: object
               conditions:
@@ -1392,9 +1547,11 @@ spec:
                     lastTransitionTime:
                       description: lastTransitionTime is the last time the condition transitioned from one status to another. This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
+                      maxLength: 1572864
                       type: string
                     message:
                       description: message is a human readable message indicating details about the transition. This may be an empty string.
+                      maxLength: 1572864
                       type: string
                     observedGeneration:
                       description: observedGeneration represents the .metadata.generation that the condition was set based upon. For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date with respect to the current state of the instance.
@@ -1402,12 +1559,15 @@ spec:
                       type: integer
                     reason:
                       description: reason contains a programmatic identifier indicating the reason for the condition's last transition. Producers of specific condition types may define expected values and meanings for this field, and whether the values are considered a guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      maxLength: 1572864
                       type: string
                     status:
                       description: status of the condition, one of True, False, Unknown.
+                      maxLength: 1572864
                       type: string
                     type:
                       description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      maxLength: 1572864
                       type: string
                   required:
                   - lastTransitionTime
@@ -1416,6 +1576,7 @@ spec:
                   - status
                   - type
                   type: object
+                maxItems: 65536
                 type: array
                 x-kubernetes-list-map-keys:
                 - type
@@ -1430,20 +1591,24 @@ spec:
                       properties:
                         incarnation:
                           description: Node boot and Pod identity on joining. After a change, the replica may have lost acknowledged transactions.
+                          maxLength: 1572864
                           type: string
                         ordinal:
                           description: Instance ordinal.
                           format: int64
+                          maximum: 4294967295.0
                           minimum: 0.0
                           type: integer
                         uuid:
                           description: MySQL server_uuid.
+                          maxLength: 1572864
                           type: string
                       required:
                       - incarnation
                       - ordinal
                       - uuid
                       type: object
+                    maxItems: 65536
                     type: array
                   acknowledge:
                     description: Minimum durability level in effect.
@@ -1462,10 +1627,12 @@ spec:
                       ordinal:
                         description: Instance ordinal.
                         format: int64
+                        maximum: 4294967295.0
                         minimum: 0.0
                         type: integer
                       volume:
                         description: UID of the PVC.
+                        maxLength: 1572864
                         type: string
                     required:
                     - ordinal
@@ -1483,6 +1650,7 @@ spec:
                           type: integer
                         kept:
                           description: Its successor's GTID set at promotion.
+                          maxLength: 1572864
                           type: string
                         strict:
                           description: Whether transactions outside kept are known to be unacknowledged.
@@ -1492,9 +1660,11 @@ spec:
                           type: boolean
                         uuid:
                           description: MySQL server_uuid.
+                          maxLength: 1572864
                           type: string
                         why:
                           description: Why it was replaced.
+                          maxLength: 1572864
                           type: string
                       required:
                       - epoch
@@ -1502,6 +1672,7 @@ spec:
                       - strict
                       - uuid
                       type: object
+                    maxItems: 65536
                     type: array
                   enforce:
                     description: What a replica must have done before it acknowledges.
@@ -1522,35 +1693,44 @@ spec:
                         generation:
                           description: Volume generation.
                           format: int64
+                          maximum: 4294967295.0
                           minimum: 0.0
                           type: integer
                         ordinal:
                           description: Instance ordinal.
                           format: int64
+                          maximum: 4294967295.0
                           minimum: 0.0
                           type: integer
                         volume:
                           description: UID of the PVC.
+                          maxLength: 1572864
                           type: string
                       required:
                       - generation
                       - ordinal
                       - volume
                       type: object
+                    maxItems: 65536
                     type: array
                   handledConsents:
                     description: Last executed approval annotation of each kind. Prevents repeating it.
                     items:
+                      maxLength: 1572864
                       type: string
+                    maxItems: 65536
                     type: array
                   handledRequests:
                     description: Recent completed or rejected switchover requests, oldest first. Prevents repeating them.
                     items:
+                      maxLength: 1572864
                       type: string
+                    maxItems: 65536
                     type: array
                   k:
                     description: Replica acknowledgements required per commit.
                     format: int64
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                   notStrict:
@@ -1563,14 +1743,17 @@ spec:
                     properties:
                       incarnation:
                         description: Node boot and Pod identity at promotion. Informational.
+                        maxLength: 1572864
                         type: string
                       ordinal:
                         description: Instance ordinal.
                         format: int64
+                        maximum: 4294967295.0
                         minimum: 0.0
                         type: integer
                       uuid:
                         description: MySQL server_uuid.
+                        maxLength: 1572864
                         type: string
                     required:
                     - ordinal
@@ -1582,10 +1765,12 @@ spec:
                       from:
                         description: Ordinal of the old primary.
                         format: int64
+                        maximum: 4294967295.0
                         minimum: 0.0
                         type: integer
                       id:
                         description: Transition ID. Responses with another ID are ignored.
+                        maxLength: 1572864
                         type: string
                       kind:
                         description: Type of change.
@@ -1598,8 +1783,10 @@ spec:
                         description: Ordinals being removed from semi-sync.
                         items:
                           format: int64
+                          maximum: 4294967295.0
                           minimum: 0.0
                           type: integer
+                        maxItems: 65536
                         type: array
                       since:
                         description: Record version that started this step. Older observations are ignored.
@@ -1617,6 +1804,7 @@ spec:
                       to:
                         description: Ordinal of the new primary, once chosen.
                         format: int64
+                        maximum: 4294967295.0
                         minimum: 0.0
                         type: integer
                     required:
@@ -1638,20 +1826,24 @@ spec:
                         generation:
                           description: Increases when the instance gets a new PVC.
                           format: int64
+                          maximum: 4294967295.0
                           minimum: 0.0
                           type: integer
                         ordinal:
                           description: Instance ordinal.
                           format: int64
+                          maximum: 4294967295.0
                           minimum: 0.0
                           type: integer
                       required:
                       - generation
                       - ordinal
                       type: object
+                    maxItems: 65536
                     type: array
                   watermark:
                     description: GTID set that every future primary must contain.
+                    maxLength: 1572864
                     type: string
                 required:
                 - acknowledge
@@ -1675,6 +1867,7 @@ spec:
                         count:
                           description: Number of archives.
                           format: int64
+                          maximum: 4294967295.0
                           minimum: 0.0
                           type: integer
                         newest:
@@ -1685,6 +1878,7 @@ spec:
                               at:
                                 description: Creation time by the instance's clock, if known.
                                 format: date-time
+                                maxLength: 1572864
                                 type: string
                               bytes:
                                 description: Archive size.
@@ -1693,12 +1887,15 @@ spec:
                                 type: integer
                               gtids:
                                 description: GTID set, truncated if long.
+                                maxLength: 1572864
                                 type: string
                               name:
                                 description: Directory name on the volume.
+                                maxLength: 1572864
                                 type: string
                               reason:
                                 description: 'Rollback method: Trim (binary log truncation), Reclone, Discard (relay log reset) or Unknown.'
+                                maxLength: 1572864
                                 type: string
                             required:
                             - bytes
@@ -1706,6 +1903,7 @@ spec:
                             - name
                             - reason
                             type: object
+                          maxItems: 65536
                           type: array
                           x-kubernetes-list-map-keys:
                           - name
@@ -1716,6 +1914,7 @@ spec:
                       type: object
                     errantGtids:
                       description: Transactions that the primary lacks. They are rolled back automatically only if known to be unacknowledged.
+                      maxLength: 1572864
                       type: string
                     lastRepairId:
                       description: ID of the agent's latest automatic repair that was published as an Event.
@@ -1723,9 +1922,11 @@ spec:
                       type: integer
                     message:
                       description: Any problem and the action required.
+                      maxLength: 1572864
                       type: string
                     name:
                       description: Instance and Pod name.
+                      maxLength: 1572864
                       type: string
                     role:
                       description: The replication role of an instance.
@@ -1735,14 +1936,17 @@ spec:
                       type: string
                     situation:
                       description: Current phase of the instance.
+                      maxLength: 1572864
                       type: string
                     volume:
                       description: Name of the PVC.
+                      maxLength: 1572864
                       type: string
                   required:
                   - name
                   - situation
                   type: object
+                maxItems: 65536
                 type: array
                 x-kubernetes-list-map-keys:
                 - name
@@ -1753,15 +1957,19 @@ spec:
                   at:
                     description: When the new primary became writable.
                     format: date-time
+                    maxLength: 1572864
                     type: string
                   from:
                     description: Old primary.
+                    maxLength: 1572864
                     type: string
                   reason:
                     description: Why the primary changed.
+                    maxLength: 1572864
                     type: string
                   to:
                     description: New primary.
+                    maxLength: 1572864
                     type: string
                   writeGapMilliseconds:
                     description: Write downtime.
@@ -1780,15 +1988,19 @@ spec:
                   at:
                     description: When the new primary became writable.
                     format: date-time
+                    maxLength: 1572864
                     type: string
                   from:
                     description: Old primary.
+                    maxLength: 1572864
                     type: string
                   reason:
                     description: Why the primary changed.
+                    maxLength: 1572864
                     type: string
                   to:
                     description: New primary.
+                    maxLength: 1572864
                     type: string
                   writeGapMilliseconds:
                     description: Write downtime.
@@ -1807,17 +2019,23 @@ spec:
                 type: integer
               onDeletion:
                 description: Effect on the PVCs of deleting this resource now.
+                maxLength: 1572864
                 type: string
               primary:
                 description: Name of the primary instance.
+                maxLength: 1572864
                 type: string
               readyInstances:
                 description: Number of verified, serving instances.
                 format: int32
+                maximum: 2147483647.0
+                minimum: -2147483648.0
                 type: integer
               replicas:
                 description: Number of instances with a Pod, including those being removed.
                 format: int32
+                maximum: 2147483647.0
+                minimum: -2147483648.0
                 type: integer
               restore:
                 description: Progress and result of spec.restore, while it is set.
@@ -1825,6 +2043,7 @@ spec:
                   failures:
                     description: Number of Jobs that have failed.
                     format: int64
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                   percent:
@@ -1848,13 +2067,16 @@ spec:
                     properties:
                       backup:
                         description: ID of the backup that the restore started from.
+                        maxLength: 1572864
                         type: string
                       gtids:
                         description: Restored GTID set, truncated if long.
+                        maxLength: 1572864
                         type: string
                       recoveredUntil:
                         description: Commit time of the last replayed transaction, or else the time of the backup.
                         format: date-time
+                        maxLength: 1572864
                         type: string
                       replayedTransactions:
                         description: Number of transactions replayed after the backup.
@@ -1868,11 +2090,14 @@ spec:
                         type: integer
                       volumeUid:
                         description: UID of the PVC that received the data.
+                        maxLength: 1572864
                         type: string
                       warnings:
                         description: What needs attention, such as disabled scheduled events or prepared XA transactions.
                         items:
+                          maxLength: 1572864
                           type: string
+                        maxItems: 65536
                         type: array
                     required:
                     - backup
@@ -1884,9 +2109,11 @@ spec:
                   retryAt:
                     description: When the restore is tried again. Absent in the phase Failed if a retry cannot help.
                     format: date-time
+                    maxLength: 1572864
                     type: string
                   stage:
                     description: 'Current step while Running: Starting, Downloading, Replaying or Finishing.'
+                    maxLength: 1572864
                     type: string
                 type: object
               retainedVolumes:
@@ -1897,30 +2124,37 @@ spec:
                     deleteAfter:
                       description: Earliest automatic deletion, which requires a Healthy cluster. Absent if retained indefinitely.
                       format: date-time
+                      maxLength: 1572864
                       type: string
                     name:
                       description: Name of the PVC.
+                      maxLength: 1572864
                       type: string
                     reason:
                       description: Why it is retained.
+                      maxLength: 1572864
                       type: string
                     since:
                       description: When it became unused.
                       format: date-time
+                      maxLength: 1572864
                       type: string
                   required:
                   - name
                   - reason
                   type: object
+                maxItems: 65536
                 type: array
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
               selector:
                 description: Pod label selector, for autoscalers.
+                maxLength: 1572864
                 type: string
               situation:
                 description: Current phase of the cluster.
+                maxLength: 1572864
                 type: string
               warnings:
                 description: Current problems that need attention but do not change the situation.
@@ -1930,21 +2164,27 @@ spec:
                     instances:
                       description: Affected instances. Absent if the warning concerns the whole cluster.
                       items:
+                        maxLength: 1572864
                         type: string
+                      maxItems: 65536
                       type: array
                     message:
                       description: The problem, its impact and the action required.
+                      maxLength: 1572864
                       type: string
                     reason:
                       description: Kind of problem, also used as the Event reason.
+                      maxLength: 1572864
                       type: string
                   required:
                   - message
                   - reason
                   type: object
+                maxItems: 65536
                 type: array
               why:
                 description: 'Status message: the cause and any action required.'
+                maxLength: 1572864
                 type: string
             type: object
         required:
@@ -2037,6 +2277,7 @@ spec:
             properties:
               clusterUid:
                 description: UID of the cluster that was backed up.
+                maxLength: 1572864
                 type: string
               conditions:
                 description: Complete is True once the backup is in the store.
@@ -2046,9 +2287,11 @@ spec:
                     lastTransitionTime:
                       description: lastTransitionTime is the last time the condition transitioned from one status to another. This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
+                      maxLength: 1572864
                       type: string
                     message:
                       description: message is a human readable message indicating details about the transition. This may be an empty string.
+                      maxLength: 1572864
                       type: string
                     observedGeneration:
                       description: observedGeneration represents the .metadata.generation that the condition was set based upon. For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date with respect to the current state of the instance.
@@ -2056,12 +2299,15 @@ spec:
                       type: integer
                     reason:
                       description: reason contains a programmatic identifier indicating the reason for the condition's last transition. Producers of specific condition types may define expected values and meanings for this field, and whether the values are considered a guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      maxLength: 1572864
                       type: string
                     status:
                       description: status of the condition, one of True, False, Unknown.
+                      maxLength: 1572864
                       type: string
                     type:
                       description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      maxLength: 1572864
                       type: string
                   required:
                   - lastTransitionTime
@@ -2070,6 +2316,7 @@ spec:
                   - status
                   - type
                   type: object
+                maxItems: 65536
                 type: array
                 x-kubernetes-list-map-keys:
                 - type
@@ -2077,15 +2324,19 @@ spec:
               finishedAt:
                 description: When the backup succeeded or failed.
                 format: date-time
+                maxLength: 1572864
                 type: string
               id:
                 description: Identifier in the store, for spec.restore.backup.
+                maxLength: 1572864
                 type: string
               message:
                 description: Progress, result, or the problem and the action required.
+                maxLength: 1572864
                 type: string
               mysqlVersion:
                 description: Version of the server that was backed up.
+                maxLength: 1572864
                 type: string
               phase:
                 default: Pending
@@ -2098,6 +2349,7 @@ spec:
                 type: string
               size:
                 description: Compressed size, rounded, such as 1.5Gi.
+                maxLength: 1572864
                 type: string
               sizeBytes:
                 description: Compressed size in bytes.
@@ -2106,14 +2358,17 @@ spec:
                 type: integer
               stage:
                 description: 'Current step while Running: Starting, Cloning, Uploading, Verifying or Pruning.'
+                maxLength: 1572864
                 type: string
               startedAt:
                 description: When the Job was created.
                 format: date-time
+                maxLength: 1572864
                 type: string
               takenAt:
                 description: The point in time that the backup contains.
                 format: date-time
+                maxLength: 1572864
                 type: string
               verification:
                 description: Result of the test restore.
@@ -2121,9 +2376,11 @@ spec:
                   finishedAt:
                     description: When the verification finished.
                     format: date-time
+                    maxLength: 1572864
                     type: string
                   message:
                     description: What was compared, or the problem and the action required.
+                    maxLength: 1572864
                     type: string
                   restoreSeconds:
                     description: Duration of the test restore.

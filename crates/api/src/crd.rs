@@ -1,5 +1,7 @@
 //! Builds the CRDs from the Rust types, the CEL validation rules and the size limits.
 
+mod bounds;
+
 use crate::game_day::{GameDay, GameDayRun};
 use crate::rules::{self, CelRule, SIZE_LIMITS, SizeLimit};
 use crate::spec::MySQLCluster;
@@ -72,6 +74,7 @@ fn complete_crd(
         .iter_mut()
         .filter_map(|version| version.schema.as_mut());
     for schema in schemas.filter_map(|schema| schema.open_api_v3_schema.as_mut()) {
+        bounds::add_default_bounds(schema);
         visit_schemas(schema, &normalize_schema);
         for size_limit in limits {
             apply_size_limit(schema, size_limit);
