@@ -1,7 +1,7 @@
 //! Process setup for controllers: the async runtime, signal handling, HTTP servers and the
 //! Kubernetes client.
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,6 +9,7 @@ use std::time::Duration;
 use axum::Router;
 use kube::client::ClientBuilder;
 use kube::{Client, Config};
+use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use crate::leader_only::{CurrentTerm, LeaderOnlyLayer, WriteObserver};
@@ -16,6 +17,10 @@ use crate::leader_only::{CurrentTerm, LeaderOnlyLayer, WriteObserver};
 /// How long to wait for remaining tasks on exit. A connection to a dead server could otherwise
 /// delay shutdown for minutes.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The `timeoutSeconds` of every watch. The API server then ends the watch, and kube reconnects
+/// after five more seconds of silence, so a dead connection is replaced within 30 seconds.
+pub const WATCH_TIMEOUT_SECONDS: u32 = 25;
 
 /// A fatal startup error.
 #[derive(Debug, thiserror::Error)]
@@ -65,19 +70,38 @@ where
     }
 }
 
-/// Binds `address` and returns the future that serves `router` on it.
+/// Binds `address` and returns the future that serves `router` on it. `0.0.0.0` includes IPv6.
 pub async fn serve(
     address: SocketAddr,
     router: Router,
     server_name: &'static str,
 ) -> Result<impl Future<Output = ()>, ProcessError> {
-    let listener = tokio::net::TcpListener::bind(address).await;
-    let listener = listener.map_err(|source| ProcessError::Listen { address, source })?;
-    Ok(async move {
-        if let Err(error) = axum::serve(listener, router).await {
-            tracing::warn!(server = server_name, %error, "HTTP server stopped");
+    let listeners = bind(address).await;
+    let listeners = listeners.map_err(|source| ProcessError::Listen { address, source })?;
+    let servers = listeners.into_iter().map(move |listener| {
+        let router = router.clone();
+        async move {
+            if let Err(error) = axum::serve(listener, router).await {
+                tracing::warn!(server = server_name, %error, "HTTP server stopped");
+            }
         }
+    });
+    Ok(async move {
+        futures::future::join_all(servers).await;
     })
+}
+
+/// Binds both IP families for `0.0.0.0`, because probes and scrapes use the Pod's IP address, which
+/// may be IPv6. Falls back to IPv4 on a node without IPv6.
+async fn bind(address: SocketAddr) -> std::io::Result<Vec<TcpListener>> {
+    if address.ip() == Ipv4Addr::UNSPECIFIED
+        && let Ok(ipv6) = TcpListener::bind((Ipv6Addr::UNSPECIFIED, address.port())).await
+    {
+        // This succeeds only if `net.ipv6.bindv6only` keeps IPv4 off the first socket.
+        let ipv4 = TcpListener::bind((address.ip(), ipv6.local_addr()?.port())).await;
+        return Ok([ipv6].into_iter().chain(ipv4.ok()).collect());
+    }
+    Ok(vec![TcpListener::bind(address).await?])
 }
 
 async fn stop_on_signal(stop: CancellationToken) {
@@ -115,4 +139,27 @@ pub async fn leader_only_client(
     let builder =
         ClientBuilder::try_from(load_kube_config().await?).map_err(ProcessError::Client)?;
     Ok(builder.with_layer(&layer).build())
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::TcpStream;
+
+    use super::*;
+
+    /// Whether the IPv4 and the IPv6 loopback address accept a connection.
+    async fn reachable(address: &str) -> (bool, bool) {
+        let listeners = bind(address.parse().unwrap()).await.unwrap();
+        let port = listeners[0].local_addr().unwrap().port();
+        let ipv4 = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await;
+        let ipv6 = TcpStream::connect((Ipv6Addr::LOCALHOST, port)).await;
+        (ipv4.is_ok(), ipv6.is_ok())
+    }
+
+    #[tokio::test]
+    async fn only_the_unspecified_address_includes_ipv6() {
+        let has_ipv6 = TcpListener::bind((Ipv6Addr::LOCALHOST, 0)).await.is_ok();
+        assert_eq!(reachable("0.0.0.0:0").await, (true, has_ipv6));
+        assert_eq!(reachable("127.0.0.1:0").await, (true, false));
+    }
 }

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::core::v1::{ObjectReference, Pod, Service};
+use k8s_openapi::api::core::v1::{ObjectReference, Pod, PodStatus, Service};
 use k8s_openapi::api::discovery::v1::{Endpoint, EndpointConditions, EndpointSlice};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
@@ -173,11 +173,28 @@ fn selector_matches(service: &Service, labels: &BTreeMap<String, String>) -> boo
     })
 }
 
+fn ip_family(address: &str) -> &'static str {
+    match address.contains(':') {
+        true => "IPv6",
+        false => "IPv4",
+    }
+}
+
+/// Prefers the Service's primary IP family, which can differ from that of a dual-stack Pod.
+fn pod_address<'a>(service: &Service, status: &'a PodStatus) -> Option<&'a String> {
+    let spec = service.spec.as_ref();
+    let family = spec.and_then(|spec| spec.ip_families.as_ref()?.first());
+    let mut addresses = status.pod_ips.iter().flatten().map(|address| &address.ip);
+    addresses
+        .find(|address| family.is_some_and(|family| family == ip_family(address)))
+        .or(status.pod_ip.as_ref())
+}
+
 /// Copies the Service's labels, so that the watch finds the slice, and its owner, so that it is
 /// garbage collected. Returns `None` if the Pod has no IP address.
 fn build_slice(name: &str, service: &Service, pod: &Pod) -> Option<EndpointSlice> {
     let status = pod.status.as_ref()?;
-    let address = status.pod_ip.clone()?;
+    let address = pod_address(service, status)?.clone();
     let mut all = service.labels().clone();
     all.insert(SERVICE_NAME_LABEL.to_owned(), service.name_any());
     all.insert(MANAGED_BY_LABEL.to_owned(), labels::KATAZUKE.to_owned());
@@ -209,12 +226,7 @@ fn build_slice(name: &str, service: &Service, pod: &Pod) -> Option<EndpointSlice
             owner_references: service.metadata.owner_references.clone(),
             ..ObjectMeta::default()
         },
-        address_type: if address.contains(':') {
-            "IPv6"
-        } else {
-            "IPv4"
-        }
-        .to_owned(),
+        address_type: ip_family(&address).to_owned(),
         endpoints: Some(vec![endpoint]),
         ports: Some(vec![manifests::endpoint_port()]),
     })
@@ -237,6 +249,20 @@ mod tests {
         assert!(!selects(json!({"role": "primary", "track": "blue"})));
         assert!(!selects(json!({})));
         assert!(!selects(Value::Null));
+    }
+
+    #[test]
+    fn endpoint_has_node_name_and_ip_family_of_service() {
+        let service = from_value(json!({"spec": {"ipFamilies": ["IPv6"]}})).unwrap();
+        let pod = json!({
+            "spec": {"nodeName": "node-1", "containers": []},
+            "status": {"podIP": "10.0.0.2", "podIPs": [{"ip": "10.0.0.2"}, {"ip": "fd00::2"}]},
+        });
+        let slice = build_slice("ours", &service, &from_value(pod).unwrap()).unwrap();
+        assert_eq!(slice.address_type, "IPv6");
+        let endpoint = &slice.endpoints.unwrap()[0];
+        assert_eq!(endpoint.addresses, ["fd00::2"]);
+        assert_eq!(endpoint.node_name.as_deref(), Some("node-1"));
     }
 
     #[test]
