@@ -6,9 +6,9 @@ use std::str::FromStr;
 use tracing_subscriber::EnvFilter;
 
 /// Prepended to every filter. kube logs each failed request at ERROR, which Katazuke reserves for
-/// problems that need attention, and callers already log failures with context. A user directive
-/// for the same target takes precedence.
-const BASE_DIRECTIVE: &str = "kube_client::client::builder=off";
+/// problems that need attention, and callers already log failures with context. kube's watcher also
+/// warns on every retry of a forbidden watch. A user directive for the same target takes precedence.
+const BASE_DIRECTIVE: &str = "kube_client::client::builder=off,kube_runtime::watcher=off";
 /// Maximum length of a filter.
 const MAX_FILTER_BYTES: usize = 1000;
 

@@ -46,6 +46,8 @@ struct Server {
     /// Cancelling this closes the server's watches, with 410 Gone if `gone` is set.
     watches: CancellationToken,
     gone: bool,
+    /// Whether cancelled watches stay open without delivering anything.
+    silent: bool,
 }
 
 struct Shared {
@@ -129,12 +131,22 @@ impl FakeApi {
     pub fn break_watches(&self, server: usize, gone: bool) {
         let former = {
             let server = &mut self.0.servers.lock().unwrap()[server];
-            server.gone = gone;
+            (server.gone, server.silent) = (gone, false);
             std::mem::take(&mut server.watches)
         };
         if gone {
             self.with_store(|store| store.compacted = store.version());
         }
+        former.cancel();
+    }
+
+    /// Makes a server's open watches hang, like connections that a load balancer has dropped.
+    pub fn silence_watches(&self, server: usize) {
+        let former = {
+            let server = &mut self.0.servers.lock().unwrap()[server];
+            server.silent = true;
+            std::mem::take(&mut server.watches)
+        };
         former.cancel();
     }
 

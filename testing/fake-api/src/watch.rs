@@ -1,5 +1,7 @@
 //! Watch streams, with optional lag, duplicated or dropped events, disconnects and expiry.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use futures::stream;
 use http_body_util::{BodyExt, StreamBody};
@@ -21,6 +23,8 @@ struct WatchStream {
     since: u64,
     event_count: u32,
     cancellation: CancellationToken,
+    /// When the request's `timeoutSeconds` have passed.
+    deadline: Instant,
     finished: bool,
 }
 
@@ -36,7 +40,10 @@ pub(crate) fn start(api: &FakeApi, server: usize, asked: &ApiRequest) -> Respons
     let since = asked
         .query("resourceVersion")
         .and_then(|version| version.parse().ok());
+    let timeout = asked.query("timeoutSeconds");
+    let timeout = timeout.map_or(1800, |seconds| seconds.parse().unwrap());
     let watching = WatchStream {
+        deadline: Instant::now() + Duration::from_secs(timeout),
         api: api.clone(),
         server,
         request: asked.clone(),
@@ -86,9 +93,14 @@ impl WatchStream {
                 biased;
                 () = self.cancellation.cancelled() => {
                     self.finished = true;
-                    let gone = self.api.0.servers.lock().unwrap()[self.server].gone;
+                    let Server { gone, silent, .. } =
+                        self.api.0.servers.lock().unwrap()[self.server].clone();
+                    if silent {
+                        std::future::pending::<()>().await;
+                    }
                     return gone.then(|| self.expire());
                 }
+                () = tokio::time::sleep_until(self.deadline) => return None,
                 () = late => {}
                 () = changed, if wait.is_none() => {}
             }

@@ -18,6 +18,7 @@ pub(crate) async fn report_missing_clusters(context: Arc<Context>) {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let mut keys = caches.backups.keys();
         keys.retain(|key| caches.clusters.get(key, &key.name).is_none());
+        keys.retain(|key| !caches.clusters.is_unreadable(key));
         for key in keys {
             let message = format!(
                 "MySQLCluster {} does not exist in namespace {}. Create it, or delete this \

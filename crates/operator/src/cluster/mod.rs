@@ -15,3 +15,4 @@ pub mod resources;
 pub(crate) mod role_labels;
 pub mod supervisor;
 pub(crate) mod terminating_namespace;
+mod unreadable;

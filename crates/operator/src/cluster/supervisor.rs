@@ -59,6 +59,8 @@ pub async fn run(context: Arc<Context>, trigger: ReconcileTrigger, ended: Cancel
     let mut changed = trigger.subscribe();
     let orphans = crate::backup::report_missing_clusters(context.clone());
     let _orphans = AbortOnDropHandle::new(tokio::spawn(orphans));
+    let unreadable = super::unreadable::report_unreadable_objects(context.clone());
+    let _unreadable = AbortOnDropHandle::new(tokio::spawn(unreadable));
     let mut clusters = ClusterSupervisor {
         cleanup_tasks: clusters_needing_cleanup(&context.caches)
             .into_iter()

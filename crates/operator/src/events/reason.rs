@@ -105,6 +105,10 @@ pub enum EventReason {
     StatusBehind,
     /// `status.ha` cannot be parsed.
     RecordUnreadable,
+    /// A watched object cannot be deserialized.
+    ObjectUnreadable,
+    /// The `adopt-volumes` annotation is malformed or has no effect.
+    AdoptionRefused,
     /// Commits are waiting for semi-sync replicas or the primary's disk.
     WritesWaiting,
     /// The primary's volume is full.
@@ -247,6 +251,8 @@ impl EventReason {
             | Self::ApplierBroken
             | Self::StatusBehind
             | Self::RecordUnreadable
+            | Self::ObjectUnreadable
+            | Self::AdoptionRefused
             | Self::WritesWaiting
             | Self::DiskFull
             | Self::Unprotected
@@ -330,6 +336,8 @@ impl EventReason {
             Self::ApplierBroken => "ApplierBroken",
             Self::StatusBehind => "StatusBehind",
             Self::RecordUnreadable => "RecordUnreadable",
+            Self::ObjectUnreadable => "ObjectUnreadable",
+            Self::AdoptionRefused => "AdoptionRefused",
             Self::WritesWaiting => "WritesWaiting",
             Self::DiskFull => "DiskFull",
             Self::Unprotected => "Unprotected",

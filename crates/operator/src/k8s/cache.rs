@@ -4,6 +4,7 @@
 
 mod index;
 mod reflector;
+mod unreadable;
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -17,6 +18,7 @@ use serde::de::DeserializeOwned;
 
 pub use index::NamespacedName;
 pub use reflector::{LiveLookup, LookupFn, run_reflector, trust_delete_events};
+pub use unreadable::UnreadableObject;
 
 /// Namespace and name of a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -62,6 +64,7 @@ struct CacheState<K> {
     /// The relist in progress, which replaces `index` when it completes.
     relist: Option<ClusterIndex<K>>,
     synced: bool,
+    unreadable: unreadable::UnreadableObjects,
 }
 
 /// The cached objects of one kind.
@@ -80,6 +83,7 @@ where
             index: ClusterIndex::default(),
             relist: None,
             synced: false,
+            unreadable: unreadable::UnreadableObjects::default(),
         };
         Arc::new(Self {
             inner: RwLock::new(inner),

@@ -135,6 +135,7 @@ pub(crate) enum ErrorStep {
     HaPass,
     Action,
     Backup,
+    Watch,
 }
 
 impl ErrorStep {
@@ -146,6 +147,7 @@ impl ErrorStep {
             Self::HaPass => "clustering",
             Self::Action => "act",
             Self::Backup => "backup",
+            Self::Watch => "watch",
         }
     }
 }

@@ -33,3 +33,4 @@ mod terminating_pvcs;
 mod user_provided_secret;
 mod volumes;
 mod warnings;
+mod watches;

@@ -218,6 +218,9 @@ fn is_deletion_blocked(pvc: &PersistentVolumeClaim, uid: &str) -> bool {
 pub(crate) fn clusters_needing_cleanup(caches: &Caches) -> Vec<(ClusterKey, String)> {
     let mut clusters = Vec::new();
     for key in caches.pvcs.keys() {
+        if caches.clusters.is_unreadable(&key) {
+            continue;
+        }
         let successor = caches.clusters.get(&key, &key.name);
         for pvc in caches.pvcs.for_cluster(&key).values() {
             let Some(uid) = pvc.labels().get(labels::CLUSTER_UID) else {

@@ -24,6 +24,13 @@ impl NamespacedName {
     }
 }
 
+impl From<&ClusterKey> for NamespacedName {
+    fn from(key: &ClusterKey) -> Self {
+        let ClusterKey { namespace, name } = key.clone();
+        Self { namespace, name }
+    }
+}
+
 pub(super) struct ClusterIndex<K> {
     by_cluster: BTreeMap<ClusterKey, BTreeMap<String, Arc<K>>>,
     clusters: BTreeMap<NamespacedName, ClusterKey>,

@@ -1,6 +1,8 @@
 //! Updates a cache from a watch. A watch with a label selector also reports a deletion when an
 //! object only loses the label, so deletions are confirmed with a live lookup. If that fails, the
 //! object stays cached and the lookup is retried.
+//!
+//! Objects are deserialized one by one, so that an unreadable object affects no other.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -9,12 +11,13 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::future::BoxFuture;
-use kube::runtime::utils::Backoff;
-use kube::runtime::{WatchStreamExt, watcher};
+use kube::runtime::watcher;
 use kube::{Api, Resource, ResourceExt};
+use leader::process::WATCH_TIMEOUT_SECONDS;
 use serde::de::DeserializeOwned;
-use tokio::time::{MissedTickBehavior, interval};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
 
+use super::unreadable::Guarded;
 use super::{Cache, ClusterKey, NamespacedName};
 
 /// The result of looking up an object that a watch reported as deleted.
@@ -55,12 +58,21 @@ pub async fn run_reflector<K>(
         lookup,
         unconfirmed: BTreeMap::new(),
     };
-    let mut events = std::pin::pin!(watcher(api, config).backoff(WatchBackoff::default()));
+    let namespace = api.namespace().map(str::to_owned);
+    let api = guarded_api::<K>(api.into_client(), namespace.as_deref());
+    let mut events = std::pin::pin!(watcher(api, config.timeout(WATCH_TIMEOUT_SECONDS)));
+    let mut failures = WatchFailures::default();
     let mut retry_timer = interval(LOOKUP_RETRY_INTERVAL);
     retry_timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
+        let next_event = async {
+            if let Some(retry_at) = failures.retry_at.filter(|at| *at > Instant::now()) {
+                sleep_until(retry_at).await;
+            }
+            events.next().await
+        };
         let event = tokio::select! {
-            event = events.next() => event,
+            event = next_event => event,
             _ = retry_timer.tick(), if !reflector.unconfirmed.is_empty() => {
                 reflector.retry_lookups().await.into_iter().for_each(&on_change);
                 continue;
@@ -68,6 +80,13 @@ pub async fn run_reflector<K>(
         };
         match event {
             Some(Ok(event)) => {
+                // Every attempt to list starts with `Init`, and a later page can still fail.
+                if !matches!(event, watcher::Event::Init | watcher::Event::InitApply(_)) {
+                    failures = WatchFailures::default();
+                }
+                let Some(event) = reflector.cache.resolve_unreadable(event) else {
+                    continue;
+                };
                 let event = event.modify(|object| {
                     object.managed_fields_mut().clear();
                     strip(object);
@@ -78,9 +97,23 @@ pub async fn run_reflector<K>(
                     .into_iter()
                     .for_each(&on_change);
             }
-            Some(Err(error)) => tracing::warn!(kind, %error, "watch failed, restarting it"),
+            Some(Err(error)) => {
+                if failures.record(error.to_string(), Instant::now()) {
+                    tracing::warn!(kind, %error, "watch failed, restarting it");
+                }
+            }
             None => return,
         }
+    }
+}
+
+fn guarded_api<K: Resource<DynamicType = ()>>(
+    client: kube::Client,
+    namespace: Option<&str>,
+) -> Api<Guarded<K>> {
+    match namespace {
+        Some(namespace) => Api::namespaced_with(client, namespace, &()),
+        None => Api::all(client),
     }
 }
 
@@ -179,24 +212,30 @@ async fn look_up_all<K: Send + Sync + 'static>(
 /// Exponential backoff for failed watches. The cap is low because the cache and status are stale in
 /// the meantime. There is no jitter, so that tests are reproducible.
 #[derive(Default)]
-struct WatchBackoff(u32);
+struct WatchFailures {
+    count: u32,
+    last_error: String,
+    retry_at: Option<Instant>,
+}
 
 const INITIAL_BACKOFF: Duration = Duration::from_millis(500);
 const MAX_BACKOFF: Duration = Duration::from_secs(5);
+/// A watch without events shows its recovery only by not failing. Longer than a list may take.
+const RECOVERY_PERIOD: Duration = Duration::from_mins(2);
 
-impl Iterator for WatchBackoff {
-    type Item = Duration;
-
-    fn next(&mut self) -> Option<Duration> {
-        let delay = INITIAL_BACKOFF.saturating_mul(1 << self.0.min(10));
-        self.0 = self.0.saturating_add(1);
-        Some(delay.min(MAX_BACKOFF))
-    }
-}
-
-impl Backoff for WatchBackoff {
-    fn reset(&mut self) {
-        self.0 = 0;
+impl WatchFailures {
+    /// Schedules the retry. Returns whether the error differs from the previous one, so that a
+    /// permanently forbidden watch is logged once.
+    fn record(&mut self, error: String, now: Instant) -> bool {
+        if self.retry_at.is_some_and(|at| now > at + RECOVERY_PERIOD) {
+            *self = Self::default();
+        }
+        let delay = INITIAL_BACKOFF.saturating_mul(1 << self.count.min(10));
+        self.count = self.count.saturating_add(1);
+        self.retry_at = Some(now + delay.min(MAX_BACKOFF));
+        let is_new = self.last_error != error;
+        self.last_error = error;
+        is_new
     }
 }
 
@@ -243,6 +282,22 @@ mod tests {
             reflector.handle_event(Event::InitApply(node(name))).await;
         }
         reflector.handle_event(Event::InitDone).await;
+    }
+
+    #[test]
+    fn watch_error_is_new_after_a_change_or_recovery() {
+        let (mut failures, start) = (WatchFailures::default(), Instant::now());
+        let errors = [
+            ("403", 0),
+            ("403", 1),
+            ("500", 2),
+            ("500", 60),
+            ("500", 600),
+        ];
+        let is_new = errors.map(|(error, seconds)| {
+            failures.record(error.to_owned(), start + Duration::from_secs(seconds))
+        });
+        assert_eq!(is_new, [true, false, true, false, true]);
     }
 
     #[tokio::test]

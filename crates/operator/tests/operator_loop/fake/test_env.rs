@@ -296,7 +296,9 @@ fn sync_ha_record(ground: &Mutex<SimulationState>, clock: Clock, change: &Change
     if change.kind != "MODIFIED" {
         return stage.delete_record();
     }
-    let cluster = serde_json::from_value(change.object.clone()).unwrap();
+    let Ok(cluster) = serde_json::from_value(change.object.clone()) else {
+        return;
+    };
     let older = |record: &katazuke_core::Record| record.version < stage.recorded_version();
     // One that cannot be read was damaged by a test.
     if let Ok(record) = operator::cluster::record::read_ha_record(&cluster) {
