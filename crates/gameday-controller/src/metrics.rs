@@ -11,6 +11,7 @@ use api::{DrillRecord, GameDay, GameDayRun, GameDayRunStatus, RunPhase, Verdict}
 use futures::FutureExt;
 use http::Method;
 use kube::ResourceExt;
+use kube::core::DeserializeGuard;
 use kube::runtime::reflector::{self, Store};
 use leader::WriteObserver;
 use prometheus_client::collector::Collector;
@@ -107,7 +108,10 @@ impl WriteObserver for Metrics {
 #[derive(Clone, Default)]
 pub(crate) struct ResourceCache(Arc<Mutex<Option<ReflectorStores>>>);
 
-pub(crate) type ReflectorStores = (Store<GameDayRun>, Store<GameDay>);
+pub(crate) type ReflectorStores = (
+    Store<DeserializeGuard<GameDayRun>>,
+    Store<DeserializeGuard<GameDay>>,
+);
 
 impl ResourceCache {
     pub(crate) fn set_stores(&self, stores: Option<ReflectorStores>) {
@@ -141,9 +145,18 @@ impl ResourceCache {
         let stores = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let all = stores
             .as_ref()
-            .map(|(runs, days)| (runs.state(), days.state()));
+            .map(|(runs, days)| (readable_objects(runs), readable_objects(days)));
         all.unwrap_or_default()
     }
+}
+
+fn readable_objects<K>(store: &Store<DeserializeGuard<K>>) -> Vec<Arc<K>>
+where
+    K: kube::Resource<DynamicType = ()> + Clone + 'static,
+{
+    let objects = store.state().into_iter();
+    let readable = objects.filter_map(|object| object.0.clone().ok());
+    readable.map(Arc::new).collect()
 }
 
 fn is_store_ready<K>(store: &Store<K>) -> bool

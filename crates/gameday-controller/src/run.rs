@@ -15,6 +15,7 @@ use dial::{Dialer, TcpTlsDialer};
 use futures::{FutureExt, Stream, StreamExt};
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::api::ListParams;
+use kube::core::DeserializeGuard;
 use kube::runtime::reflector::ObjectRef;
 use kube::runtime::{Controller, controller, watcher};
 use kube::{Api, Client, Resource, ResourceExt};
@@ -162,37 +163,25 @@ async fn run_as_leader(context: Arc<Context>, namespace: Option<&str>, ended: Ca
     let client = context.client.clone();
     let (all_days, all_runs) = match namespace {
         Some(namespace) => (
-            Api::<GameDay>::namespaced(client.clone(), namespace),
-            Api::<GameDayRun>::namespaced(client, namespace),
+            Api::<DeserializeGuard<GameDay>>::namespaced(client.clone(), namespace),
+            Api::<DeserializeGuard<GameDayRun>>::namespaced(client, namespace),
         ),
         None => (Api::all(client.clone()), Api::all(client)),
     };
-    let watch_config = watcher::Config::default();
+    let watch_config = watcher::Config::default().timeout(process::WATCH_TIMEOUT_SECONDS);
     let runs = Controller::new(all_runs.clone(), watch_config.clone());
     let days = Controller::new(all_days, watch_config.clone());
     let stores = (runs.store(), days.store());
     context.metrics.cache.set_stores(Some(stores));
     let runs = runs.run(
-        |run, context| {
-            reconcile_with_error_handling(
-                run.object_ref(&()),
-                run_reconciler::reconcile(run, context.clone()),
-                context,
-            )
-        },
+        |run, context| reconcile_if_readable(run, context, run_reconciler::reconcile),
         infallible_error_policy,
         context.clone(),
     );
     let days = days
         .watches(all_runs.clone(), watch_config, owning_game_day)
         .run(
-            |day, context| {
-                reconcile_with_error_handling(
-                    day.object_ref(&()),
-                    game_day_reconciler::reconcile(day, context.clone()),
-                    context,
-                )
-            },
+            |day, context| reconcile_if_readable(day, context, game_day_reconciler::reconcile),
             infallible_error_policy,
             context.clone(),
         );
@@ -210,14 +199,16 @@ async fn run_as_leader(context: Arc<Context>, namespace: Option<&str>, ended: Ca
     }
 }
 
-#[expect(clippy::needless_pass_by_value, reason = "signature required by kube")]
-fn owning_game_day(run: GameDayRun) -> Option<ObjectRef<GameDay>> {
+fn owning_game_day(
+    run: DeserializeGuard<GameDayRun>,
+) -> Option<ObjectRef<DeserializeGuard<GameDay>>> {
+    let run = run.0.ok()?;
     let day = run.spec.game_day.as_deref().map(ObjectRef::new)?;
     Some(day.within(&run.namespace()?))
 }
 
 /// Removes the history files of runs that no longer exist.
-async fn prune_stale_histories(context: &Context, runs: &Api<GameDayRun>) {
+async fn prune_stale_histories(context: &Context, runs: &Api<DeserializeGuard<GameDayRun>>) {
     match runs.list_metadata(&ListParams::default()).await {
         Ok(runs) => {
             let existing: BTreeSet<String> = runs.iter().filter_map(ResourceExt::uid).collect();
@@ -256,6 +247,36 @@ async fn drive_controller<K>(
 fn count_error(context: &Context, [step, reason]: [&'static str; 2]) {
     let labels = ErrorLabels { step, reason };
     context.metrics.errors.get_or_create(&labels).inc();
+}
+
+/// Reconciles the object, or reports that it does not deserialize and waits for it to change.
+async fn reconcile_if_readable<K, F>(
+    object: Arc<DeserializeGuard<K>>,
+    context: Arc<Context>,
+    reconcile: impl FnOnce(Arc<K>, Arc<Context>) -> F,
+) -> Result<controller::Action, Infallible>
+where
+    K: Resource<DynamicType = ()> + Clone,
+    F: Future<Output = ReconcileResult>,
+{
+    let reference = object.object_ref(&());
+    let error = match &object.0 {
+        Ok(object) => {
+            let pass = reconcile(Arc::new(object.clone()), context.clone());
+            return reconcile_with_error_handling(reference, pass, context).await;
+        }
+        Err(error) => error,
+    };
+    let (kind, name, namespace) = (K::kind(&()), object.name_any(), object.namespace());
+    count_error(&context, ["watch", "ObjectUnreadable"]);
+    tracing::error!(%kind, namespace, name, %error, "failed to deserialize an object");
+    let note = format!(
+        "The game day controller cannot read {kind} {name}, so it is not reconciled. Correct the \
+         invalid value with kubectl edit. Cause: {error}."
+    );
+    let event = GameDayEvent::new(EventReason::PassFailed, note);
+    context.events.publish(&reference, event).await;
+    Ok(controller::Action::await_change())
 }
 
 /// Runs one reconciliation, reporting errors and catching panics so that others are unaffected.

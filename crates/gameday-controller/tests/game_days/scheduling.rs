@@ -84,3 +84,22 @@ async fn follows_schedule_across_leader_changes() {
     assert_eq!(broken, 4, "{:#?}", world.events());
     drop(controller);
 }
+
+#[tokio::test(start_paused = true)]
+async fn unreadable_game_day_is_reported_and_affects_no_other() {
+    let world = TestEnvironment::start();
+    create_game_day(&world);
+    let mut broken = world.api.get("gamedays", NAMESPACE, "weekly").unwrap();
+    broken["metadata"] = json!({"name": "broken", "namespace": NAMESPACE});
+    broken["spec"]["historyLimit"]["passed"] = json!(3_000_000_000_u64);
+    world.api.put(GROUP, "gamedays", broken);
+    let _controller = ControllerProcess::start(&world, "gameday-0");
+    let is_reconciled = |world: &TestEnvironment| {
+        let day = world.api.get("gamedays", NAMESPACE, "weekly").unwrap();
+        let events = json!(world.api.all("events")).to_string();
+        day["status"]["why"].is_string() && events.contains("cannot read GameDay broken")
+    };
+    world
+        .wait_until("a status and an Event", is_reconciled)
+        .await;
+}
