@@ -12,6 +12,7 @@
 //! A single hex digit abbreviates the UUID that repeats it. Omitted values default to a steady
 //! state: the Pod is running and the agent's report is at the record's version.
 
+mod adoption;
 mod cluster;
 mod disk;
 mod parse;

@@ -1,6 +1,7 @@
 //! The snapshot of a cluster that one pass decides on. Times are already converted to durations, so
 //! no clock is needed. A failed observation is [`Seen::Unknown`], not absent.
 
+mod adoption;
 mod desired;
 mod drift;
 mod manual_changes;
@@ -23,6 +24,7 @@ use crate::requests::approval::Approval;
 use crate::storage::disk_space::DiskSpace;
 use crate::storage::fsync_latency::FsyncLatency;
 
+pub use adoption::{AdoptionFacts, IgnoredAdoption};
 pub use desired::{
     DeferredChanges, ManualFences, OperatingMode, ReadPolicy, RebuildPolicy, ReplicaShortagePolicy,
     ScaleDownPolicy, Spec, SwitchoverRequest, WaitDurations,
@@ -99,6 +101,8 @@ pub struct Observed {
     pub manual_fences: ManualFences,
     /// Unrecognized annotation keys, without the `mysql.katazuke.dev/` prefix.
     pub unknown_annotations: Vec<String>,
+    /// The PVCs of earlier clusters, and the request to adopt them.
+    pub adoption: AdoptionFacts,
     /// The endpoints of the primary Service, if known.
     pub primary_endpoints: Option<PrimaryEndpoints>,
     /// How long each timed condition has held.

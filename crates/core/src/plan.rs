@@ -22,7 +22,7 @@ use crate::observed::{Observed, OperatingMode};
 use crate::record::{Ordinal, Record};
 use crate::replication::classified::Classified;
 use crate::replication::roles;
-use crate::requests::approval;
+use crate::requests::{adoption, approval};
 use crate::situation::{Judgement, Situation};
 use crate::storage::terminating_pvc;
 
@@ -140,6 +140,9 @@ fn plan_for_situation(observed: &Classified<'_>, judgement: &Judgement) -> Plan 
 /// With a stale HA record, only writes an approved reconstruction or creates Pods so that the
 /// agents can report (R4).
 fn plan_stale_record(observed: &Observed, judgement: &Judgement) -> Plan {
+    if adoption::awaits_adoption(observed) {
+        return Plan::NeedsHuman(judgement.why.clone());
+    }
     if let Some(adopted) = approval::approved_adoption(observed) {
         return Plan::Do(vec![Action::WriteRecord(Box::new(
             adopted.to_record(observed),

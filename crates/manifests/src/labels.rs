@@ -42,6 +42,8 @@ pub const RETAINED_GTIDS: &str = "mysql.katazuke.dev/retained-gtids";
 pub const SWITCHOVER: &str = "mysql.katazuke.dev/switchover";
 /// Cluster annotation: comma-separated names of manually fenced instances.
 pub const FENCED: &str = "mysql.katazuke.dev/fenced";
+/// Cluster annotation: the UID of an earlier cluster whose volumes and other objects to adopt.
+pub const ADOPT_VOLUMES: &str = "mysql.katazuke.dev/adopt-volumes";
 /// The tool that manages an object.
 pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 /// Value of [`MANAGED_BY`].

@@ -57,6 +57,7 @@ impl Simulation {
             request: self.api.request.clone(),
             invalid_request: None,
             unknown_annotations: Vec::new(),
+            adoption: katazuke_core::observed::AdoptionFacts::default(),
             primary_endpoints: None,
             is_rolling_out: false,
             approvals: self.api.consents.clone(),

@@ -2,7 +2,7 @@
 
 use super::Render;
 use super::command::DELETE_PVC_WARNING;
-use crate::observed::{Observed, OperatingMode, UnusedPvc};
+use crate::observed::{IgnoredAdoption, Observed, OperatingMode, UnusedPvc};
 use crate::reason::{AdoptionBlocker, AdoptionReason, RecordSourceGap};
 
 impl Render for RecordSourceGap {
@@ -110,19 +110,23 @@ impl Render for AdoptionBlocker {
 impl Render for AdoptionReason {
     fn render(&self, observed: &Observed) -> String {
         match self {
+            Self::ForeignPvcs => format!(
+                "PVCs of an earlier MySQLCluster with this name exist, so no instance is started. \
+                 The MySQLCluster was restored from a backup or recreated without spec.adopt. {}",
+                adopt_or_start_empty(observed)
+            ),
             Self::ForeignVolume(instance) => format!(
-                "The volume of {} has no HA record of the cluster in spec.adopt, so the operator \
-                 makes no changes. Recreate the MySQLCluster so that spec.adopt has the UID in \
-                 the PVCs' label mysql.katazuke.dev/cluster-uid.",
+                "The volume of {} has no HA record of the adopted cluster, so the operator makes \
+                 no changes. Set annotation mysql.katazuke.dev/adopt-volumes to the UID of the \
+                 MySQLCluster that last ran on these volumes.",
                 observed.name(*instance)
             ),
             Self::UnexpectedData(instance) => format!(
                 "The volume of {} contains data but status.ha is empty, so the operator makes no \
-                 changes. The MySQLCluster was recreated over retained PVCs, or its status was \
-                 lost. To use the data, restore status.ha or recreate the MySQLCluster with \
-                 spec.adopt. To start empty, use another cluster name. {DELETE_PVC_WARNING} If \
-                 the data is not needed, you can instead delete the retained PVCs.",
-                observed.name(*instance)
+                 changes. The MySQLCluster was recreated without spec.adopt, or its status was \
+                 lost. Restore status.ha if you have a copy. {}",
+                observed.name(*instance),
+                adopt_or_start_empty(observed)
             ),
             Self::NewerVersion { instance, version } => format!(
                 "{STATUS_OUTDATED} It has version {}, but {} has seen version {version}. Restore \
@@ -136,36 +140,69 @@ impl Render for AdoptionReason {
                 blocker.render(observed)
             ),
             Self::CannotAdopt(blocker) => format!(
-                "The volumes selected by spec.adopt cannot be adopted at present. {}",
+                "The existing volumes cannot be adopted at present. {}",
                 blocker.render(observed)
             ),
             Self::Adopting { primary, version } => format!(
-                "The volumes selected by spec.adopt are being adopted with {} as primary (HA \
+                "The existing volumes are being adopted with {} as primary (HA \
                  record version {version}).",
                 observed.name(*primary)
             ),
             Self::Paused { primary, version } => format!(
-                "Adoption (spec.adopt) is waiting for spec.paused to be false. {} then becomes \
+                "Adoption is waiting for spec.paused to be false. {} then becomes \
                  primary (HA record version {version}).",
                 observed.name(*primary)
             ),
-            Self::ListingPvcs => {
-                "Adoption (spec.adopt) is waiting for the PVCs to be listed.".to_owned()
-            }
+            Self::ListingPvcs => "Adoption is waiting for the PVCs to be listed.".to_owned(),
             Self::AwaitingAgents => {
-                "Adoption (spec.adopt) is waiting for the agents to report the contents of their \
+                "Adoption is waiting for the agents to report the contents of their \
                  volumes."
                     .to_owned()
             }
+            Self::MissingPvcs(instances) if observed.adoption.has_foreign_data => format!(
+                "Adoption is blocked because no retained PVC exists for {}. PVCs with another \
+                 cluster UID exist. To use their data, run {}.",
+                observed.names(instances.iter().copied()),
+                adopt_command(observed)
+            ),
             Self::MissingPvcs(instances) => format!(
-                "Adoption (spec.adopt) is blocked because no retained PVC exists for {}. The \
+                "Adoption is blocked because no retained PVC exists for {}. The \
                  operator does not create empty replacements. Set spec.replicas to the number of \
-                 instances that have a PVC, and check that spec.adopt matches their label \
-                 mysql.katazuke.dev/cluster-uid.",
+                 instances that have a PVC, and check that the adopted UID matches their \
+                 label mysql.katazuke.dev/cluster-uid.",
                 observed.names(instances.iter().copied())
             ),
         }
     }
+}
+
+impl Render for IgnoredAdoption {
+    fn render(&self, observed: &Observed) -> String {
+        let cause = match self {
+            Self::Malformed => "its value is not a UID",
+            Self::OwnUid => "it names this MySQLCluster instead of an earlier one",
+            Self::NoPvcs => "no PVC has its value in the label mysql.katazuke.dev/cluster-uid",
+            Self::HasRecord => {
+                return "the cluster already has an HA record that does not use those PVCs. \
+                        Remove the annotation."
+                    .to_owned();
+            }
+        };
+        format!("{cause}. Remove it, or run {}.", adopt_command(observed))
+    }
+}
+
+fn adopt_command(observed: &Observed) -> String {
+    let (cluster, namespace) = (&observed.cluster, &observed.namespace);
+    format!("`kubectl katazuke adopt {cluster} -n {namespace}`")
+}
+
+fn adopt_or_start_empty(observed: &Observed) -> String {
+    format!(
+        "To use the data, run {}. To start empty, use another cluster name. {DELETE_PVC_WARNING} \
+         If the data is not needed, you can instead delete the retained PVCs.",
+        adopt_command(observed)
+    )
 }
 
 const STATUS_OUTDATED: &str = "The HA record in status.ha was lost or restored from an older \

@@ -170,6 +170,11 @@ impl Render for AnnotationProblem {
                     .collect::<Vec<_>>()
                     .join(", ")
             ),
+            Self::AdoptVolumes(cause) => format!(
+                "{} {}",
+                ignored(AnnotationKind::AdoptVolumes.as_str()),
+                cause.render(observed)
+            ),
             Self::Approval(kind, blocker) => {
                 format!("{} {}", ignored(kind.as_str()), blocker.render(observed))
             }

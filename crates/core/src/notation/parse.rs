@@ -54,6 +54,7 @@ pub fn parse_snapshot(text: &str) -> std::result::Result<Observed, ParseError> {
         approvals: Vec::new(),
         manual_fences: ManualFences::default(),
         unknown_annotations: Vec::new(),
+        adoption: crate::observed::AdoptionFacts::default(),
         primary_endpoints: None,
         waits: WaitDurations::default(),
     };
@@ -123,6 +124,7 @@ fn parse_line(observed: &mut Observed, line: &str) -> Result<()> {
             observed.primary_endpoints = Some(route);
             return Ok(());
         }
+        "adoption" => return super::adoption::parse(&mut observed.adoption, rest),
         "unknown" => {
             observed.unknown_annotations.push(rest.trim().to_owned());
             return Ok(());

@@ -52,6 +52,7 @@ pub fn format_snapshot(observed: &Observed) -> String {
         let all: Vec<String> = managed.chain(fallback).collect();
         lines.push(format!("writers: {}", all.join(",")));
     }
+    lines.extend(super::adoption::format(observed.adoption));
     for key in &observed.unknown_annotations {
         lines.push(format!("unknown: {key}"));
     }

@@ -52,7 +52,7 @@ pub struct Spec {
     pub keep_old_volume_seconds: u64,
     /// Retention of rolled-back transactions; 0 means forever.
     pub keep_archive_seconds: u64,
-    /// Whether `spec.adopt` names a deleted cluster whose volumes are reused.
+    /// Whether `spec.adopt` or the `adopt-volumes` annotation names a deleted cluster whose volumes are reused.
     pub adopts: bool,
     /// The operating mode.
     pub mode: OperatingMode,

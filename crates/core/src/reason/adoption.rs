@@ -55,6 +55,7 @@ pub enum AdoptionBlocker {
 /// The volumes contain a newer HA record than `status.ha`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AdoptionReason {
+    ForeignPvcs,
     ForeignVolume(Ordinal),
     UnexpectedData(Ordinal),
     NewerVersion { instance: Ordinal, version: u64 },

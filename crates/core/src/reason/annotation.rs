@@ -3,6 +3,7 @@
 use gtid::{GtidSet, Uuid};
 
 use super::{AdoptionBlocker, PromotionBlocker};
+use crate::observed::IgnoredAdoption;
 use crate::record::{Member, Ordinal};
 use crate::requests::approval::{AnnotationKind, ApprovalKind};
 use crate::situation::Situation;
@@ -88,6 +89,7 @@ pub enum ApprovalBlocker {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AnnotationProblem {
     UnknownKey(String),
+    AdoptVolumes(IgnoredAdoption),
     Approval(ApprovalKind, ApprovalBlocker),
     FenceTargetNotFound(String),
     FenceOnlyInstance(Ordinal),
@@ -105,6 +107,7 @@ impl AnnotationProblem {
     pub fn request_kind(&self) -> AnnotationKind {
         match self {
             Self::UnknownKey(_) => AnnotationKind::Unknown,
+            Self::AdoptVolumes(_) => AnnotationKind::AdoptVolumes,
             Self::Approval(kind, _) => AnnotationKind::Approval(*kind),
             Self::FenceTargetNotFound(_) | Self::FenceOnlyInstance(_) => AnnotationKind::Fence,
             Self::SwitchoverIdReused { .. }

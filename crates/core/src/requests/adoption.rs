@@ -3,6 +3,8 @@
 //! Every agent must respond, because an unreachable one may have seen a newer version. The result
 //! is written only with an administrator's approval.
 
+use gtid::GtidSet;
+
 use crate::autonomous::StoredTopology;
 use crate::observed::{Agent, Observed, Seen, StoredRecord, SwitchoverRequest, UnusedPvc, Volume};
 use crate::reason::{AdoptionBlocker, RecordSourceGap};
@@ -34,6 +36,28 @@ impl ReconstructedRecord {
         &self.primary
     }
 
+    /// The stored watermark, plus the stopped primary's own transactions that only other instances
+    /// have. Snapshots of a running cluster can leave the primary's volume behind. Recording them
+    /// keeps it from reusing their GTIDs even if that instance becomes unreachable (re-1).
+    fn watermark(&self, observed: &Observed) -> GtidSet {
+        let mut watermark = self.topology.watermark.clone();
+        let primary = observed.agent(self.primary.ordinal);
+        let Some(data) = primary.and_then(Agent::stopped_data_dir) else {
+            return watermark;
+        };
+        let agents = observed
+            .instances
+            .keys()
+            .filter_map(|it| observed.agent(*it));
+        for received in agents.filter_map(Agent::received) {
+            let written = received.only(self.primary.uuid);
+            if !data.binlog.contains(&written) {
+                watermark = watermark.union(&written);
+            }
+        }
+        watermark
+    }
+
     /// Builds the HA record. The epoch is kept so that the agents' marks for it still apply. The
     /// record allows no failover until it is verified ([`Record::adopted`]), and states the weaker
     /// durability level until every semi-sync replica reports the stronger one (R3).
@@ -48,7 +72,7 @@ impl ReconstructedRecord {
             acknowledge: DurabilityLevel::Received,
             enforce: self.enforce,
             ackers: self.topology.ackers.clone(),
-            watermark: self.topology.watermark.clone(),
+            watermark: self.watermark(observed),
             transition: None,
             deposed: Vec::new(),
             bootstrap: None,
@@ -83,7 +107,13 @@ pub(crate) fn newest_seen_version(observed: &Observed) -> Option<(Ordinal, u64)>
     newest
 }
 
-/// Whether `spec.adopt` is set and the HA record is still empty.
+/// Whether an earlier cluster's data exists and this cluster has neither adopted it nor started.
+/// Creating instances could then initialize an empty database beside it, on other generations.
+pub(crate) fn awaits_adoption(observed: &Observed) -> bool {
+    observed.adoption.has_foreign_data && !observed.spec.adopts && observed.record.version == 0
+}
+
+/// Whether adoption is requested and the HA record is still empty.
 pub(crate) fn is_adopting_volumes(observed: &Observed) -> bool {
     observed.spec.adopts && observed.record.version == 0
 }

@@ -27,5 +27,11 @@ pub(crate) fn annotation_problems(
         .into_iter()
         .chain(manual_fence::rejected_fences(observed))
         .chain(approval::rejected_approvals(observed, situation))
+        .chain(
+            observed
+                .adoption
+                .ignored
+                .map(AnnotationProblem::AdoptVolumes),
+        )
         .chain(unknown.map(AnnotationProblem::UnknownKey))
 }

@@ -127,6 +127,8 @@ pub enum AnnotationKind {
     Fence,
     /// A switchover request.
     Switchover,
+    /// A request to adopt the volumes of an earlier cluster.
+    AdoptVolumes,
     /// An unrecognized key.
     Unknown,
 }
@@ -138,6 +140,7 @@ impl AnnotationKind {
         [AnnotationKind::Switchover, AnnotationKind::Fence]
             .into_iter()
             .chain(approvals)
+            .chain([AnnotationKind::AdoptVolumes])
     }
 
     /// The annotation key without the `mysql.katazuke.dev/` prefix.
@@ -146,6 +149,7 @@ impl AnnotationKind {
             AnnotationKind::Approval(kind) => kind.as_str(),
             AnnotationKind::Fence => "fenced",
             AnnotationKind::Switchover => "switchover",
+            AnnotationKind::AdoptVolumes => "adopt-volumes",
             AnnotationKind::Unknown => "unknown",
         }
     }

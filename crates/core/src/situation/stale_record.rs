@@ -5,13 +5,17 @@ use crate::observed::{Observed, OperatingMode, StoredRecord, Volume};
 use crate::reason::{AdoptionReason, Reason};
 use crate::record::Ordinal;
 use crate::requests::adoption::{
-    is_adopting_volumes, newest_seen_version, newest_volume_generation, pvc_newer_than_record,
-    reconstruct_record,
+    awaits_adoption, is_adopting_volumes, newest_seen_version, newest_volume_generation,
+    pvc_newer_than_record, reconstruct_record,
 };
 use crate::requests::approval::suggest_adopt;
 
 /// Returns `StatusBehind` if an agent or a volume is newer than the record.
 pub(super) fn judge_stale_record(observed: &Observed) -> Option<Diagnosis> {
+    if awaits_adoption(observed) {
+        let reason = AdoptionReason::ForeignPvcs;
+        return Some(Diagnosis::new(Situation::StatusBehind, reason));
+    }
     let version = observed.record.version;
     if version == 0
         && let Some(ordinal) = instance_with_foreign_data(observed)
@@ -53,7 +57,7 @@ fn judge_newer_pvc(observed: &Observed) -> Option<Diagnosis> {
     Some(Diagnosis::new(Situation::StatusBehind, reason))
 }
 
-/// The progress of `spec.adopt` after agents have reported their stored records.
+/// The progress of an adoption after agents have reported their stored records.
 fn adoption_progress(observed: &Observed) -> AdoptionReason {
     if let Some(lacking) = missing_volumes_reason(observed) {
         return lacking;
@@ -71,7 +75,7 @@ fn adoption_progress(observed: &Observed) -> AdoptionReason {
     }
 }
 
-/// The progress of `spec.adopt` before any agent has reported.
+/// The progress of an adoption before any agent has reported.
 pub(super) fn adoption_wait_reason(observed: &Observed) -> AdoptionReason {
     if observed.unused_pvcs.present().is_none() {
         return AdoptionReason::ListingPvcs;

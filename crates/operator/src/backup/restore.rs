@@ -14,6 +14,7 @@ use wire::backup::{JobResult, Problem, RestoreSummary};
 use super::act::Step;
 use super::job::{JobState, ObservedJob, POD_NOT_STARTED, Retry, coarse_percent, describe_stage};
 use super::report::{BackupReport, ConditionState, is_false, sentence, to_seconds, to_time};
+use crate::cluster::adoption::{has_foreign_data, is_adoption_requested};
 use crate::cluster::pvc_usage::is_cluster_pvc;
 use crate::events::{ClusterEvent, EventReason};
 
@@ -106,6 +107,17 @@ pub(super) fn plan_restore(snapshot: &RestoreSnapshot, previous: &BackupReport) 
         .iter()
         .filter(|_| is_stored)
         .map(Step::delete_job);
+    // This precedes `has_started`: the phase Initializing would rule out a later restore.
+    if let Some(state) = earlier_cluster_blocker(snapshot).filter(|_| !has_data(&status)) {
+        return RestorePlan {
+            status: RestoreStatus {
+                failures: status.failures,
+                ..RestoreStatus::default()
+            },
+            state,
+            steps: snapshot.job.iter().map(Step::delete_job).collect(),
+        };
+    }
     if has_data(&status) || snapshot.has_started() {
         let steps = delete_job.collect();
         return RestorePlan {
@@ -183,14 +195,34 @@ fn start_blocker(snapshot: &RestoreSnapshot) -> Option<ConditionState> {
         .pvcs
         .iter()
         .filter(|it| !is_cluster_pvc(cluster, it));
-    let foreign: Vec<String> = foreign.map(|it| it.name_any()).filter(needed).collect();
+    volume_exists(foreign.map(|it| it.name_any()).filter(needed))
+}
+
+/// A cluster that a tool such as Velero has recreated still has its `spec.restore`, but must use
+/// the volumes that came back with it.
+fn earlier_cluster_blocker(snapshot: &RestoreSnapshot) -> Option<ConditionState> {
+    let cluster = &snapshot.cluster;
+    if !awaits_restore(cluster) {
+        return None;
+    }
+    if is_adoption_requested(cluster) {
+        let message = "spec.restore is ignored, because the cluster adopts existing volumes.";
+        return Some(ConditionState::new(None, "Suspended", message));
+    }
+    let pvcs = snapshot.pvcs.iter();
+    let foreign = pvcs.filter(|it| has_foreign_data(cluster, it));
+    volume_exists(foreign.map(|it| it.name_any()))
+}
+
+fn volume_exists(pvcs: impl Iterator<Item = String>) -> Option<ConditionState> {
+    let pvcs: Vec<String> = pvcs.collect();
     let message = format!(
         "The restore cannot start, because PVCs of a deleted cluster with this name exist: {}. A \
-         restore does not overwrite them. Restore under another name or, if their data is no \
-         longer needed, delete them.",
-        foreign.join(", ")
+         restore does not overwrite them. Use their data with kubectl katazuke adopt, restore \
+         under another name or, if their data is no longer needed, delete them.",
+        pvcs.join(", ")
     );
-    (!foreign.is_empty()).then(|| ConditionState::new(Some(false), "VolumeExists", message))
+    (!pvcs.is_empty()).then(|| ConditionState::new(Some(false), "VolumeExists", message))
 }
 
 fn follow_job(

@@ -1,5 +1,6 @@
 //! The MySQLCluster controller: an HA task and a resources task for each cluster.
 
+pub(crate) mod adoption;
 pub mod config_validation;
 pub mod crd_check;
 pub(crate) mod endpoints;

@@ -5,18 +5,19 @@ use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::{Api, ResourceExt};
 use manifests::labels;
 
-/// Returns the UIDs whose volumes the cluster may use: its own and the one in `spec.adopt`.
+use super::adoption::{adopted_uids, is_adopted_pvc};
+
+/// Returns the UIDs whose objects the cluster may use: its own first, then the adopted ones.
 pub(crate) fn own_and_adopted_uids(cluster: &MySQLCluster) -> Vec<&str> {
-    let adopted = cluster.spec.adopt.as_ref();
-    let adopted = adopted.map(|adopt| adopt.cluster_uid.as_str());
     let own = cluster.metadata.uid.as_deref();
-    own.into_iter().chain(adopted).collect()
+    own.into_iter().chain(adopted_uids(cluster)).collect()
 }
 
 /// Whether the cluster created or adopted the PVC.
 pub(crate) fn is_cluster_pvc(cluster: &MySQLCluster, pvc: &PersistentVolumeClaim) -> bool {
     let creator_uid = pvc.labels().get(labels::CLUSTER_UID);
-    creator_uid.is_some_and(|uid| own_and_adopted_uids(cluster).contains(&uid.as_str()))
+    creator_uid.is_some_and(|uid| cluster.metadata.uid.as_ref() == Some(uid))
+        || is_adopted_pvc(cluster, pvc)
 }
 
 /// Returns the name of a terminating PVC that the Pod mounts, bypassing the cache.

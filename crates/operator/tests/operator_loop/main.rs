@@ -24,6 +24,7 @@ mod name_conflicts;
 mod operator_faults;
 mod paused;
 mod pending_reasons;
+mod recreated_objects;
 mod rollback_archives;
 mod secrets;
 mod settings;

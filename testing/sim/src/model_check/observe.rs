@@ -49,6 +49,7 @@ impl ModelState {
             }),
             invalid_request: None,
             unknown_annotations: Vec::new(),
+            adoption: katazuke_core::observed::AdoptionFacts::default(),
             primary_endpoints: None,
             is_rolling_out: false,
             record,

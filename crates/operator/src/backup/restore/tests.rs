@@ -143,6 +143,20 @@ fn does_not_touch_volumes_of_a_deleted_cluster() {
 }
 
 #[test]
+fn does_not_restore_beside_or_into_recreated_volumes() {
+    let mut restore = Restore::new();
+    restore.snapshot.pvcs = vec![pvc("data-shop-0-1", &json!({labels::CLUSTER_UID: "other"}))];
+    restore.expect("Pending False VolumeExists", &[]);
+    restore.snapshot.has_instance_pods = true;
+    restore.expect("Pending False VolumeExists", &[]);
+    let annotations = Arc::make_mut(&mut restore.snapshot.cluster).annotations_mut();
+    annotations.insert(labels::ADOPT_VOLUMES.to_owned(), "other".to_owned());
+    restore.snapshot.pvcs = Restore::new().snapshot.pvcs;
+    restore.snapshot.has_instance_pods = false;
+    restore.expect("Pending Unknown Suspended", &[]);
+}
+
+#[test]
 fn does_not_restore_into_a_cluster_that_lost_its_status() {
     let mut restore = Restore::new();
     restore.snapshot.has_instance_pods = true;

@@ -24,6 +24,7 @@ use wire::CommandOutcome;
 use super::error::ActionError;
 use super::observe::labels_for_role;
 use crate::agents::{AgentPool, AgentRequestError};
+use crate::cluster::adoption::is_adoption_requested;
 use crate::cluster::crd_check::MissingCrdFields;
 use crate::cluster::endpoints::FallbackEndpointSlice;
 use crate::cluster::pvc_usage::is_cluster_pvc;
@@ -414,8 +415,8 @@ fn check_pvc_usable(
     }
     let record = &ctx.observed.record;
     let recorded = record.acker(ordinal).is_some() || record.primary_ordinal() == Some(ordinal);
-    // Before bootstrap, any PVC may be mounted for inspection unless `spec.adopt` is set.
-    let may_inspect = record.primary.is_none() && ctx.cluster.spec.adopt.is_none();
+    // Before bootstrap, any PVC may be mounted for inspection unless adoption is requested.
+    let may_inspect = record.primary.is_none() && !is_adoption_requested(ctx.cluster);
     match is_cluster_pvc(ctx.cluster, pvc) || recorded || may_inspect {
         true => Ok(()),
         false => Err(ActionError::ForeignPvc { name }),

@@ -5,6 +5,7 @@ use katazuke_core::{Action, AgentCommand, Judgement, Plan, Situation};
 
 use super::{HaReconciler, PassDecision};
 use crate::backup::awaits_restore;
+use crate::cluster::adoption::is_adoption_requested;
 
 impl HaReconciler {
     /// Replaces the bootstrap plan, which would create Pods, until the first volume has its data.
@@ -14,7 +15,8 @@ impl HaReconciler {
         judgement: &mut Judgement,
         plan: &mut Plan,
     ) {
-        if judgement.situation != Situation::Bootstrapping || !awaits_restore(cluster) {
+        let is_restoring = awaits_restore(cluster) && !is_adoption_requested(cluster);
+        if judgement.situation != Situation::Bootstrapping || !is_restoring {
             return;
         }
         let report = self.shared.backup.report(cluster.status.as_ref());

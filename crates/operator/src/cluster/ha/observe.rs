@@ -32,6 +32,7 @@ pub(super) use agent::received_gtids;
 use super::events::FENCED;
 use super::observe::role_labels::RoleLabelCache;
 use crate::agents::AgentSnapshot;
+use crate::cluster::adoption::{adoption_facts, is_adoption_requested};
 use crate::cluster::ordinal::parse_ordinal;
 use crate::cluster::pod_diagnosis;
 use crate::cluster::pvc_usage::{has_retention_annotation, is_cluster_pvc, own_and_adopted_uids};
@@ -86,7 +87,12 @@ pub(super) fn observe(inputs: &SnapshotInputs<'_>) -> Observed {
         .map(|o| (o, observe_instance(inputs, &name, o)))
         .collect();
     let (request, invalid_request) = parse_switchover_request(inputs.cluster);
+    let adoption = inputs.pvcs.as_ref().map(|pvcs| {
+        let pvcs: Vec<_> = pvcs.values().map(Arc::as_ref).collect();
+        adoption_facts(inputs.cluster, &pvcs)
+    });
     defer_spec_changes(Observed {
+        adoption: adoption.unwrap_or_default(),
         request,
         invalid_request,
         is_rolling_out: is_rolling_out(inputs.cluster),
@@ -141,7 +147,7 @@ fn convert_spec(cluster: &MySQLCluster, replicas: u32) -> Spec {
         keep_old_volume_seconds: spec.rebuild.replaced_pvc_retention_seconds().unwrap_or(0),
         keep_archive_seconds: api::parse_duration_seconds(&spec.rebuild.keep_archive_for)
             .unwrap_or(0),
-        adopts: spec.adopt.is_some(),
+        adopts: is_adoption_requested(cluster),
         mode,
     }
 }
@@ -223,9 +229,9 @@ fn observe_instance(inputs: &SnapshotInputs<'_>, cluster: &str, ordinal: Ordinal
         None => Seen::Unknown(cache_not_synced()),
         Some(pvcs) => pvcs
             .get(&manifests::names::pvc(cluster, ordinal.0, mounted))
-            // With `spec.adopt` set, ignore PVCs from any other cluster.
+            // When adopting, ignore PVCs from any other cluster.
             .filter(|pvc| {
-                inputs.cluster.spec.adopt.is_none() || is_cluster_pvc(inputs.cluster, pvc)
+                !is_adoption_requested(inputs.cluster) || is_cluster_pvc(inputs.cluster, pvc)
             })
             .map_or(Seen::Absent, |pvc| observe_pvc(pvc, mounted)),
     };
@@ -335,7 +341,7 @@ fn foreign_pod_reason(cluster: &MySQLCluster, pod: &KubePod) -> Option<String> {
     );
     Some(match adopted {
         true => format!("{message} and will be replaced"),
-        false => format!("{message}; delete the Pod, or set spec.adopt to reuse its volumes"),
+        false => format!("{message}; to reuse its volumes, run kubectl katazuke adopt"),
     })
 }
 

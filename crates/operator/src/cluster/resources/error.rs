@@ -126,7 +126,7 @@ pub(super) enum ReconcileError {
     },
     /// A Pod of the adopted cluster must be deleted, but that would destroy its terminating PVC.
     #[error(
-        "Pod {pod} of the previous MySQLCluster blocks spec.adopt, and its PVC {pvc} is \
+        "Pod {pod} of the previous MySQLCluster blocks the adoption, and its PVC {pvc} is \
          terminating. Deleting the Pod now can permanently destroy the data. First retain the \
          PersistentVolume: {retain_command}. Then run kubectl -n {namespace} delete pod {pod}, and bind a \
          new PVC {pvc} to that volume"
@@ -151,12 +151,17 @@ pub(super) enum ReconcileError {
     },
     /// A Secret with the required name has no controller and does not belong to this cluster.
     #[error(
-        "Secret {name} {left}, so this cluster cannot use it. Deleting it permanently discards \
-         its contents. If it is no longer needed, run: kubectl -n {namespace} delete secret \
-         {name}",
-        left = match creator_uid {
-            Some(uid) => format!("belongs to a deleted MySQLCluster (UID {uid}) that spec.adopt does not reference"),
-            None => "already exists and was not created by Katazuke".to_owned(),
+        "Secret {name} {problem}",
+        problem = match creator_uid {
+            Some(uid) => format!(
+                "belongs to an earlier MySQLCluster (UID {uid}). To reuse it with that cluster's \
+                 volumes, run kubectl katazuke adopt. To start empty, use another cluster name"
+            ),
+            None => format!(
+                "already exists and was not created by Katazuke, so this cluster cannot use it. \
+                 Deleting it permanently discards its contents. If it is no longer needed, run: \
+                 kubectl -n {namespace} delete secret {name}"
+            ),
         }
     )]
     UnownedSecret {

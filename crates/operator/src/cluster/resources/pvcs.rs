@@ -24,7 +24,7 @@ use crate::k8s::ownership::is_owned_by;
 type PvcsByName = BTreeMap<String, Arc<PersistentVolumeClaim>>;
 
 impl ResourceReconciler {
-    /// Skips the PVCs of an earlier cluster with the same name unless `spec.adopt` references it.
+    /// Skips the PVCs of an earlier cluster with the same name unless it is adopted.
     pub(super) async fn reconcile_pvcs(
         &mut self,
         resource: &MySQLCluster,

@@ -217,7 +217,7 @@ impl ResourceReconciler {
         }
         let note = format!(
             "Deleted Pod {name} of the previous MySQLCluster so that this cluster can adopt its \
-             volume (spec.adopt)."
+             volume."
         );
         let event = ClusterEvent::new(EventReason::InstanceDeleted, note);
         self.context

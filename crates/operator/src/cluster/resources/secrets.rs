@@ -352,9 +352,8 @@ mod tests {
         let orphaned = refused(Some("old"), json!([]));
         assert_eq!(
             orphaned.to_string(),
-            "Secret shop-ca belongs to a deleted MySQLCluster (UID old) that spec.adopt does \
-             not reference, so this cluster cannot use it. Deleting it permanently discards its \
-             contents. If it is no longer needed, run: kubectl -n db delete secret shop-ca"
+            "Secret shop-ca belongs to an earlier MySQLCluster (UID old). To reuse it with that \
+             cluster's volumes, run kubectl katazuke adopt. To start empty, use another cluster name"
         );
         let unmanaged = refused(None, json!([]));
         assert_eq!(

@@ -50,6 +50,7 @@ pub(crate) fn rejected_annotation_event(refused: &RejectedAnnotation) -> HaEvent
         AnnotationKind::Approval(_) => EventReason::ConsentRefused,
         AnnotationKind::Fence => EventReason::FenceRefused,
         AnnotationKind::Switchover => EventReason::SwitchoverRefused,
+        AnnotationKind::AdoptVolumes => EventReason::AdoptionRefused,
         AnnotationKind::Unknown => EventReason::AnnotationUnknown,
     };
     cluster_event(reason, refused.reason.clone())

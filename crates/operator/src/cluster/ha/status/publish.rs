@@ -279,6 +279,6 @@ pub(crate) fn annotation_refusal_label(annotation: AnnotationKind) -> &'static s
         AnnotationKind::Approval(_) => "Consent",
         AnnotationKind::Fence => "Fence",
         AnnotationKind::Switchover => "Switchover",
-        AnnotationKind::Unknown => "Annotation",
+        AnnotationKind::AdoptVolumes | AnnotationKind::Unknown => "Annotation",
     }
 }
