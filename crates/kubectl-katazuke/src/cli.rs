@@ -143,6 +143,8 @@ pub enum Command {
         /// Name of the MySQLCluster
         cluster: String,
     },
+    /// Start a restored or recreated cluster on the PVCs of its predecessor
+    Adopt(crate::adopt::AdoptArgs),
     /// Delete a cluster. If spec.deletion.policy is Delete, this permanently deletes its data
     Delete {
         /// Name of the MySQLCluster

@@ -107,6 +107,7 @@ pub async fn run(
             let desired = delete::DeleteMode::from_flags(*dry_run, *yes);
             delete::run(invocation, backend, out, cluster, desired).await
         }
+        Command::Adopt(args) => crate::adopt::run(invocation, backend, out, args).await,
         Command::Backup(args) => backup::run(invocation, backend, out, args).await,
         Command::Restore(args) => restore::run(invocation, backend, out, args).await,
         Command::GameDay(args) => game_day::run(invocation, backend, out, args).await,

@@ -7,6 +7,7 @@
 //! Formatting is pure ([`text`]) and I/O goes through the `Backend` trait, which lets the
 //! transcripts in docs/kubectl-plugin.md run as tests.
 
+mod adopt;
 pub mod backend;
 mod backup;
 pub mod cli;

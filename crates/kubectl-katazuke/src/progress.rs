@@ -52,10 +52,21 @@ pub(crate) async fn follow<K: Operation>(
     created: &K,
     read: impl AsyncFn() -> Result<K, PluginError>,
 ) -> Result<ExitStatus, PluginError> {
+    follow_with(invocation, backend, out, (created, K::progress), read).await
+}
+
+/// Like [`follow`], for another operation on the same kind of object.
+pub(crate) async fn follow_with<K: Operation>(
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
+    out: &mut (dyn AsyncWrite + Unpin),
+    (created, progress): (&K, impl Fn(&K) -> Progress),
+    read: impl AsyncFn() -> Result<K, PluginError>,
+) -> Result<ExitStatus, PluginError> {
     let mut last_message = String::new();
     loop {
         let current = poll(backend, created, &read).await?;
-        let result = match current.progress() {
+        let result = match progress(&current) {
             Progress::Running(message) => {
                 if message != last_message {
                     print_progress(invocation, backend, out, &message).await?;

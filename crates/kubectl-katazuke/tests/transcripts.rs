@@ -124,6 +124,10 @@ async fn commands_send_expected_patches() {
             serde_json::json!({"metadata": {"resourceVersion": "4711", "annotations": {"mysql.katazuke.dev/fenced": null}}}),
         ),
         (
+            "kubectl katazuke adopt ledger --no-wait -n db",
+            serde_json::json!({"metadata": {"uid": "uid-of-ledger", "annotations": {"mysql.katazuke.dev/adopt-volumes": "6f2f4f6a-9a53-4c7e-9c3f-0d7f5c1a2b3c"}}}),
+        ),
+        (
             "kubectl katazuke pause shop -n db",
             serde_json::json!({"spec": {"paused": true}}),
         ),

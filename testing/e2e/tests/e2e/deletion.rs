@@ -1,6 +1,8 @@
 //! Deletion must complete in every situation and leave only what the deletion policy retains (the C
 //! rules in docs/testing.md).
 
+mod recreated_objects;
+
 use std::time::Instant;
 
 use api::MySQLCluster;
