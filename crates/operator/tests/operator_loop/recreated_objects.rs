@@ -24,6 +24,9 @@ fn annotate(env: &TestEnv, value: &str) {
 async fn recreate_cluster(seed: u64, spec: &Value) -> (TestEnv, OperatorProcess) {
     let env = TestEnv::new(seed, &[("shop", 3)]);
     let process = start_healthy_cluster(&env, "shop", 3).await;
+    env.api.change("mysqlclusters", "shop", |shop| {
+        shop["spec"]["backup"] = spec["backup"].clone();
+    });
     env.with_model("shop", SimulatedCluster::stop_writing);
     env.advance(SETTLE_TIME).await;
     drop(process);
@@ -102,6 +105,21 @@ async fn annotation_adopts_recreated_objects() {
         assert_eq!(env.condition("shop", "FieldConflict")["status"], "False");
         assert_eq!(env.violation(), None);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn annotation_adopts_recreated_archiver() {
+    let store = json!({"url": "s3://backups/prod", "secretName": "bucket"});
+    let (env, _process) = recreate_cluster(5, &json!({"backup": {"store": store}})).await;
+    assert_eq!(env.api.all("deployments").len(), 1);
+    annotate(&env, "uid-of-shop");
+    let is_adopted = |env: &TestEnv| {
+        let archiver = &env.api.all("deployments")[0];
+        archiver["metadata"]["ownerReferences"][0]["uid"] == NEW_UID
+            && !archiver["spec"].to_string().contains("uid-of-shop")
+    };
+    env.wait_until("the archiver", WAIT_TIMEOUT, is_adopted)
+        .await;
 }
 
 fn create_rebuilt_pvc(env: &TestEnv) -> Value {
