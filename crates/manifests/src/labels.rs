@@ -47,6 +47,8 @@ pub const FENCED: &str = "mysql.katazuke.dev/fenced";
 pub const SAFE_TO_EVICT: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict";
 /// Pod annotation: the operator set [`SAFE_TO_EVICT`], and may therefore remove it.
 pub const SAFE_TO_EVICT_BY_DEFAULT: &str = "mysql.katazuke.dev/safe-to-evict-by-default";
+/// Cluster annotation: the UID of an earlier cluster whose volumes and other objects to adopt.
+pub const ADOPT_VOLUMES: &str = "mysql.katazuke.dev/adopt-volumes";
 /// The tool that manages an object.
 pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 /// Value of [`MANAGED_BY`].
