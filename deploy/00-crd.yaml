@@ -1028,8 +1028,10 @@ spec:
                       appArmorProfile:
                         properties:
                           localhostProfile:
+                            maxLength: 65536
                             type: string
                           type:
+                            maxLength: 65536
                             type: string
                         required:
                         - type
@@ -1038,16 +1040,21 @@ spec:
                         properties:
                           add:
                             items:
+                              maxLength: 65536
                               type: string
+                            maxItems: 256
                             type: array
                           drop:
                             items:
+                              maxLength: 65536
                               type: string
+                            maxItems: 256
                             type: array
                         type: object
                       privileged:
                         type: boolean
                       procMount:
+                        maxLength: 65536
                         type: string
                       readOnlyRootFilesystem:
                         type: boolean
@@ -1062,19 +1069,25 @@ spec:
                       seLinuxOptions:
                         properties:
                           level:
+                            maxLength: 65536
                             type: string
                           role:
+                            maxLength: 65536
                             type: string
                           type:
+                            maxLength: 65536
                             type: string
                           user:
+                            maxLength: 65536
                             type: string
                         type: object
                       seccompProfile:
                         properties:
                           localhostProfile:
+                            maxLength: 65536
                             type: string
                           type:
+                            maxLength: 65536
                             type: string
                         required:
                         - type
@@ -1082,12 +1095,15 @@ spec:
                       windowsOptions:
                         properties:
                           gmsaCredentialSpec:
+                            maxLength: 65536
                             type: string
                           gmsaCredentialSpecName:
+                            maxLength: 65536
                             type: string
                           hostProcess:
                             type: boolean
                           runAsUserName:
+                            maxLength: 65536
                             type: string
                         type: object
                     type: object
@@ -1096,16 +1112,20 @@ spec:
                     items:
                       properties:
                         name:
+                          maxLength: 65536
                           type: string
                         value:
+                          maxLength: 65536
                           type: string
                         valueFrom:
                           properties:
                             configMapKeyRef:
                               properties:
                                 key:
+                                  maxLength: 65536
                                   type: string
                                 name:
+                                  maxLength: 65536
                                   type: string
                                 optional:
                                   type: boolean
@@ -1116,8 +1136,10 @@ spec:
                             fieldRef:
                               properties:
                                 apiVersion:
+                                  maxLength: 65536
                                   type: string
                                 fieldPath:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - fieldPath
@@ -1125,12 +1147,15 @@ spec:
                             fileKeyRef:
                               properties:
                                 key:
+                                  maxLength: 65536
                                   type: string
                                 optional:
                                   type: boolean
                                 path:
+                                  maxLength: 65536
                                   type: string
                                 volumeName:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - key
@@ -1140,10 +1165,13 @@ spec:
                             resourceFieldRef:
                               properties:
                                 containerName:
+                                  maxLength: 65536
                                   type: string
                                 divisor:
+                                  maxLength: 65536
                                   x-kubernetes-int-or-string: true
                                 resource:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - resource
@@ -1151,8 +1179,10 @@ spec:
                             secretKeyRef:
                               properties:
                                 key:
+                                  maxLength: 65536
                                   type: string
                                 name:
+                                  maxLength: 65536
                                   type: string
                                 optional:
                                   type: boolean
@@ -1164,6 +1194,7 @@ spec:
                       required:
                       - name
                       type: object
+                    maxItems: 256
                     type: array
                   envFrom:
                     description: Sources of environment variables of the mysqld container.
@@ -1172,6 +1203,7 @@ spec:
                         configMapRef:
                           properties:
                             name:
+                              maxLength: 65536
                               type: string
                             optional:
                               type: boolean
@@ -1179,10 +1211,12 @@ spec:
                           - name
                           type: object
                         prefix:
+                          maxLength: 65536
                           type: string
                         secretRef:
                           properties:
                             name:
+                              maxLength: 65536
                               type: string
                             optional:
                               type: boolean
@@ -1190,6 +1224,7 @@ spec:
                           - name
                           type: object
                       type: object
+                    maxItems: 256
                     type: array
                   fsGroup:
                     default: 999
@@ -1219,26 +1254,34 @@ spec:
                       properties:
                         args:
                           items:
+                            maxLength: 65536
                             type: string
+                          maxItems: 256
                           type: array
                         command:
                           items:
+                            maxLength: 65536
                             type: string
+                          maxItems: 256
                           type: array
                         env:
                           items:
                             properties:
                               name:
+                                maxLength: 65536
                                 type: string
                               value:
+                                maxLength: 65536
                                 type: string
                               valueFrom:
                                 properties:
                                   configMapKeyRef:
                                     properties:
                                       key:
+                                        maxLength: 65536
                                         type: string
                                       name:
+                                        maxLength: 65536
                                         type: string
                                       optional:
                                         type: boolean
@@ -1249,8 +1292,10 @@ spec:
                                   fieldRef:
                                     properties:
                                       apiVersion:
+                                        maxLength: 65536
                                         type: string
                                       fieldPath:
+                                        maxLength: 65536
                                         type: string
                                     required:
                                     - fieldPath
@@ -1258,12 +1303,15 @@ spec:
                                   fileKeyRef:
                                     properties:
                                       key:
+                                        maxLength: 65536
                                         type: string
                                       optional:
                                         type: boolean
                                       path:
+                                        maxLength: 65536
                                         type: string
                                       volumeName:
+                                        maxLength: 65536
                                         type: string
                                     required:
                                     - key
@@ -1273,10 +1321,13 @@ spec:
                                   resourceFieldRef:
                                     properties:
                                       containerName:
+                                        maxLength: 65536
                                         type: string
                                       divisor:
+                                        maxLength: 65536
                                         x-kubernetes-int-or-string: true
                                       resource:
+                                        maxLength: 65536
                                         type: string
                                     required:
                                     - resource
@@ -1284,8 +1335,10 @@ spec:
                                   secretKeyRef:
                                     properties:
                                       key:
+                                        maxLength: 65536
                                         type: string
                                       name:
+                                        maxLength: 65536
                                         type: string
                                       optional:
                                         type: boolean
@@ -1297,6 +1350,7 @@ spec:
                             required:
                             - name
                             type: object
+                          maxItems: 256
                           type: array
                         envFrom:
                           items:
@@ -1304,6 +1358,7 @@ spec:
                               configMapRef:
                                 properties:
                                   name:
+                                    maxLength: 65536
                                     type: string
                                   optional:
                                     type: boolean
@@ -1311,10 +1366,12 @@ spec:
                                 - name
                                 type: object
                               prefix:
+                                maxLength: 65536
                                 type: string
                               secretRef:
                                 properties:
                                   name:
+                                    maxLength: 65536
                                     type: string
                                   optional:
                                     type: boolean
@@ -1322,10 +1379,13 @@ spec:
                                 - name
                                 type: object
                             type: object
+                          maxItems: 256
                           type: array
                         image:
+                          maxLength: 65536
                           type: string
                         imagePullPolicy:
+                          maxLength: 65536
                           type: string
                         lifecycle:
                           properties:
@@ -1335,30 +1395,39 @@ spec:
                                   properties:
                                     command:
                                       items:
+                                        maxLength: 65536
                                         type: string
+                                      maxItems: 256
                                       type: array
                                   type: object
                                 httpGet:
                                   properties:
                                     host:
+                                      maxLength: 65536
                                       type: string
                                     httpHeaders:
                                       items:
                                         properties:
                                           name:
+                                            maxLength: 65536
                                             type: string
                                           value:
+                                            maxLength: 65536
                                             type: string
                                         required:
                                         - name
                                         - value
                                         type: object
+                                      maxItems: 256
                                       type: array
                                     path:
+                                      maxLength: 65536
                                       type: string
                                     port:
+                                      maxLength: 65536
                                       x-kubernetes-int-or-string: true
                                     scheme:
+                                      maxLength: 65536
                                       type: string
                                   required:
                                   - port
@@ -1374,8 +1443,10 @@ spec:
                                 tcpSocket:
                                   properties:
                                     host:
+                                      maxLength: 65536
                                       type: string
                                     port:
+                                      maxLength: 65536
                                       x-kubernetes-int-or-string: true
                                   required:
                                   - port
@@ -1387,30 +1458,39 @@ spec:
                                   properties:
                                     command:
                                       items:
+                                        maxLength: 65536
                                         type: string
+                                      maxItems: 256
                                       type: array
                                   type: object
                                 httpGet:
                                   properties:
                                     host:
+                                      maxLength: 65536
                                       type: string
                                     httpHeaders:
                                       items:
                                         properties:
                                           name:
+                                            maxLength: 65536
                                             type: string
                                           value:
+                                            maxLength: 65536
                                             type: string
                                         required:
                                         - name
                                         - value
                                         type: object
+                                      maxItems: 256
                                       type: array
                                     path:
+                                      maxLength: 65536
                                       type: string
                                     port:
+                                      maxLength: 65536
                                       x-kubernetes-int-or-string: true
                                     scheme:
+                                      maxLength: 65536
                                       type: string
                                   required:
                                   - port
@@ -1426,14 +1506,17 @@ spec:
                                 tcpSocket:
                                   properties:
                                     host:
+                                      maxLength: 65536
                                       type: string
                                     port:
+                                      maxLength: 65536
                                       x-kubernetes-int-or-string: true
                                   required:
                                   - port
                                   type: object
                               type: object
                             stopSignal:
+                              maxLength: 65536
                               type: string
                           type: object
                         livenessProbe:
@@ -1442,18 +1525,25 @@ spec:
                               properties:
                                 command:
                                   items:
+                                    maxLength: 65536
                                     type: string
+                                  maxItems: 256
                                   type: array
                               type: object
                             failureThreshold:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             grpc:
                               properties:
                                 port:
                                   format: int32
+                                  maximum: 2147483647.0
+                                  minimum: -2147483648.0
                                   type: integer
                                 service:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - port
@@ -1461,42 +1551,57 @@ spec:
                             httpGet:
                               properties:
                                 host:
+                                  maxLength: 65536
                                   type: string
                                 httpHeaders:
                                   items:
                                     properties:
                                       name:
+                                        maxLength: 65536
                                         type: string
                                       value:
+                                        maxLength: 65536
                                         type: string
                                     required:
                                     - name
                                     - value
                                     type: object
+                                  maxItems: 256
                                   type: array
                                 path:
+                                  maxLength: 65536
                                   type: string
                                 port:
+                                  maxLength: 65536
                                   x-kubernetes-int-or-string: true
                                 scheme:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - port
                               type: object
                             initialDelaySeconds:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             periodSeconds:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             successThreshold:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             tcpSocket:
                               properties:
                                 host:
+                                  maxLength: 65536
                                   type: string
                                 port:
+                                  maxLength: 65536
                                   x-kubernetes-int-or-string: true
                               required:
                               - port
@@ -1506,6 +1611,8 @@ spec:
                               type: integer
                             timeoutSeconds:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                           type: object
                         name:
@@ -1519,19 +1626,27 @@ spec:
                             properties:
                               containerPort:
                                 format: int32
+                                maximum: 2147483647.0
+                                minimum: -2147483648.0
                                 type: integer
                               hostIP:
+                                maxLength: 65536
                                 type: string
                               hostPort:
                                 format: int32
+                                maximum: 2147483647.0
+                                minimum: -2147483648.0
                                 type: integer
                               name:
+                                maxLength: 65536
                                 type: string
                               protocol:
+                                maxLength: 65536
                                 type: string
                             required:
                             - containerPort
                             type: object
+                          maxItems: 256
                           type: array
                         readinessProbe:
                           properties:
@@ -1539,18 +1654,25 @@ spec:
                               properties:
                                 command:
                                   items:
+                                    maxLength: 65536
                                     type: string
+                                  maxItems: 256
                                   type: array
                               type: object
                             failureThreshold:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             grpc:
                               properties:
                                 port:
                                   format: int32
+                                  maximum: 2147483647.0
+                                  minimum: -2147483648.0
                                   type: integer
                                 service:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - port
@@ -1558,42 +1680,57 @@ spec:
                             httpGet:
                               properties:
                                 host:
+                                  maxLength: 65536
                                   type: string
                                 httpHeaders:
                                   items:
                                     properties:
                                       name:
+                                        maxLength: 65536
                                         type: string
                                       value:
+                                        maxLength: 65536
                                         type: string
                                     required:
                                     - name
                                     - value
                                     type: object
+                                  maxItems: 256
                                   type: array
                                 path:
+                                  maxLength: 65536
                                   type: string
                                 port:
+                                  maxLength: 65536
                                   x-kubernetes-int-or-string: true
                                 scheme:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - port
                               type: object
                             initialDelaySeconds:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             periodSeconds:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             successThreshold:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             tcpSocket:
                               properties:
                                 host:
+                                  maxLength: 65536
                                   type: string
                                 port:
+                                  maxLength: 65536
                                   x-kubernetes-int-or-string: true
                               required:
                               - port
@@ -1603,19 +1740,24 @@ spec:
                               type: integer
                             timeoutSeconds:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                           type: object
                         resizePolicy:
                           items:
                             properties:
                               resourceName:
+                                maxLength: 65536
                                 type: string
                               restartPolicy:
+                                maxLength: 65536
                                 type: string
                             required:
                             - resourceName
                             - restartPolicy
                             type: object
+                          maxItems: 256
                           type: array
                         resources:
                           properties:
@@ -1623,37 +1765,50 @@ spec:
                               items:
                                 properties:
                                   name:
+                                    maxLength: 65536
                                     type: string
                                   request:
+                                    maxLength: 65536
                                     type: string
                                 required:
                                 - name
                                 type: object
+                              maxItems: 256
                               type: array
                             limits:
                               additionalProperties:
+                                maxLength: 65536
                                 x-kubernetes-int-or-string: true
+                              maxProperties: 256
                               type: object
                             requests:
                               additionalProperties:
+                                maxLength: 65536
                                 x-kubernetes-int-or-string: true
+                              maxProperties: 256
                               type: object
                           type: object
                         restartPolicy:
+                          maxLength: 65536
                           type: string
                         restartPolicyRules:
                           items:
                             properties:
                               action:
+                                maxLength: 65536
                                 type: string
                               exitCodes:
                                 properties:
                                   operator:
+                                    maxLength: 65536
                                     type: string
                                   values:
                                     items:
                                       format: int32
+                                      maximum: 2147483647.0
+                                      minimum: -2147483648.0
                                       type: integer
+                                    maxItems: 256
                                     type: array
                                 required:
                                 - operator
@@ -1661,6 +1816,7 @@ spec:
                             required:
                             - action
                             type: object
+                          maxItems: 256
                           type: array
                         securityContext:
                           properties:
@@ -1669,8 +1825,10 @@ spec:
                             appArmorProfile:
                               properties:
                                 localhostProfile:
+                                  maxLength: 65536
                                   type: string
                                 type:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - type
@@ -1679,16 +1837,21 @@ spec:
                               properties:
                                 add:
                                   items:
+                                    maxLength: 65536
                                     type: string
+                                  maxItems: 256
                                   type: array
                                 drop:
                                   items:
+                                    maxLength: 65536
                                     type: string
+                                  maxItems: 256
                                   type: array
                               type: object
                             privileged:
                               type: boolean
                             procMount:
+                              maxLength: 65536
                               type: string
                             readOnlyRootFilesystem:
                               type: boolean
@@ -1703,19 +1866,25 @@ spec:
                             seLinuxOptions:
                               properties:
                                 level:
+                                  maxLength: 65536
                                   type: string
                                 role:
+                                  maxLength: 65536
                                   type: string
                                 type:
+                                  maxLength: 65536
                                   type: string
                                 user:
+                                  maxLength: 65536
                                   type: string
                               type: object
                             seccompProfile:
                               properties:
                                 localhostProfile:
+                                  maxLength: 65536
                                   type: string
                                 type:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - type
@@ -1723,12 +1892,15 @@ spec:
                             windowsOptions:
                               properties:
                                 gmsaCredentialSpec:
+                                  maxLength: 65536
                                   type: string
                                 gmsaCredentialSpecName:
+                                  maxLength: 65536
                                   type: string
                                 hostProcess:
                                   type: boolean
                                 runAsUserName:
+                                  maxLength: 65536
                                   type: string
                               type: object
                           type: object
@@ -1738,18 +1910,25 @@ spec:
                               properties:
                                 command:
                                   items:
+                                    maxLength: 65536
                                     type: string
+                                  maxItems: 256
                                   type: array
                               type: object
                             failureThreshold:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             grpc:
                               properties:
                                 port:
                                   format: int32
+                                  maximum: 2147483647.0
+                                  minimum: -2147483648.0
                                   type: integer
                                 service:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - port
@@ -1757,42 +1936,57 @@ spec:
                             httpGet:
                               properties:
                                 host:
+                                  maxLength: 65536
                                   type: string
                                 httpHeaders:
                                   items:
                                     properties:
                                       name:
+                                        maxLength: 65536
                                         type: string
                                       value:
+                                        maxLength: 65536
                                         type: string
                                     required:
                                     - name
                                     - value
                                     type: object
+                                  maxItems: 256
                                   type: array
                                 path:
+                                  maxLength: 65536
                                   type: string
                                 port:
+                                  maxLength: 65536
                                   x-kubernetes-int-or-string: true
                                 scheme:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - port
                               type: object
                             initialDelaySeconds:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             periodSeconds:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             successThreshold:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             tcpSocket:
                               properties:
                                 host:
+                                  maxLength: 65536
                                   type: string
                                 port:
+                                  maxLength: 65536
                                   x-kubernetes-int-or-string: true
                               required:
                               - port
@@ -1802,6 +1996,8 @@ spec:
                               type: integer
                             timeoutSeconds:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                           type: object
                         stdin:
@@ -1809,8 +2005,10 @@ spec:
                         stdinOnce:
                           type: boolean
                         terminationMessagePath:
+                          maxLength: 65536
                           type: string
                         terminationMessagePolicy:
+                          maxLength: 65536
                           type: string
                         tty:
                           type: boolean
@@ -1818,37 +2016,48 @@ spec:
                           items:
                             properties:
                               devicePath:
+                                maxLength: 65536
                                 type: string
                               name:
+                                maxLength: 65536
                                 type: string
                             required:
                             - devicePath
                             - name
                             type: object
+                          maxItems: 256
                           type: array
                         volumeMounts:
                           items:
                             properties:
                               mountPath:
+                                maxLength: 65536
                                 type: string
                               mountPropagation:
+                                maxLength: 65536
                                 type: string
                               name:
+                                maxLength: 65536
                                 type: string
                               readOnly:
                                 type: boolean
                               recursiveReadOnly:
+                                maxLength: 65536
                                 type: string
                               subPath:
+                                maxLength: 65536
                                 type: string
                               subPathExpr:
+                                maxLength: 65536
                                 type: string
                             required:
                             - mountPath
                             - name
                             type: object
+                          maxItems: 256
                           type: array
                         workingDir:
+                          maxLength: 65536
                           type: string
                       required:
                       - name
@@ -1899,8 +2108,10 @@ spec:
                       appArmorProfile:
                         properties:
                           localhostProfile:
+                            maxLength: 65536
                             type: string
                           type:
+                            maxLength: 65536
                             type: string
                         required:
                         - type
@@ -1909,6 +2120,7 @@ spec:
                         format: int64
                         type: integer
                       fsGroupChangePolicy:
+                        maxLength: 65536
                         type: string
                       runAsGroup:
                         format: int64
@@ -1919,23 +2131,30 @@ spec:
                         format: int64
                         type: integer
                       seLinuxChangePolicy:
+                        maxLength: 65536
                         type: string
                       seLinuxOptions:
                         properties:
                           level:
+                            maxLength: 65536
                             type: string
                           role:
+                            maxLength: 65536
                             type: string
                           type:
+                            maxLength: 65536
                             type: string
                           user:
+                            maxLength: 65536
                             type: string
                         type: object
                       seccompProfile:
                         properties:
                           localhostProfile:
+                            maxLength: 65536
                             type: string
                           type:
+                            maxLength: 65536
                             type: string
                         required:
                         - type
@@ -1944,30 +2163,38 @@ spec:
                         items:
                           format: int64
                           type: integer
+                        maxItems: 256
                         type: array
                       supplementalGroupsPolicy:
+                        maxLength: 65536
                         type: string
                       sysctls:
                         items:
                           properties:
                             name:
+                              maxLength: 65536
                               type: string
                             value:
+                              maxLength: 65536
                               type: string
                           required:
                           - name
                           - value
                           type: object
+                        maxItems: 256
                         type: array
                       windowsOptions:
                         properties:
                           gmsaCredentialSpec:
+                            maxLength: 65536
                             type: string
                           gmsaCredentialSpecName:
+                            maxLength: 65536
                             type: string
                           hostProcess:
                             type: boolean
                           runAsUserName:
+                            maxLength: 65536
                             type: string
                         type: object
                     type: object
@@ -1981,26 +2208,34 @@ spec:
                       properties:
                         args:
                           items:
+                            maxLength: 65536
                             type: string
+                          maxItems: 256
                           type: array
                         command:
                           items:
+                            maxLength: 65536
                             type: string
+                          maxItems: 256
                           type: array
                         env:
                           items:
                             properties:
                               name:
+                                maxLength: 65536
                                 type: string
                               value:
+                                maxLength: 65536
                                 type: string
                               valueFrom:
                                 properties:
                                   configMapKeyRef:
                                     properties:
                                       key:
+                                        maxLength: 65536
                                         type: string
                                       name:
+                                        maxLength: 65536
                                         type: string
                                       optional:
                                         type: boolean
@@ -2011,8 +2246,10 @@ spec:
                                   fieldRef:
                                     properties:
                                       apiVersion:
+                                        maxLength: 65536
                                         type: string
                                       fieldPath:
+                                        maxLength: 65536
                                         type: string
                                     required:
                                     - fieldPath
@@ -2020,12 +2257,15 @@ spec:
                                   fileKeyRef:
                                     properties:
                                       key:
+                                        maxLength: 65536
                                         type: string
                                       optional:
                                         type: boolean
                                       path:
+                                        maxLength: 65536
                                         type: string
                                       volumeName:
+                                        maxLength: 65536
                                         type: string
                                     required:
                                     - key
@@ -2035,10 +2275,13 @@ spec:
                                   resourceFieldRef:
                                     properties:
                                       containerName:
+                                        maxLength: 65536
                                         type: string
                                       divisor:
+                                        maxLength: 65536
                                         x-kubernetes-int-or-string: true
                                       resource:
+                                        maxLength: 65536
                                         type: string
                                     required:
                                     - resource
@@ -2046,8 +2289,10 @@ spec:
                                   secretKeyRef:
                                     properties:
                                       key:
+                                        maxLength: 65536
                                         type: string
                                       name:
+                                        maxLength: 65536
                                         type: string
                                       optional:
                                         type: boolean
@@ -2059,6 +2304,7 @@ spec:
                             required:
                             - name
                             type: object
+                          maxItems: 256
                           type: array
                         envFrom:
                           items:
@@ -2066,6 +2312,7 @@ spec:
                               configMapRef:
                                 properties:
                                   name:
+                                    maxLength: 65536
                                     type: string
                                   optional:
                                     type: boolean
@@ -2073,10 +2320,12 @@ spec:
                                 - name
                                 type: object
                               prefix:
+                                maxLength: 65536
                                 type: string
                               secretRef:
                                 properties:
                                   name:
+                                    maxLength: 65536
                                     type: string
                                   optional:
                                     type: boolean
@@ -2084,10 +2333,13 @@ spec:
                                 - name
                                 type: object
                             type: object
+                          maxItems: 256
                           type: array
                         image:
+                          maxLength: 65536
                           type: string
                         imagePullPolicy:
+                          maxLength: 65536
                           type: string
                         lifecycle:
                           properties:
@@ -2097,30 +2349,39 @@ spec:
                                   properties:
                                     command:
                                       items:
+                                        maxLength: 65536
                                         type: string
+                                      maxItems: 256
                                       type: array
                                   type: object
                                 httpGet:
                                   properties:
                                     host:
+                                      maxLength: 65536
                                       type: string
                                     httpHeaders:
                                       items:
                                         properties:
                                           name:
+                                            maxLength: 65536
                                             type: string
                                           value:
+                                            maxLength: 65536
                                             type: string
                                         required:
                                         - name
                                         - value
                                         type: object
+                                      maxItems: 256
                                       type: array
                                     path:
+                                      maxLength: 65536
                                       type: string
                                     port:
+                                      maxLength: 65536
                                       x-kubernetes-int-or-string: true
                                     scheme:
+                                      maxLength: 65536
                                       type: string
                                   required:
                                   - port
@@ -2136,8 +2397,10 @@ spec:
                                 tcpSocket:
                                   properties:
                                     host:
+                                      maxLength: 65536
                                       type: string
                                     port:
+                                      maxLength: 65536
                                       x-kubernetes-int-or-string: true
                                   required:
                                   - port
@@ -2149,30 +2412,39 @@ spec:
                                   properties:
                                     command:
                                       items:
+                                        maxLength: 65536
                                         type: string
+                                      maxItems: 256
                                       type: array
                                   type: object
                                 httpGet:
                                   properties:
                                     host:
+                                      maxLength: 65536
                                       type: string
                                     httpHeaders:
                                       items:
                                         properties:
                                           name:
+                                            maxLength: 65536
                                             type: string
                                           value:
+                                            maxLength: 65536
                                             type: string
                                         required:
                                         - name
                                         - value
                                         type: object
+                                      maxItems: 256
                                       type: array
                                     path:
+                                      maxLength: 65536
                                       type: string
                                     port:
+                                      maxLength: 65536
                                       x-kubernetes-int-or-string: true
                                     scheme:
+                                      maxLength: 65536
                                       type: string
                                   required:
                                   - port
@@ -2188,14 +2460,17 @@ spec:
                                 tcpSocket:
                                   properties:
                                     host:
+                                      maxLength: 65536
                                       type: string
                                     port:
+                                      maxLength: 65536
                                       x-kubernetes-int-or-string: true
                                   required:
                                   - port
                                   type: object
                               type: object
                             stopSignal:
+                              maxLength: 65536
                               type: string
                           type: object
                         livenessProbe:
@@ -2204,18 +2479,25 @@ spec:
                               properties:
                                 command:
                                   items:
+                                    maxLength: 65536
                                     type: string
+                                  maxItems: 256
                                   type: array
                               type: object
                             failureThreshold:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             grpc:
                               properties:
                                 port:
                                   format: int32
+                                  maximum: 2147483647.0
+                                  minimum: -2147483648.0
                                   type: integer
                                 service:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - port
@@ -2223,42 +2505,57 @@ spec:
                             httpGet:
                               properties:
                                 host:
+                                  maxLength: 65536
                                   type: string
                                 httpHeaders:
                                   items:
                                     properties:
                                       name:
+                                        maxLength: 65536
                                         type: string
                                       value:
+                                        maxLength: 65536
                                         type: string
                                     required:
                                     - name
                                     - value
                                     type: object
+                                  maxItems: 256
                                   type: array
                                 path:
+                                  maxLength: 65536
                                   type: string
                                 port:
+                                  maxLength: 65536
                                   x-kubernetes-int-or-string: true
                                 scheme:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - port
                               type: object
                             initialDelaySeconds:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             periodSeconds:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             successThreshold:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             tcpSocket:
                               properties:
                                 host:
+                                  maxLength: 65536
                                   type: string
                                 port:
+                                  maxLength: 65536
                                   x-kubernetes-int-or-string: true
                               required:
                               - port
@@ -2268,6 +2565,8 @@ spec:
                               type: integer
                             timeoutSeconds:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                           type: object
                         name:
@@ -2281,19 +2580,27 @@ spec:
                             properties:
                               containerPort:
                                 format: int32
+                                maximum: 2147483647.0
+                                minimum: -2147483648.0
                                 type: integer
                               hostIP:
+                                maxLength: 65536
                                 type: string
                               hostPort:
                                 format: int32
+                                maximum: 2147483647.0
+                                minimum: -2147483648.0
                                 type: integer
                               name:
+                                maxLength: 65536
                                 type: string
                               protocol:
+                                maxLength: 65536
                                 type: string
                             required:
                             - containerPort
                             type: object
+                          maxItems: 256
                           type: array
                         readinessProbe:
                           properties:
@@ -2301,18 +2608,25 @@ spec:
                               properties:
                                 command:
                                   items:
+                                    maxLength: 65536
                                     type: string
+                                  maxItems: 256
                                   type: array
                               type: object
                             failureThreshold:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             grpc:
                               properties:
                                 port:
                                   format: int32
+                                  maximum: 2147483647.0
+                                  minimum: -2147483648.0
                                   type: integer
                                 service:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - port
@@ -2320,42 +2634,57 @@ spec:
                             httpGet:
                               properties:
                                 host:
+                                  maxLength: 65536
                                   type: string
                                 httpHeaders:
                                   items:
                                     properties:
                                       name:
+                                        maxLength: 65536
                                         type: string
                                       value:
+                                        maxLength: 65536
                                         type: string
                                     required:
                                     - name
                                     - value
                                     type: object
+                                  maxItems: 256
                                   type: array
                                 path:
+                                  maxLength: 65536
                                   type: string
                                 port:
+                                  maxLength: 65536
                                   x-kubernetes-int-or-string: true
                                 scheme:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - port
                               type: object
                             initialDelaySeconds:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             periodSeconds:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             successThreshold:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             tcpSocket:
                               properties:
                                 host:
+                                  maxLength: 65536
                                   type: string
                                 port:
+                                  maxLength: 65536
                                   x-kubernetes-int-or-string: true
                               required:
                               - port
@@ -2365,19 +2694,24 @@ spec:
                               type: integer
                             timeoutSeconds:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                           type: object
                         resizePolicy:
                           items:
                             properties:
                               resourceName:
+                                maxLength: 65536
                                 type: string
                               restartPolicy:
+                                maxLength: 65536
                                 type: string
                             required:
                             - resourceName
                             - restartPolicy
                             type: object
+                          maxItems: 256
                           type: array
                         resources:
                           properties:
@@ -2385,37 +2719,50 @@ spec:
                               items:
                                 properties:
                                   name:
+                                    maxLength: 65536
                                     type: string
                                   request:
+                                    maxLength: 65536
                                     type: string
                                 required:
                                 - name
                                 type: object
+                              maxItems: 256
                               type: array
                             limits:
                               additionalProperties:
+                                maxLength: 65536
                                 x-kubernetes-int-or-string: true
+                              maxProperties: 256
                               type: object
                             requests:
                               additionalProperties:
+                                maxLength: 65536
                                 x-kubernetes-int-or-string: true
+                              maxProperties: 256
                               type: object
                           type: object
                         restartPolicy:
+                          maxLength: 65536
                           type: string
                         restartPolicyRules:
                           items:
                             properties:
                               action:
+                                maxLength: 65536
                                 type: string
                               exitCodes:
                                 properties:
                                   operator:
+                                    maxLength: 65536
                                     type: string
                                   values:
                                     items:
                                       format: int32
+                                      maximum: 2147483647.0
+                                      minimum: -2147483648.0
                                       type: integer
+                                    maxItems: 256
                                     type: array
                                 required:
                                 - operator
@@ -2423,6 +2770,7 @@ spec:
                             required:
                             - action
                             type: object
+                          maxItems: 256
                           type: array
                         securityContext:
                           properties:
@@ -2431,8 +2779,10 @@ spec:
                             appArmorProfile:
                               properties:
                                 localhostProfile:
+                                  maxLength: 65536
                                   type: string
                                 type:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - type
@@ -2441,16 +2791,21 @@ spec:
                               properties:
                                 add:
                                   items:
+                                    maxLength: 65536
                                     type: string
+                                  maxItems: 256
                                   type: array
                                 drop:
                                   items:
+                                    maxLength: 65536
                                     type: string
+                                  maxItems: 256
                                   type: array
                               type: object
                             privileged:
                               type: boolean
                             procMount:
+                              maxLength: 65536
                               type: string
                             readOnlyRootFilesystem:
                               type: boolean
@@ -2465,19 +2820,25 @@ spec:
                             seLinuxOptions:
                               properties:
                                 level:
+                                  maxLength: 65536
                                   type: string
                                 role:
+                                  maxLength: 65536
                                   type: string
                                 type:
+                                  maxLength: 65536
                                   type: string
                                 user:
+                                  maxLength: 65536
                                   type: string
                               type: object
                             seccompProfile:
                               properties:
                                 localhostProfile:
+                                  maxLength: 65536
                                   type: string
                                 type:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - type
@@ -2485,12 +2846,15 @@ spec:
                             windowsOptions:
                               properties:
                                 gmsaCredentialSpec:
+                                  maxLength: 65536
                                   type: string
                                 gmsaCredentialSpecName:
+                                  maxLength: 65536
                                   type: string
                                 hostProcess:
                                   type: boolean
                                 runAsUserName:
+                                  maxLength: 65536
                                   type: string
                               type: object
                           type: object
@@ -2500,18 +2864,25 @@ spec:
                               properties:
                                 command:
                                   items:
+                                    maxLength: 65536
                                     type: string
+                                  maxItems: 256
                                   type: array
                               type: object
                             failureThreshold:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             grpc:
                               properties:
                                 port:
                                   format: int32
+                                  maximum: 2147483647.0
+                                  minimum: -2147483648.0
                                   type: integer
                                 service:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - port
@@ -2519,42 +2890,57 @@ spec:
                             httpGet:
                               properties:
                                 host:
+                                  maxLength: 65536
                                   type: string
                                 httpHeaders:
                                   items:
                                     properties:
                                       name:
+                                        maxLength: 65536
                                         type: string
                                       value:
+                                        maxLength: 65536
                                         type: string
                                     required:
                                     - name
                                     - value
                                     type: object
+                                  maxItems: 256
                                   type: array
                                 path:
+                                  maxLength: 65536
                                   type: string
                                 port:
+                                  maxLength: 65536
                                   x-kubernetes-int-or-string: true
                                 scheme:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - port
                               type: object
                             initialDelaySeconds:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             periodSeconds:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             successThreshold:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             tcpSocket:
                               properties:
                                 host:
+                                  maxLength: 65536
                                   type: string
                                 port:
+                                  maxLength: 65536
                                   x-kubernetes-int-or-string: true
                               required:
                               - port
@@ -2564,6 +2950,8 @@ spec:
                               type: integer
                             timeoutSeconds:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                           type: object
                         stdin:
@@ -2571,8 +2959,10 @@ spec:
                         stdinOnce:
                           type: boolean
                         terminationMessagePath:
+                          maxLength: 65536
                           type: string
                         terminationMessagePolicy:
+                          maxLength: 65536
                           type: string
                         tty:
                           type: boolean
@@ -2580,37 +2970,48 @@ spec:
                           items:
                             properties:
                               devicePath:
+                                maxLength: 65536
                                 type: string
                               name:
+                                maxLength: 65536
                                 type: string
                             required:
                             - devicePath
                             - name
                             type: object
+                          maxItems: 256
                           type: array
                         volumeMounts:
                           items:
                             properties:
                               mountPath:
+                                maxLength: 65536
                                 type: string
                               mountPropagation:
+                                maxLength: 65536
                                 type: string
                               name:
+                                maxLength: 65536
                                 type: string
                               readOnly:
                                 type: boolean
                               recursiveReadOnly:
+                                maxLength: 65536
                                 type: string
                               subPath:
+                                maxLength: 65536
                                 type: string
                               subPathExpr:
+                                maxLength: 65536
                                 type: string
                             required:
                             - mountPath
                             - name
                             type: object
+                          maxItems: 256
                           type: array
                         workingDir:
+                          maxLength: 65536
                           type: string
                       required:
                       - name
@@ -2757,38 +3158,49 @@ spec:
                     items:
                       properties:
                         mountPath:
+                          maxLength: 65536
                           type: string
                         mountPropagation:
+                          maxLength: 65536
                           type: string
                         name:
+                          maxLength: 65536
                           type: string
                         readOnly:
                           type: boolean
                         recursiveReadOnly:
+                          maxLength: 65536
                           type: string
                         subPath:
+                          maxLength: 65536
                           type: string
                         subPathExpr:
+                          maxLength: 65536
                           type: string
                       required:
                       - mountPath
                       - name
                       type: object
+                    maxItems: 256
                     type: array
                   volumes:
-                    description: Additional volumes. One named tmp replaces mysqld's temporary directory, by default an emptyDir limited to twice storage.size and at least 10Gi.
+                    description: Additional volumes. An emptyDir or ephemeral volume named tmp replaces mysqld's temporary directory, by default an emptyDir limited to twice storage.size and at least 10Gi.
                     items:
                       properties:
                         awsElasticBlockStore:
                           properties:
                             fsType:
+                              maxLength: 65536
                               type: string
                             partition:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             readOnly:
                               type: boolean
                             volumeID:
+                              maxLength: 65536
                               type: string
                           required:
                           - volumeID
@@ -2796,14 +3208,19 @@ spec:
                         azureDisk:
                           properties:
                             cachingMode:
+                              maxLength: 65536
                               type: string
                             diskName:
+                              maxLength: 65536
                               type: string
                             diskURI:
+                              maxLength: 65536
                               type: string
                             fsType:
+                              maxLength: 65536
                               type: string
                             kind:
+                              maxLength: 65536
                               type: string
                             readOnly:
                               type: boolean
@@ -2816,8 +3233,10 @@ spec:
                             readOnly:
                               type: boolean
                             secretName:
+                              maxLength: 65536
                               type: string
                             shareName:
+                              maxLength: 65536
                               type: string
                           required:
                           - secretName
@@ -2827,22 +3246,28 @@ spec:
                           properties:
                             monitors:
                               items:
+                                maxLength: 65536
                                 type: string
+                              maxItems: 256
                               type: array
                             path:
+                              maxLength: 65536
                               type: string
                             readOnly:
                               type: boolean
                             secretFile:
+                              maxLength: 65536
                               type: string
                             secretRef:
                               properties:
                                 name:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - name
                               type: object
                             user:
+                              maxLength: 65536
                               type: string
                           required:
                           - monitors
@@ -2850,17 +3275,20 @@ spec:
                         cinder:
                           properties:
                             fsType:
+                              maxLength: 65536
                               type: string
                             readOnly:
                               type: boolean
                             secretRef:
                               properties:
                                 name:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - name
                               type: object
                             volumeID:
+                              maxLength: 65536
                               type: string
                           required:
                           - volumeID
@@ -2869,23 +3297,31 @@ spec:
                           properties:
                             defaultMode:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             items:
                               items:
                                 properties:
                                   key:
+                                    maxLength: 65536
                                     type: string
                                   mode:
                                     format: int32
+                                    maximum: 2147483647.0
+                                    minimum: -2147483648.0
                                     type: integer
                                   path:
+                                    maxLength: 65536
                                     type: string
                                 required:
                                 - key
                                 - path
                                 type: object
+                              maxItems: 256
                               type: array
                             name:
+                              maxLength: 65536
                               type: string
                             optional:
                               type: boolean
@@ -2895,12 +3331,15 @@ spec:
                         csi:
                           properties:
                             driver:
+                              maxLength: 65536
                               type: string
                             fsType:
+                              maxLength: 65536
                               type: string
                             nodePublishSecretRef:
                               properties:
                                 name:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - name
@@ -2909,7 +3348,9 @@ spec:
                               type: boolean
                             volumeAttributes:
                               additionalProperties:
+                                maxLength: 65536
                                 type: string
+                              maxProperties: 256
                               type: object
                           required:
                           - driver
@@ -2918,6 +3359,8 @@ spec:
                           properties:
                             defaultMode:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             items:
                               items:
@@ -2925,24 +3368,32 @@ spec:
                                   fieldRef:
                                     properties:
                                       apiVersion:
+                                        maxLength: 65536
                                         type: string
                                       fieldPath:
+                                        maxLength: 65536
                                         type: string
                                     required:
                                     - fieldPath
                                     type: object
                                   mode:
                                     format: int32
+                                    maximum: 2147483647.0
+                                    minimum: -2147483648.0
                                     type: integer
                                   path:
+                                    maxLength: 65536
                                     type: string
                                   resourceFieldRef:
                                     properties:
                                       containerName:
+                                        maxLength: 65536
                                         type: string
                                       divisor:
+                                        maxLength: 65536
                                         x-kubernetes-int-or-string: true
                                       resource:
+                                        maxLength: 65536
                                         type: string
                                     required:
                                     - resource
@@ -2950,13 +3401,16 @@ spec:
                                 required:
                                 - path
                                 type: object
+                              maxItems: 256
                               type: array
                           type: object
                         emptyDir:
                           properties:
                             medium:
+                              maxLength: 65536
                               type: string
                             sizeLimit:
+                              maxLength: 65536
                               x-kubernetes-int-or-string: true
                           type: object
                         ephemeral:
@@ -2967,68 +3421,90 @@ spec:
                                   properties:
                                     annotations:
                                       additionalProperties:
+                                        maxLength: 65536
                                         type: string
+                                      maxProperties: 256
                                       type: object
                                     creationTimestamp:
                                       format: date-time
+                                      maxLength: 65536
                                       type: string
                                     deletionGracePeriodSeconds:
                                       format: int64
                                       type: integer
                                     deletionTimestamp:
                                       format: date-time
+                                      maxLength: 65536
                                       type: string
                                     finalizers:
                                       items:
+                                        maxLength: 65536
                                         type: string
+                                      maxItems: 256
                                       type: array
                                     generateName:
+                                      maxLength: 65536
                                       type: string
                                     generation:
                                       format: int64
                                       type: integer
                                     labels:
                                       additionalProperties:
+                                        maxLength: 65536
                                         type: string
+                                      maxProperties: 256
                                       type: object
                                     managedFields:
                                       items:
                                         properties:
                                           apiVersion:
+                                            maxLength: 65536
                                             type: string
                                           fieldsType:
+                                            maxLength: 65536
                                             type: string
                                           fieldsV1:
                                             type: object
                                           manager:
+                                            maxLength: 65536
                                             type: string
                                           operation:
+                                            maxLength: 65536
                                             type: string
                                           subresource:
+                                            maxLength: 65536
                                             type: string
                                           time:
                                             format: date-time
+                                            maxLength: 65536
                                             type: string
                                         type: object
+                                      maxItems: 256
                                       type: array
                                     name:
+                                      maxLength: 65536
                                       type: string
                                     namespace:
+                                      maxLength: 65536
                                       type: string
                                     ownerReferences:
                                       items:
                                         properties:
                                           apiVersion:
+                                            maxLength: 65536
                                             type: string
                                           blockOwnerDeletion:
                                             type: boolean
                                           controller:
                                             type: boolean
                                           kind:
+                                            maxLength: 65536
                                             type: string
                                           name:
+                                            maxLength: 65536
                                             type: string
                                           uid:
+                                            maxLength: 65536
                                             type: string
                                         required:
                                         - apiVersion
@@ -3036,27 +3512,36 @@ spec:
                                         - name
                                         - uid
                                         type: object
+                                      maxItems: 256
                                       type: array
                                     resourceVersion:
+                                      maxLength: 65536
                                       type: string
                                     selfLink:
+                                      maxLength: 65536
                                       type: string
                                     uid:
+                                      maxLength: 65536
                                       type: string
                                   type: object
                                 spec:
                                   properties:
                                     accessModes:
                                       items:
+                                        maxLength: 65536
                                         type: string
+                                      maxItems: 256
                                       type: array
                                     dataSource:
                                       properties:
                                         apiGroup:
+                                          maxLength: 65536
                                           type: string
                                         kind:
+                                          maxLength: 65536
                                           type: string
                                         name:
+                                          maxLength: 65536
                                           type: string
                                       required:
                                       - kind
@@ -3065,12 +3550,16 @@ spec:
                                     dataSourceRef:
                                       properties:
                                         apiGroup:
+                                          maxLength: 65536
                                           type: string
                                         kind:
+                                          maxLength: 65536
                                           type: string
                                         name:
+                                          maxLength: 65536
                                           type: string
                                         namespace:
+                                          maxLength: 65536
                                           type: string
                                       required:
                                       - kind
@@ -3080,11 +3569,15 @@ spec:
                                       properties:
                                         limits:
                                           additionalProperties:
+                                            maxLength: 65536
                                             x-kubernetes-int-or-string: true
+                                          maxProperties: 256
                                           type: object
                                         requests:
                                           additionalProperties:
+                                            maxLength: 65536
                                             x-kubernetes-int-or-string: true
+                                          maxProperties: 256
                                           type: object
                                       type: object
                                     selector:
@@ -3093,30 +3586,41 @@ spec:
                                           items:
                                             properties:
                                               key:
+                                                maxLength: 65536
                                                 type: string
                                               operator:
+                                                maxLength: 65536
                                                 type: string
                                               values:
                                                 items:
+                                                  maxLength: 65536
                                                   type: string
+                                                maxItems: 256
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 256
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 65536
                                             type: string
+                                          maxProperties: 256
                                           type: object
                                       type: object
                                     storageClassName:
+                                      maxLength: 65536
                                       type: string
                                     volumeAttributesClassName:
+                                      maxLength: 65536
                                       type: string
                                     volumeMode:
+                                      maxLength: 65536
                                       type: string
                                     volumeName:
+                                      maxLength: 65536
                                       type: string
                                   type: object
                               required:
@@ -3126,36 +3630,48 @@ spec:
                         fc:
                           properties:
                             fsType:
+                              maxLength: 65536
                               type: string
                             lun:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             readOnly:
                               type: boolean
                             targetWWNs:
                               items:
+                                maxLength: 65536
                                 type: string
+                              maxItems: 256
                               type: array
                             wwids:
                               items:
+                                maxLength: 65536
                                 type: string
+                              maxItems: 256
                               type: array
                           type: object
                         flexVolume:
                           properties:
                             driver:
+                              maxLength: 65536
                               type: string
                             fsType:
+                              maxLength: 65536
                               type: string
                             options:
                               additionalProperties:
+                                maxLength: 65536
                                 type: string
+                              maxProperties: 256
                               type: object
                             readOnly:
                               type: boolean
                             secretRef:
                               properties:
                                 name:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - name
@@ -3166,18 +3682,24 @@ spec:
                         flocker:
                           properties:
                             datasetName:
+                              maxLength: 65536
                               type: string
                             datasetUUID:
+                              maxLength: 65536
                               type: string
                           type: object
                         gcePersistentDisk:
                           properties:
                             fsType:
+                              maxLength: 65536
                               type: string
                             partition:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             pdName:
+                              maxLength: 65536
                               type: string
                             readOnly:
                               type: boolean
@@ -3187,10 +3709,13 @@ spec:
                         gitRepo:
                           properties:
                             directory:
+                              maxLength: 65536
                               type: string
                             repository:
+                              maxLength: 65536
                               type: string
                             revision:
+                              maxLength: 65536
                               type: string
                           required:
                           - repository
@@ -3198,8 +3723,10 @@ spec:
                         glusterfs:
                           properties:
                             endpoints:
+                              maxLength: 65536
                               type: string
                             path:
+                              maxLength: 65536
                               type: string
                             readOnly:
                               type: boolean
@@ -3210,8 +3737,10 @@ spec:
                         hostPath:
                           properties:
                             path:
+                              maxLength: 65536
                               type: string
                             type:
+                              maxLength: 65536
                               type: string
                           required:
                           - path
@@ -3219,8 +3748,10 @@ spec:
                         image:
                           properties:
                             pullPolicy:
+                              maxLength: 65536
                               type: string
                             reference:
+                              maxLength: 65536
                               type: string
                           type: object
                         iscsi:
@@ -3230,30 +3761,40 @@ spec:
                             chapAuthSession:
                               type: boolean
                             fsType:
+                              maxLength: 65536
                               type: string
                             initiatorName:
+                              maxLength: 65536
                               type: string
                             iqn:
+                              maxLength: 65536
                               type: string
                             iscsiInterface:
+                              maxLength: 65536
                               type: string
                             lun:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             portals:
                               items:
+                                maxLength: 65536
                                 type: string
+                              maxItems: 256
                               type: array
                             readOnly:
                               type: boolean
                             secretRef:
                               properties:
                                 name:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - name
                               type: object
                             targetPortal:
+                              maxLength: 65536
                               type: string
                           required:
                           - iqn
@@ -3269,10 +3810,12 @@ spec:
                         nfs:
                           properties:
                             path:
+                              maxLength: 65536
                               type: string
                             readOnly:
                               type: boolean
                             server:
+                              maxLength: 65536
                               type: string
                           required:
                           - path
@@ -3281,6 +3824,7 @@ spec:
                         persistentVolumeClaim:
                           properties:
                             claimName:
+                              maxLength: 65536
                               type: string
                             readOnly:
                               type: boolean
@@ -3290,8 +3834,10 @@ spec:
                         photonPersistentDisk:
                           properties:
                             fsType:
+                              maxLength: 65536
                               type: string
                             pdID:
+                              maxLength: 65536
                               type: string
                           required:
                           - pdID
@@ -3299,10 +3845,12 @@ spec:
                         portworxVolume:
                           properties:
                             fsType:
+                              maxLength: 65536
                               type: string
                             readOnly:
                               type: boolean
                             volumeID:
+                              maxLength: 65536
                               type: string
                           required:
                           - volumeID
@@ -3311,6 +3859,8 @@ spec:
                           properties:
                             defaultMode:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             sources:
                               items:
@@ -3323,30 +3873,40 @@ spec:
                                             items:
                                               properties:
                                                 key:
+                                                  maxLength: 65536
                                                   type: string
                                                 operator:
+                                                  maxLength: 65536
                                                   type: string
                                                 values:
                                                   items:
+                                                    maxLength: 65536
                                                     type: string
+                                                  maxItems: 256
                                                   type: array
                                               required:
                                               - key
                                               - operator
                                               type: object
+                                            maxItems: 256
                                             type: array
                                           matchLabels:
                                             additionalProperties:
+                                              maxLength: 65536
                                               type: string
+                                            maxProperties: 256
                                             type: object
                                         type: object
                                       name:
+                                        maxLength: 65536
                                         type: string
                                       optional:
                                         type: boolean
                                       path:
+                                        maxLength: 65536
                                         type: string
                                       signerName:
+                                        maxLength: 65536
                                         type: string
                                     required:
                                     - path
@@ -3357,18 +3917,24 @@ spec:
                                         items:
                                           properties:
                                             key:
+                                              maxLength: 65536
                                               type: string
                                             mode:
                                               format: int32
+                                              maximum: 2147483647.0
+                                              minimum: -2147483648.0
                                               type: integer
                                             path:
+                                              maxLength: 65536
                                               type: string
                                           required:
                                           - key
                                           - path
                                           type: object
+                                        maxItems: 256
                                         type: array
                                       name:
+                                        maxLength: 65536
                                         type: string
                                       optional:
                                         type: boolean
@@ -3383,24 +3949,32 @@ spec:
                                             fieldRef:
                                               properties:
                                                 apiVersion:
+                                                  maxLength: 65536
                                                   type: string
                                                 fieldPath:
+                                                  maxLength: 65536
                                                   type: string
                                               required:
                                               - fieldPath
                                               type: object
                                             mode:
                                               format: int32
+                                              maximum: 2147483647.0
+                                              minimum: -2147483648.0
                                               type: integer
                                             path:
+                                              maxLength: 65536
                                               type: string
                                             resourceFieldRef:
                                               properties:
                                                 containerName:
+                                                  maxLength: 65536
                                                   type: string
                                                 divisor:
+                                                  maxLength: 65536
                                                   x-kubernetes-int-or-string: true
                                                 resource:
+                                                  maxLength: 65536
                                                   type: string
                                               required:
                                               - resource
@@ -3408,26 +3982,36 @@ spec:
                                           required:
                                           - path
                                           type: object
+                                        maxItems: 256
                                         type: array
                                     type: object
                                   podCertificate:
                                     properties:
                                       certificateChainPath:
+                                        maxLength: 65536
                                         type: string
                                       credentialBundlePath:
+                                        maxLength: 65536
                                         type: string
                                       keyPath:
+                                        maxLength: 65536
                                         type: string
                                       keyType:
+                                        maxLength: 65536
                                         type: string
                                       maxExpirationSeconds:
                                         format: int32
+                                        maximum: 2147483647.0
+                                        minimum: -2147483648.0
                                         type: integer
                                       signerName:
+                                        maxLength: 65536
                                         type: string
                                       userAnnotations:
                                         additionalProperties:
+                                          maxLength: 65536
                                           type: string
+                                        maxProperties: 256
                                         type: object
                                     required:
                                     - keyType
@@ -3439,18 +4023,24 @@ spec:
                                         items:
                                           properties:
                                             key:
+                                              maxLength: 65536
                                               type: string
                                             mode:
                                               format: int32
+                                              maximum: 2147483647.0
+                                              minimum: -2147483648.0
                                               type: integer
                                             path:
+                                              maxLength: 65536
                                               type: string
                                           required:
                                           - key
                                           - path
                                           type: object
+                                        maxItems: 256
                                         type: array
                                       name:
+                                        maxLength: 65536
                                         type: string
                                       optional:
                                         type: boolean
@@ -3460,31 +4050,39 @@ spec:
                                   serviceAccountToken:
                                     properties:
                                       audience:
+                                        maxLength: 65536
                                         type: string
                                       expirationSeconds:
                                         format: int64
                                         type: integer
                                       path:
+                                        maxLength: 65536
                                         type: string
                                     required:
                                     - path
                                     type: object
                                 type: object
+                              maxItems: 256
                               type: array
                           type: object
                         quobyte:
                           properties:
                             group:
+                              maxLength: 65536
                               type: string
                             readOnly:
                               type: boolean
                             registry:
+                              maxLength: 65536
                               type: string
                             tenant:
+                              maxLength: 65536
                               type: string
                             user:
+                              maxLength: 65536
                               type: string
                             volume:
+                              maxLength: 65536
                               type: string
                           required:
                           - registry
@@ -3493,27 +4091,35 @@ spec:
                         rbd:
                           properties:
                             fsType:
+                              maxLength: 65536
                               type: string
                             image:
+                              maxLength: 65536
                               type: string
                             keyring:
+                              maxLength: 65536
                               type: string
                             monitors:
                               items:
+                                maxLength: 65536
                                 type: string
+                              maxItems: 256
                               type: array
                             pool:
+                              maxLength: 65536
                               type: string
                             readOnly:
                               type: boolean
                             secretRef:
                               properties:
                                 name:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - name
                               type: object
                             user:
+                              maxLength: 65536
                               type: string
                           required:
                           - image
@@ -3522,16 +4128,20 @@ spec:
                         scaleIO:
                           properties:
                             fsType:
+                              maxLength: 65536
                               type: string
                             gateway:
+                              maxLength: 65536
                               type: string
                             protectionDomain:
+                              maxLength: 65536
                               type: string
                             readOnly:
                               type: boolean
                             secretRef:
                               properties:
                                 name:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - name
@@ -3539,12 +4149,16 @@ spec:
                             sslEnabled:
                               type: boolean
                             storageMode:
+                              maxLength: 65536
                               type: string
                             storagePool:
+                              maxLength: 65536
                               type: string
                             system:
+                              maxLength: 65536
                               type: string
                             volumeName:
+                              maxLength: 65536
                               type: string
                           required:
                           - gateway
@@ -3555,54 +4169,70 @@ spec:
                           properties:
                             defaultMode:
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             items:
                               items:
                                 properties:
                                   key:
+                                    maxLength: 65536
                                     type: string
                                   mode:
                                     format: int32
+                                    maximum: 2147483647.0
+                                    minimum: -2147483648.0
                                     type: integer
                                   path:
+                                    maxLength: 65536
                                     type: string
                                 required:
                                 - key
                                 - path
                                 type: object
+                              maxItems: 256
                               type: array
                             optional:
                               type: boolean
                             secretName:
+                              maxLength: 65536
                               type: string
                           type: object
                         storageos:
                           properties:
                             fsType:
+                              maxLength: 65536
                               type: string
                             readOnly:
                               type: boolean
                             secretRef:
                               properties:
                                 name:
+                                  maxLength: 65536
                                   type: string
                               required:
                               - name
                               type: object
                             volumeName:
+                              maxLength: 65536
                               type: string
                             volumeNamespace:
+                              maxLength: 65536
                               type: string
                           type: object
                         vsphereVolume:
                           properties:
                             fsType:
+                              maxLength: 65536
                               type: string
                             storagePolicyID:
+                              maxLength: 65536
                               type: string
                             storagePolicyName:
+                              maxLength: 65536
                               type: string
                             volumePath:
+                              maxLength: 65536
                               type: string
                           required:
                           - volumePath
@@ -3610,6 +4240,9 @@ spec:
                       required:
                       - name
                       type: object
+                      x-kubernetes-validations:
+                      - message: tmp must be an emptyDir or ephemeral volume, so that it is deleted with its Pod
+                        rule: self.name != 'tmp' || has(self.emptyDir) || has(self.ephemeral)
                     maxItems: 32
                     type: array
                 type: object
@@ -3654,6 +4287,7 @@ spec:
                       rule: self.all(key, !key.startsWith('mysql.katazuke.dev/') && !key.startsWith('app.kubernetes.io/'))
                   loadBalancerClass:
                     description: Load balancer implementation. Requires type LoadBalancer, and Kubernetes rejects changes while the Service has that type.
+                    maxLength: 65536
                     type: string
                   loadBalancerSourceRanges:
                     description: Client CIDRs that may use the load balancer. Requires type LoadBalancer.
@@ -3668,6 +4302,8 @@ spec:
                   nodePort:
                     description: Port on every node. Allocated by Kubernetes if unset. Requires type NodePort or LoadBalancer.
                     format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
                     type: integer
                     x-kubernetes-validations:
                     - message: must be a port in the node port range, such as 30306
@@ -3765,6 +4401,7 @@ spec:
                       rule: self.all(key, !key.startsWith('mysql.katazuke.dev/') && !key.startsWith('app.kubernetes.io/'))
                   loadBalancerClass:
                     description: Load balancer implementation. Requires type LoadBalancer, and Kubernetes rejects changes while the Service has that type.
+                    maxLength: 65536
                     type: string
                   loadBalancerSourceRanges:
                     description: Client CIDRs that may use the load balancer. Requires type LoadBalancer.
@@ -3779,6 +4416,8 @@ spec:
                   nodePort:
                     description: Port on every node. Allocated by Kubernetes if unset. Requires type NodePort or LoadBalancer.
                     format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
                     type: integer
                     x-kubernetes-validations:
                     - message: must be a port in the node port range, such as 30306

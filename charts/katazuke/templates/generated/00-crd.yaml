@@ -79,6 +79,35 @@ spec:
                     x-kubernetes-validations:
                     - message: must be between 1s and 5m, such as 5s
                       rule: self.matches(r'^(([1-9][0-9]?|[12][0-9][0-9]|300)s|[1-5]m)$')
+                  archiverResources:
+                    description: CPU and memory of the binary log archiver. By default it requests 10m and 64Mi, and is limited to 2 and 256Mi.
+                    properties:
+                      limits:
+                        additionalProperties:
+                          description: "Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.\n\nThe serialization format is:\n\n``` <quantity>        ::= <signedNumber><suffix>\n\n\t(Note that <suffix> may be empty, from the \"\" case in <decimalSI>.)\n\n<digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= \"+\" | \"-\" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei\n\n\t(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)\n\n<decimalSI>       ::= m | \"\" | k | M | G | T | P | E\n\n\t(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)\n\n<decimalExponent> ::= \"e\" <signedNumber> | \"E\" <signedNumber> ```\n\nNo matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.\n\nWhen a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.\n\nBefore serializing, Quantity will be put in \"canonical form\". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:\n\n- No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.\n\nThe sign will be omitted unless the number is negative.\n\nExamples:\n\n- 1.5 will be serialized as \"1500m\" - 1.5Gi will be serialized as \"1536Mi\"\n\nNote that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.\n\nNon-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)\n\nThis format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation."
+                          maxLength: 32
+                          x-kubernetes-int-or-string: true
+                        description: Resource limits.
+                        maxProperties: 16
+                        type: object
+                        x-kubernetes-validations:
+                        - message: 'must be quantities, such as cpu: "2" or memory: 2Gi'
+                          rule: self.all(name, isQuantity(string(self[name])))
+                      requests:
+                        additionalProperties:
+                          description: "Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.\n\nThe serialization format is:\n\n``` <quantity>        ::= <signedNumber><suffix>\n\n\t(Note that <suffix> may be empty, from the \"\" case in <decimalSI>.)\n\n<digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= \"+\" | \"-\" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei\n\n\t(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)\n\n<decimalSI>       ::= m | \"\" | k | M | G | T | P | E\n\n\t(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)\n\n<decimalExponent> ::= \"e\" <signedNumber> | \"E\" <signedNumber> ```\n\nNo matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.\n\nWhen a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.\n\nBefore serializing, Quantity will be put in \"canonical form\". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:\n\n- No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.\n\nThe sign will be omitted unless the number is negative.\n\nExamples:\n\n- 1.5 will be serialized as \"1500m\" - 1.5Gi will be serialized as \"1536Mi\"\n\nNote that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.\n\nNon-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)\n\nThis format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation."
+                          maxLength: 32
+                          x-kubernetes-int-or-string: true
+                        description: 'Resource requests, such as memory: 2Gi.'
+                        maxProperties: 16
+                        type: object
+                        x-kubernetes-validations:
+                        - message: 'must be quantities, such as cpu: "1" or memory: 2Gi'
+                          rule: self.all(name, isQuantity(string(self[name])))
+                    type: object
+                    x-kubernetes-validations:
+                    - message: requests must not exceed limits
+                      rule: '!has(self.requests) || !has(self.limits) || self.requests.all(name, !(name in self.limits) || !isQuantity(string(self.requests[name])) || !isQuantity(string(self.limits[name])) || quantity(string(self.requests[name])).compareTo(quantity(string(self.limits[name]))) <= 0)'
                   keepFor:
                     default: 14d
                     description: How far back a restore must be possible (s, m, h or d). The last verified backup and the binary logs after it are always kept.
@@ -312,6 +341,8 @@ spec:
                     default: 5
                     description: 'Seconds without replication traffic before the primary is suspected to have failed: 1 to 300. An observed mysqld exit skips this timeout.'
                     format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
                     type: integer
                     x-kubernetes-validations:
                     - message: must be between 1 and 300 seconds
@@ -323,6 +354,8 @@ spec:
                   blastClassMax:
                     description: 'Maximum blast radius. 1: one replica. 2: also the primary. 3: several instances, or the operator if its configuration allows.'
                     format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
                     type: integer
                     x-kubernetes-validations:
                     - message: must be 1 (one replica), 2 (also the primary) or 3 (several instances); to disallow game days, remove gameDays
@@ -341,6 +374,8 @@ spec:
                 default: 60
                 description: Replication lag above which a replica is removed from the Service <name>-replica. It returns at half this lag. If all replicas lag, those still in the Service stay. 0 means no limit.
                 format: int32
+                maximum: 2147483647.0
+                minimum: -2147483648.0
                 type: integer
                 x-kubernetes-validations:
                 - message: must be between 0 (no limit) and 86400 seconds
@@ -380,19 +415,24 @@ spec:
                                         properties:
                                           key:
                                             description: The label key that the selector applies to.
+                                            maxLength: 65536
                                             type: string
                                           operator:
                                             description: Represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists, DoesNotExist. Gt, and Lt.
+                                            maxLength: 65536
                                             type: string
                                           values:
                                             description: An array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. If the operator is Gt or Lt, the values array must have a single element, which will be interpreted as an integer. This array is replaced during a strategic merge patch.
                                             items:
+                                              maxLength: 65536
                                               type: string
+                                            maxItems: 256
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
+                                      maxItems: 256
                                       type: array
                                     matchFields:
                                       description: A list of node selector requirements by node's fields.
@@ -401,29 +441,37 @@ spec:
                                         properties:
                                           key:
                                             description: The label key that the selector applies to.
+                                            maxLength: 65536
                                             type: string
                                           operator:
                                             description: Represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists, DoesNotExist. Gt, and Lt.
+                                            maxLength: 65536
                                             type: string
                                           values:
                                             description: An array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. If the operator is Gt or Lt, the values array must have a single element, which will be interpreted as an integer. This array is replaced during a strategic merge patch.
                                             items:
+                                              maxLength: 65536
                                               type: string
+                                            maxItems: 256
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
+                                      maxItems: 256
                                       type: array
                                   type: object
                                 weight:
                                   description: Weight associated with matching the corresponding nodeSelectorTerm, in the range 1-100.
                                   format: int32
+                                  maximum: 2147483647.0
+                                  minimum: -2147483648.0
                                   type: integer
                               required:
                               - preference
                               - weight
                               type: object
+                            maxItems: 256
                             type: array
                           requiredDuringSchedulingIgnoredDuringExecution:
                             description: If the affinity requirements specified by this field are not met at scheduling time, the pod will not be scheduled onto the node. If the affinity requirements specified by this field cease to be met at some point during pod execution (e.g. due to an update), the system may or may not try to eventually evict the pod from its node.
@@ -440,19 +488,24 @@ spec:
                                         properties:
                                           key:
                                             description: The label key that the selector applies to.
+                                            maxLength: 65536
                                             type: string
                                           operator:
                                             description: Represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists, DoesNotExist. Gt, and Lt.
+                                            maxLength: 65536
                                             type: string
                                           values:
                                             description: An array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. If the operator is Gt or Lt, the values array must have a single element, which will be interpreted as an integer. This array is replaced during a strategic merge patch.
                                             items:
+                                              maxLength: 65536
                                               type: string
+                                            maxItems: 256
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
+                                      maxItems: 256
                                       type: array
                                     matchFields:
                                       description: A list of node selector requirements by node's fields.
@@ -461,21 +514,27 @@ spec:
                                         properties:
                                           key:
                                             description: The label key that the selector applies to.
+                                            maxLength: 65536
                                             type: string
                                           operator:
                                             description: Represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists, DoesNotExist. Gt, and Lt.
+                                            maxLength: 65536
                                             type: string
                                           values:
                                             description: An array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. If the operator is Gt or Lt, the values array must have a single element, which will be interpreted as an integer. This array is replaced during a strategic merge patch.
                                             items:
+                                              maxLength: 65536
                                               type: string
+                                            maxItems: 256
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
+                                      maxItems: 256
                                       type: array
                                   type: object
+                                maxItems: 256
                                 type: array
                             required:
                             - nodeSelectorTerms
@@ -502,35 +561,46 @@ spec:
                                             properties:
                                               key:
                                                 description: key is the label key that the selector applies to.
+                                                maxLength: 65536
                                                 type: string
                                               operator:
                                                 description: operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
+                                                maxLength: 65536
                                                 type: string
                                               values:
                                                 description: values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
                                                 items:
+                                                  maxLength: 65536
                                                   type: string
+                                                maxItems: 256
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 256
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 65536
                                             type: string
                                           description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                          maxProperties: 256
                                           type: object
                                       type: object
                                     matchLabelKeys:
                                       description: MatchLabelKeys is a set of pod label keys to select which pods will be taken into consideration. The keys are used to lookup values from the incoming pod labels, those key-value labels are merged with `labelSelector` as `key in (value)` to select the group of existing pods which pods will be taken into consideration for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming pod labels will be ignored. The default value is empty. The same key is forbidden to exist in both matchLabelKeys and labelSelector. Also, matchLabelKeys cannot be set when labelSelector isn't set.
                                       items:
+                                        maxLength: 65536
                                         type: string
+                                      maxItems: 256
                                       type: array
                                     mismatchLabelKeys:
                                       description: MismatchLabelKeys is a set of pod label keys to select which pods will be taken into consideration. The keys are used to lookup values from the incoming pod labels, those key-value labels are merged with `labelSelector` as `key notin (value)` to select the group of existing pods which pods will be taken into consideration for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming pod labels will be ignored. The default value is empty. The same key is forbidden to exist in both mismatchLabelKeys and labelSelector. Also, mismatchLabelKeys cannot be set when labelSelector isn't set.
                                       items:
+                                        maxLength: 65536
                                         type: string
+                                      maxItems: 256
                                       type: array
                                     namespaceSelector:
                                       description: A label query over the set of namespaces that the term applies to. The term is applied to the union of the namespaces selected by this field and the ones listed in the namespaces field. null selector and null or empty namespaces list means "this pod's namespace". An empty selector ({}) matches all namespaces.
@@ -542,33 +612,43 @@ spec:
                                             properties:
                                               key:
                                                 description: key is the label key that the selector applies to.
+                                                maxLength: 65536
                                                 type: string
                                               operator:
                                                 description: operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
+                                                maxLength: 65536
                                                 type: string
                                               values:
                                                 description: values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
                                                 items:
+                                                  maxLength: 65536
                                                   type: string
+                                                maxItems: 256
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 256
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 65536
                                             type: string
                                           description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                          maxProperties: 256
                                           type: object
                                       type: object
                                     namespaces:
                                       description: namespaces specifies a static list of namespace names that the term applies to. The term is applied to the union of the namespaces listed in this field and the ones selected by namespaceSelector. null or empty namespaces list and null namespaceSelector means "this pod's namespace".
                                       items:
+                                        maxLength: 65536
                                         type: string
+                                      maxItems: 256
                                       type: array
                                     topologyKey:
                                       description: This pod should be co-located (affinity) or not co-located (anti-affinity) with the pods matching the labelSelector in the specified namespaces, where co-located is defined as running on a node whose value of the label with key topologyKey matches that of any node on which any of the selected pods is running. Empty topologyKey is not allowed.
+                                      maxLength: 65536
                                       type: string
                                   required:
                                   - topologyKey
@@ -576,11 +656,14 @@ spec:
                                 weight:
                                   description: weight associated with matching the corresponding podAffinityTerm, in the range 1-100.
                                   format: int32
+                                  maximum: 2147483647.0
+                                  minimum: -2147483648.0
                                   type: integer
                               required:
                               - podAffinityTerm
                               - weight
                               type: object
+                            maxItems: 256
                             type: array
                           requiredDuringSchedulingIgnoredDuringExecution:
                             description: If the affinity requirements specified by this field are not met at scheduling time, the pod will not be scheduled onto the node. If the affinity requirements specified by this field cease to be met at some point during pod execution (e.g. due to a pod label update), the system may or may not try to eventually evict the pod from its node. When there are multiple elements, the lists of nodes corresponding to each podAffinityTerm are intersected, i.e. all terms must be satisfied.
@@ -597,35 +680,46 @@ spec:
                                         properties:
                                           key:
                                             description: key is the label key that the selector applies to.
+                                            maxLength: 65536
                                             type: string
                                           operator:
                                             description: operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
+                                            maxLength: 65536
                                             type: string
                                           values:
                                             description: values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
                                             items:
+                                              maxLength: 65536
                                               type: string
+                                            maxItems: 256
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
+                                      maxItems: 256
                                       type: array
                                     matchLabels:
                                       additionalProperties:
+                                        maxLength: 65536
                                         type: string
                                       description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                      maxProperties: 256
                                       type: object
                                   type: object
                                 matchLabelKeys:
                                   description: MatchLabelKeys is a set of pod label keys to select which pods will be taken into consideration. The keys are used to lookup values from the incoming pod labels, those key-value labels are merged with `labelSelector` as `key in (value)` to select the group of existing pods which pods will be taken into consideration for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming pod labels will be ignored. The default value is empty. The same key is forbidden to exist in both matchLabelKeys and labelSelector. Also, matchLabelKeys cannot be set when labelSelector isn't set.
                                   items:
+                                    maxLength: 65536
                                     type: string
+                                  maxItems: 256
                                   type: array
                                 mismatchLabelKeys:
                                   description: MismatchLabelKeys is a set of pod label keys to select which pods will be taken into consideration. The keys are used to lookup values from the incoming pod labels, those key-value labels are merged with `labelSelector` as `key notin (value)` to select the group of existing pods which pods will be taken into consideration for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming pod labels will be ignored. The default value is empty. The same key is forbidden to exist in both mismatchLabelKeys and labelSelector. Also, mismatchLabelKeys cannot be set when labelSelector isn't set.
                                   items:
+                                    maxLength: 65536
                                     type: string
+                                  maxItems: 256
                                   type: array
                                 namespaceSelector:
                                   description: A label query over the set of namespaces that the term applies to. The term is applied to the union of the namespaces selected by this field and the ones listed in the namespaces field. null selector and null or empty namespaces list means "this pod's namespace". An empty selector ({}) matches all namespaces.
@@ -637,37 +731,48 @@ spec:
                                         properties:
                                           key:
                                             description: key is the label key that the selector applies to.
+                                            maxLength: 65536
                                             type: string
                                           operator:
                                             description: operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
+                                            maxLength: 65536
                                             type: string
                                           values:
                                             description: values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
                                             items:
+                                              maxLength: 65536
                                               type: string
+                                            maxItems: 256
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
+                                      maxItems: 256
                                       type: array
                                     matchLabels:
                                       additionalProperties:
+                                        maxLength: 65536
                                         type: string
                                       description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                      maxProperties: 256
                                       type: object
                                   type: object
                                 namespaces:
                                   description: namespaces specifies a static list of namespace names that the term applies to. The term is applied to the union of the namespaces listed in this field and the ones selected by namespaceSelector. null or empty namespaces list and null namespaceSelector means "this pod's namespace".
                                   items:
+                                    maxLength: 65536
                                     type: string
+                                  maxItems: 256
                                   type: array
                                 topologyKey:
                                   description: This pod should be co-located (affinity) or not co-located (anti-affinity) with the pods matching the labelSelector in the specified namespaces, where co-located is defined as running on a node whose value of the label with key topologyKey matches that of any node on which any of the selected pods is running. Empty topologyKey is not allowed.
+                                  maxLength: 65536
                                   type: string
                               required:
                               - topologyKey
                               type: object
+                            maxItems: 256
                             type: array
                         type: object
                       podAntiAffinity:
@@ -691,35 +796,46 @@ spec:
                                             properties:
                                               key:
                                                 description: key is the label key that the selector applies to.
+                                                maxLength: 65536
                                                 type: string
                                               operator:
                                                 description: operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
+                                                maxLength: 65536
                                                 type: string
                                               values:
                                                 description: values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
                                                 items:
+                                                  maxLength: 65536
                                                   type: string
+                                                maxItems: 256
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 256
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 65536
                                             type: string
                                           description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                          maxProperties: 256
                                           type: object
                                       type: object
                                     matchLabelKeys:
                                       description: MatchLabelKeys is a set of pod label keys to select which pods will be taken into consideration. The keys are used to lookup values from the incoming pod labels, those key-value labels are merged with `labelSelector` as `key in (value)` to select the group of existing pods which pods will be taken into consideration for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming pod labels will be ignored. The default value is empty. The same key is forbidden to exist in both matchLabelKeys and labelSelector. Also, matchLabelKeys cannot be set when labelSelector isn't set.
                                       items:
+                                        maxLength: 65536
                                         type: string
+                                      maxItems: 256
                                       type: array
                                     mismatchLabelKeys:
                                       description: MismatchLabelKeys is a set of pod label keys to select which pods will be taken into consideration. The keys are used to lookup values from the incoming pod labels, those key-value labels are merged with `labelSelector` as `key notin (value)` to select the group of existing pods which pods will be taken into consideration for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming pod labels will be ignored. The default value is empty. The same key is forbidden to exist in both mismatchLabelKeys and labelSelector. Also, mismatchLabelKeys cannot be set when labelSelector isn't set.
                                       items:
+                                        maxLength: 65536
                                         type: string
+                                      maxItems: 256
                                       type: array
                                     namespaceSelector:
                                       description: A label query over the set of namespaces that the term applies to. The term is applied to the union of the namespaces selected by this field and the ones listed in the namespaces field. null selector and null or empty namespaces list means "this pod's namespace". An empty selector ({}) matches all namespaces.
@@ -731,33 +847,43 @@ spec:
                                             properties:
                                               key:
                                                 description: key is the label key that the selector applies to.
+                                                maxLength: 65536
                                                 type: string
                                               operator:
                                                 description: operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
+                                                maxLength: 65536
                                                 type: string
                                               values:
                                                 description: values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
                                                 items:
+                                                  maxLength: 65536
                                                   type: string
+                                                maxItems: 256
                                                 type: array
                                             required:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 256
                                           type: array
                                         matchLabels:
                                           additionalProperties:
+                                            maxLength: 65536
                                             type: string
                                           description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                          maxProperties: 256
                                           type: object
                                       type: object
                                     namespaces:
                                       description: namespaces specifies a static list of namespace names that the term applies to. The term is applied to the union of the namespaces listed in this field and the ones selected by namespaceSelector. null or empty namespaces list and null namespaceSelector means "this pod's namespace".
                                       items:
+                                        maxLength: 65536
                                         type: string
+                                      maxItems: 256
                                       type: array
                                     topologyKey:
                                       description: This pod should be co-located (affinity) or not co-located (anti-affinity) with the pods matching the labelSelector in the specified namespaces, where co-located is defined as running on a node whose value of the label with key topologyKey matches that of any node on which any of the selected pods is running. Empty topologyKey is not allowed.
+                                      maxLength: 65536
                                       type: string
                                   required:
                                   - topologyKey
@@ -765,11 +891,14 @@ spec:
                                 weight:
                                   description: weight associated with matching the corresponding podAffinityTerm, in the range 1-100.
                                   format: int32
+                                  maximum: 2147483647.0
+                                  minimum: -2147483648.0
                                   type: integer
                               required:
                               - podAffinityTerm
                               - weight
                               type: object
+                            maxItems: 256
                             type: array
                           requiredDuringSchedulingIgnoredDuringExecution:
                             description: If the anti-affinity requirements specified by this field are not met at scheduling time, the pod will not be scheduled onto the node. If the anti-affinity requirements specified by this field cease to be met at some point during pod execution (e.g. due to a pod label update), the system may or may not try to eventually evict the pod from its node. When there are multiple elements, the lists of nodes corresponding to each podAffinityTerm are intersected, i.e. all terms must be satisfied.
@@ -786,35 +915,46 @@ spec:
                                         properties:
                                           key:
                                             description: key is the label key that the selector applies to.
+                                            maxLength: 65536
                                             type: string
                                           operator:
                                             description: operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
+                                            maxLength: 65536
                                             type: string
                                           values:
                                             description: values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
                                             items:
+                                              maxLength: 65536
                                               type: string
+                                            maxItems: 256
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
+                                      maxItems: 256
                                       type: array
                                     matchLabels:
                                       additionalProperties:
+                                        maxLength: 65536
                                         type: string
                                       description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                      maxProperties: 256
                                       type: object
                                   type: object
                                 matchLabelKeys:
                                   description: MatchLabelKeys is a set of pod label keys to select which pods will be taken into consideration. The keys are used to lookup values from the incoming pod labels, those key-value labels are merged with `labelSelector` as `key in (value)` to select the group of existing pods which pods will be taken into consideration for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming pod labels will be ignored. The default value is empty. The same key is forbidden to exist in both matchLabelKeys and labelSelector. Also, matchLabelKeys cannot be set when labelSelector isn't set.
                                   items:
+                                    maxLength: 65536
                                     type: string
+                                  maxItems: 256
                                   type: array
                                 mismatchLabelKeys:
                                   description: MismatchLabelKeys is a set of pod label keys to select which pods will be taken into consideration. The keys are used to lookup values from the incoming pod labels, those key-value labels are merged with `labelSelector` as `key notin (value)` to select the group of existing pods which pods will be taken into consideration for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming pod labels will be ignored. The default value is empty. The same key is forbidden to exist in both mismatchLabelKeys and labelSelector. Also, mismatchLabelKeys cannot be set when labelSelector isn't set.
                                   items:
+                                    maxLength: 65536
                                     type: string
+                                  maxItems: 256
                                   type: array
                                 namespaceSelector:
                                   description: A label query over the set of namespaces that the term applies to. The term is applied to the union of the namespaces selected by this field and the ones listed in the namespaces field. null selector and null or empty namespaces list means "this pod's namespace". An empty selector ({}) matches all namespaces.
@@ -826,37 +966,48 @@ spec:
                                         properties:
                                           key:
                                             description: key is the label key that the selector applies to.
+                                            maxLength: 65536
                                             type: string
                                           operator:
                                             description: operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
+                                            maxLength: 65536
                                             type: string
                                           values:
                                             description: values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
                                             items:
+                                              maxLength: 65536
                                               type: string
+                                            maxItems: 256
                                             type: array
                                         required:
                                         - key
                                         - operator
                                         type: object
+                                      maxItems: 256
                                       type: array
                                     matchLabels:
                                       additionalProperties:
+                                        maxLength: 65536
                                         type: string
                                       description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                      maxProperties: 256
                                       type: object
                                   type: object
                                 namespaces:
                                   description: namespaces specifies a static list of namespace names that the term applies to. The term is applied to the union of the namespaces listed in this field and the ones selected by namespaceSelector. null or empty namespaces list and null namespaceSelector means "this pod's namespace".
                                   items:
+                                    maxLength: 65536
                                     type: string
+                                  maxItems: 256
                                   type: array
                                 topologyKey:
                                   description: This pod should be co-located (affinity) or not co-located (anti-affinity) with the pods matching the labelSelector in the specified namespaces, where co-located is defined as running on a node whose value of the label with key topologyKey matches that of any node on which any of the selected pods is running. Empty topologyKey is not allowed.
+                                  maxLength: 65536
                                   type: string
                               required:
                               - topologyKey
                               type: object
+                            maxItems: 256
                             type: array
                         type: object
                     type: object
@@ -870,6 +1021,215 @@ spec:
                     x-kubernetes-validations:
                     - message: must have valid annotation keys, such as example.com/owner, without the reserved prefix mysql.katazuke.dev/
                       rule: self.all(key, !format.qualifiedName().validate(key.lowerAscii()).hasValue() && !key.startsWith('mysql.katazuke.dev/'))
+                  automountServiceAccountToken:
+                    description: Whether the ServiceAccount's token is mounted. Defaults to false.
+                    type: boolean
+                  containerSecurityContext:
+                    description: Security context of Katazuke's containers. Each field that is set replaces Katazuke's value.
+                    properties:
+                      allowPrivilegeEscalation:
+                        type: boolean
+                      appArmorProfile:
+                        properties:
+                          localhostProfile:
+                            maxLength: 65536
+                            type: string
+                          type:
+                            maxLength: 65536
+                            type: string
+                        required:
+                        - type
+                        type: object
+                      capabilities:
+                        properties:
+                          add:
+                            items:
+                              maxLength: 65536
+                              type: string
+                            maxItems: 256
+                            type: array
+                          drop:
+                            items:
+                              maxLength: 65536
+                              type: string
+                            maxItems: 256
+                            type: array
+                        type: object
+                      privileged:
+                        type: boolean
+                      procMount:
+                        maxLength: 65536
+                        type: string
+                      readOnlyRootFilesystem:
+                        type: boolean
+                      runAsGroup:
+                        format: int64
+                        type: integer
+                      runAsNonRoot:
+                        type: boolean
+                      runAsUser:
+                        format: int64
+                        type: integer
+                      seLinuxOptions:
+                        properties:
+                          level:
+                            maxLength: 65536
+                            type: string
+                          role:
+                            maxLength: 65536
+                            type: string
+                          type:
+                            maxLength: 65536
+                            type: string
+                          user:
+                            maxLength: 65536
+                            type: string
+                        type: object
+                      seccompProfile:
+                        properties:
+                          localhostProfile:
+                            maxLength: 65536
+                            type: string
+                          type:
+                            maxLength: 65536
+                            type: string
+                        required:
+                        - type
+                        type: object
+                      windowsOptions:
+                        properties:
+                          gmsaCredentialSpec:
+                            maxLength: 65536
+                            type: string
+                          gmsaCredentialSpecName:
+                            maxLength: 65536
+                            type: string
+                          hostProcess:
+                            type: boolean
+                          runAsUserName:
+                            maxLength: 65536
+                            type: string
+                        type: object
+                    type: object
+                  env:
+                    description: Environment variables of the mysqld container.
+                    items:
+                      properties:
+                        name:
+                          maxLength: 65536
+                          type: string
+                        value:
+                          maxLength: 65536
+                          type: string
+                        valueFrom:
+                          properties:
+                            configMapKeyRef:
+                              properties:
+                                key:
+                                  maxLength: 65536
+                                  type: string
+                                name:
+                                  maxLength: 65536
+                                  type: string
+                                optional:
+                                  type: boolean
+                              required:
+                              - key
+                              - name
+                              type: object
+                            fieldRef:
+                              properties:
+                                apiVersion:
+                                  maxLength: 65536
+                                  type: string
+                                fieldPath:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - fieldPath
+                              type: object
+                            fileKeyRef:
+                              properties:
+                                key:
+                                  maxLength: 65536
+                                  type: string
+                                optional:
+                                  type: boolean
+                                path:
+                                  maxLength: 65536
+                                  type: string
+                                volumeName:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - key
+                              - path
+                              - volumeName
+                              type: object
+                            resourceFieldRef:
+                              properties:
+                                containerName:
+                                  maxLength: 65536
+                                  type: string
+                                divisor:
+                                  maxLength: 65536
+                                  x-kubernetes-int-or-string: true
+                                resource:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - resource
+                              type: object
+                            secretKeyRef:
+                              properties:
+                                key:
+                                  maxLength: 65536
+                                  type: string
+                                name:
+                                  maxLength: 65536
+                                  type: string
+                                optional:
+                                  type: boolean
+                              required:
+                              - key
+                              - name
+                              type: object
+                          type: object
+                      required:
+                      - name
+                      type: object
+                    maxItems: 256
+                    type: array
+                  envFrom:
+                    description: Sources of environment variables of the mysqld container.
+                    items:
+                      properties:
+                        configMapRef:
+                          properties:
+                            name:
+                              maxLength: 65536
+                              type: string
+                            optional:
+                              type: boolean
+                          required:
+                          - name
+                          type: object
+                        prefix:
+                          maxLength: 65536
+                          type: string
+                        secretRef:
+                          properties:
+                            name:
+                              maxLength: 65536
+                              type: string
+                            optional:
+                              type: boolean
+                          required:
+                          - name
+                          type: object
+                      type: object
+                    maxItems: 256
+                    type: array
                   fsGroup:
                     default: 999
                     description: Non-root group ID for mysqld and its volume.
@@ -885,10 +1245,828 @@ spec:
                       properties:
                         name:
                           description: 'Name of the referent. This field is effectively required, but due to backwards compatibility is allowed to be empty. Instances of this type with an empty value here are almost certainly wrong. More info: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#names'
+                          maxLength: 65536
                           type: string
                       required:
                       - name
                       type: object
+                    maxItems: 256
+                    type: array
+                  initContainers:
+                    description: 'Init containers, which run after the one that installs the agent. Set restartPolicy: Always for a sidecar that must outlive mysqld, such as a network proxy.'
+                    items:
+                      properties:
+                        args:
+                          items:
+                            maxLength: 65536
+                            type: string
+                          maxItems: 256
+                          type: array
+                        command:
+                          items:
+                            maxLength: 65536
+                            type: string
+                          maxItems: 256
+                          type: array
+                        env:
+                          items:
+                            properties:
+                              name:
+                                maxLength: 65536
+                                type: string
+                              value:
+                                maxLength: 65536
+                                type: string
+                              valueFrom:
+                                properties:
+                                  configMapKeyRef:
+                                    properties:
+                                      key:
+                                        maxLength: 65536
+                                        type: string
+                                      name:
+                                        maxLength: 65536
+                                        type: string
+                                      optional:
+                                        type: boolean
+                                    required:
+                                    - key
+                                    - name
+                                    type: object
+                                  fieldRef:
+                                    properties:
+                                      apiVersion:
+                                        maxLength: 65536
+                                        type: string
+                                      fieldPath:
+                                        maxLength: 65536
+                                        type: string
+                                    required:
+                                    - fieldPath
+                                    type: object
+                                  fileKeyRef:
+                                    properties:
+                                      key:
+                                        maxLength: 65536
+                                        type: string
+                                      optional:
+                                        type: boolean
+                                      path:
+                                        maxLength: 65536
+                                        type: string
+                                      volumeName:
+                                        maxLength: 65536
+                                        type: string
+                                    required:
+                                    - key
+                                    - path
+                                    - volumeName
+                                    type: object
+                                  resourceFieldRef:
+                                    properties:
+                                      containerName:
+                                        maxLength: 65536
+                                        type: string
+                                      divisor:
+                                        maxLength: 65536
+                                        x-kubernetes-int-or-string: true
+                                      resource:
+                                        maxLength: 65536
+                                        type: string
+                                    required:
+                                    - resource
+                                    type: object
+                                  secretKeyRef:
+                                    properties:
+                                      key:
+                                        maxLength: 65536
+                                        type: string
+                                      name:
+                                        maxLength: 65536
+                                        type: string
+                                      optional:
+                                        type: boolean
+                                    required:
+                                    - key
+                                    - name
+                                    type: object
+                                type: object
+                            required:
+                            - name
+                            type: object
+                          maxItems: 256
+                          type: array
+                        envFrom:
+                          items:
+                            properties:
+                              configMapRef:
+                                properties:
+                                  name:
+                                    maxLength: 65536
+                                    type: string
+                                  optional:
+                                    type: boolean
+                                required:
+                                - name
+                                type: object
+                              prefix:
+                                maxLength: 65536
+                                type: string
+                              secretRef:
+                                properties:
+                                  name:
+                                    maxLength: 65536
+                                    type: string
+                                  optional:
+                                    type: boolean
+                                required:
+                                - name
+                                type: object
+                            type: object
+                          maxItems: 256
+                          type: array
+                        image:
+                          maxLength: 65536
+                          type: string
+                        imagePullPolicy:
+                          maxLength: 65536
+                          type: string
+                        lifecycle:
+                          properties:
+                            postStart:
+                              properties:
+                                exec:
+                                  properties:
+                                    command:
+                                      items:
+                                        maxLength: 65536
+                                        type: string
+                                      maxItems: 256
+                                      type: array
+                                  type: object
+                                httpGet:
+                                  properties:
+                                    host:
+                                      maxLength: 65536
+                                      type: string
+                                    httpHeaders:
+                                      items:
+                                        properties:
+                                          name:
+                                            maxLength: 65536
+                                            type: string
+                                          value:
+                                            maxLength: 65536
+                                            type: string
+                                        required:
+                                        - name
+                                        - value
+                                        type: object
+                                      maxItems: 256
+                                      type: array
+                                    path:
+                                      maxLength: 65536
+                                      type: string
+                                    port:
+                                      maxLength: 65536
+                                      x-kubernetes-int-or-string: true
+                                    scheme:
+                                      maxLength: 65536
+                                      type: string
+                                  required:
+                                  - port
+                                  type: object
+                                sleep:
+                                  properties:
+                                    seconds:
+                                      format: int64
+                                      type: integer
+                                  required:
+                                  - seconds
+                                  type: object
+                                tcpSocket:
+                                  properties:
+                                    host:
+                                      maxLength: 65536
+                                      type: string
+                                    port:
+                                      maxLength: 65536
+                                      x-kubernetes-int-or-string: true
+                                  required:
+                                  - port
+                                  type: object
+                              type: object
+                            preStop:
+                              properties:
+                                exec:
+                                  properties:
+                                    command:
+                                      items:
+                                        maxLength: 65536
+                                        type: string
+                                      maxItems: 256
+                                      type: array
+                                  type: object
+                                httpGet:
+                                  properties:
+                                    host:
+                                      maxLength: 65536
+                                      type: string
+                                    httpHeaders:
+                                      items:
+                                        properties:
+                                          name:
+                                            maxLength: 65536
+                                            type: string
+                                          value:
+                                            maxLength: 65536
+                                            type: string
+                                        required:
+                                        - name
+                                        - value
+                                        type: object
+                                      maxItems: 256
+                                      type: array
+                                    path:
+                                      maxLength: 65536
+                                      type: string
+                                    port:
+                                      maxLength: 65536
+                                      x-kubernetes-int-or-string: true
+                                    scheme:
+                                      maxLength: 65536
+                                      type: string
+                                  required:
+                                  - port
+                                  type: object
+                                sleep:
+                                  properties:
+                                    seconds:
+                                      format: int64
+                                      type: integer
+                                  required:
+                                  - seconds
+                                  type: object
+                                tcpSocket:
+                                  properties:
+                                    host:
+                                      maxLength: 65536
+                                      type: string
+                                    port:
+                                      maxLength: 65536
+                                      x-kubernetes-int-or-string: true
+                                  required:
+                                  - port
+                                  type: object
+                              type: object
+                            stopSignal:
+                              maxLength: 65536
+                              type: string
+                          type: object
+                        livenessProbe:
+                          properties:
+                            exec:
+                              properties:
+                                command:
+                                  items:
+                                    maxLength: 65536
+                                    type: string
+                                  maxItems: 256
+                                  type: array
+                              type: object
+                            failureThreshold:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            grpc:
+                              properties:
+                                port:
+                                  format: int32
+                                  maximum: 2147483647.0
+                                  minimum: -2147483648.0
+                                  type: integer
+                                service:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - port
+                              type: object
+                            httpGet:
+                              properties:
+                                host:
+                                  maxLength: 65536
+                                  type: string
+                                httpHeaders:
+                                  items:
+                                    properties:
+                                      name:
+                                        maxLength: 65536
+                                        type: string
+                                      value:
+                                        maxLength: 65536
+                                        type: string
+                                    required:
+                                    - name
+                                    - value
+                                    type: object
+                                  maxItems: 256
+                                  type: array
+                                path:
+                                  maxLength: 65536
+                                  type: string
+                                port:
+                                  maxLength: 65536
+                                  x-kubernetes-int-or-string: true
+                                scheme:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - port
+                              type: object
+                            initialDelaySeconds:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            periodSeconds:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            successThreshold:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            tcpSocket:
+                              properties:
+                                host:
+                                  maxLength: 65536
+                                  type: string
+                                port:
+                                  maxLength: 65536
+                                  x-kubernetes-int-or-string: true
+                              required:
+                              - port
+                              type: object
+                            terminationGracePeriodSeconds:
+                              format: int64
+                              type: integer
+                            timeoutSeconds:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                          type: object
+                        name:
+                          maxLength: 63
+                          type: string
+                          x-kubernetes-validations:
+                          - message: must not be mysqld or agent, the names of Katazuke's containers
+                            rule: '!(self in [''mysqld'', ''agent''])'
+                        ports:
+                          items:
+                            properties:
+                              containerPort:
+                                format: int32
+                                maximum: 2147483647.0
+                                minimum: -2147483648.0
+                                type: integer
+                              hostIP:
+                                maxLength: 65536
+                                type: string
+                              hostPort:
+                                format: int32
+                                maximum: 2147483647.0
+                                minimum: -2147483648.0
+                                type: integer
+                              name:
+                                maxLength: 65536
+                                type: string
+                              protocol:
+                                maxLength: 65536
+                                type: string
+                            required:
+                            - containerPort
+                            type: object
+                          maxItems: 256
+                          type: array
+                        readinessProbe:
+                          properties:
+                            exec:
+                              properties:
+                                command:
+                                  items:
+                                    maxLength: 65536
+                                    type: string
+                                  maxItems: 256
+                                  type: array
+                              type: object
+                            failureThreshold:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            grpc:
+                              properties:
+                                port:
+                                  format: int32
+                                  maximum: 2147483647.0
+                                  minimum: -2147483648.0
+                                  type: integer
+                                service:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - port
+                              type: object
+                            httpGet:
+                              properties:
+                                host:
+                                  maxLength: 65536
+                                  type: string
+                                httpHeaders:
+                                  items:
+                                    properties:
+                                      name:
+                                        maxLength: 65536
+                                        type: string
+                                      value:
+                                        maxLength: 65536
+                                        type: string
+                                    required:
+                                    - name
+                                    - value
+                                    type: object
+                                  maxItems: 256
+                                  type: array
+                                path:
+                                  maxLength: 65536
+                                  type: string
+                                port:
+                                  maxLength: 65536
+                                  x-kubernetes-int-or-string: true
+                                scheme:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - port
+                              type: object
+                            initialDelaySeconds:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            periodSeconds:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            successThreshold:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            tcpSocket:
+                              properties:
+                                host:
+                                  maxLength: 65536
+                                  type: string
+                                port:
+                                  maxLength: 65536
+                                  x-kubernetes-int-or-string: true
+                              required:
+                              - port
+                              type: object
+                            terminationGracePeriodSeconds:
+                              format: int64
+                              type: integer
+                            timeoutSeconds:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                          type: object
+                        resizePolicy:
+                          items:
+                            properties:
+                              resourceName:
+                                maxLength: 65536
+                                type: string
+                              restartPolicy:
+                                maxLength: 65536
+                                type: string
+                            required:
+                            - resourceName
+                            - restartPolicy
+                            type: object
+                          maxItems: 256
+                          type: array
+                        resources:
+                          properties:
+                            claims:
+                              items:
+                                properties:
+                                  name:
+                                    maxLength: 65536
+                                    type: string
+                                  request:
+                                    maxLength: 65536
+                                    type: string
+                                required:
+                                - name
+                                type: object
+                              maxItems: 256
+                              type: array
+                            limits:
+                              additionalProperties:
+                                maxLength: 65536
+                                x-kubernetes-int-or-string: true
+                              maxProperties: 256
+                              type: object
+                            requests:
+                              additionalProperties:
+                                maxLength: 65536
+                                x-kubernetes-int-or-string: true
+                              maxProperties: 256
+                              type: object
+                          type: object
+                        restartPolicy:
+                          maxLength: 65536
+                          type: string
+                        restartPolicyRules:
+                          items:
+                            properties:
+                              action:
+                                maxLength: 65536
+                                type: string
+                              exitCodes:
+                                properties:
+                                  operator:
+                                    maxLength: 65536
+                                    type: string
+                                  values:
+                                    items:
+                                      format: int32
+                                      maximum: 2147483647.0
+                                      minimum: -2147483648.0
+                                      type: integer
+                                    maxItems: 256
+                                    type: array
+                                required:
+                                - operator
+                                type: object
+                            required:
+                            - action
+                            type: object
+                          maxItems: 256
+                          type: array
+                        securityContext:
+                          properties:
+                            allowPrivilegeEscalation:
+                              type: boolean
+                            appArmorProfile:
+                              properties:
+                                localhostProfile:
+                                  maxLength: 65536
+                                  type: string
+                                type:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - type
+                              type: object
+                            capabilities:
+                              properties:
+                                add:
+                                  items:
+                                    maxLength: 65536
+                                    type: string
+                                  maxItems: 256
+                                  type: array
+                                drop:
+                                  items:
+                                    maxLength: 65536
+                                    type: string
+                                  maxItems: 256
+                                  type: array
+                              type: object
+                            privileged:
+                              type: boolean
+                            procMount:
+                              maxLength: 65536
+                              type: string
+                            readOnlyRootFilesystem:
+                              type: boolean
+                            runAsGroup:
+                              format: int64
+                              type: integer
+                            runAsNonRoot:
+                              type: boolean
+                            runAsUser:
+                              format: int64
+                              type: integer
+                            seLinuxOptions:
+                              properties:
+                                level:
+                                  maxLength: 65536
+                                  type: string
+                                role:
+                                  maxLength: 65536
+                                  type: string
+                                type:
+                                  maxLength: 65536
+                                  type: string
+                                user:
+                                  maxLength: 65536
+                                  type: string
+                              type: object
+                            seccompProfile:
+                              properties:
+                                localhostProfile:
+                                  maxLength: 65536
+                                  type: string
+                                type:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - type
+                              type: object
+                            windowsOptions:
+                              properties:
+                                gmsaCredentialSpec:
+                                  maxLength: 65536
+                                  type: string
+                                gmsaCredentialSpecName:
+                                  maxLength: 65536
+                                  type: string
+                                hostProcess:
+                                  type: boolean
+                                runAsUserName:
+                                  maxLength: 65536
+                                  type: string
+                              type: object
+                          type: object
+                        startupProbe:
+                          properties:
+                            exec:
+                              properties:
+                                command:
+                                  items:
+                                    maxLength: 65536
+                                    type: string
+                                  maxItems: 256
+                                  type: array
+                              type: object
+                            failureThreshold:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            grpc:
+                              properties:
+                                port:
+                                  format: int32
+                                  maximum: 2147483647.0
+                                  minimum: -2147483648.0
+                                  type: integer
+                                service:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - port
+                              type: object
+                            httpGet:
+                              properties:
+                                host:
+                                  maxLength: 65536
+                                  type: string
+                                httpHeaders:
+                                  items:
+                                    properties:
+                                      name:
+                                        maxLength: 65536
+                                        type: string
+                                      value:
+                                        maxLength: 65536
+                                        type: string
+                                    required:
+                                    - name
+                                    - value
+                                    type: object
+                                  maxItems: 256
+                                  type: array
+                                path:
+                                  maxLength: 65536
+                                  type: string
+                                port:
+                                  maxLength: 65536
+                                  x-kubernetes-int-or-string: true
+                                scheme:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - port
+                              type: object
+                            initialDelaySeconds:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            periodSeconds:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            successThreshold:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            tcpSocket:
+                              properties:
+                                host:
+                                  maxLength: 65536
+                                  type: string
+                                port:
+                                  maxLength: 65536
+                                  x-kubernetes-int-or-string: true
+                              required:
+                              - port
+                              type: object
+                            terminationGracePeriodSeconds:
+                              format: int64
+                              type: integer
+                            timeoutSeconds:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                          type: object
+                        stdin:
+                          type: boolean
+                        stdinOnce:
+                          type: boolean
+                        terminationMessagePath:
+                          maxLength: 65536
+                          type: string
+                        terminationMessagePolicy:
+                          maxLength: 65536
+                          type: string
+                        tty:
+                          type: boolean
+                        volumeDevices:
+                          items:
+                            properties:
+                              devicePath:
+                                maxLength: 65536
+                                type: string
+                              name:
+                                maxLength: 65536
+                                type: string
+                            required:
+                            - devicePath
+                            - name
+                            type: object
+                          maxItems: 256
+                          type: array
+                        volumeMounts:
+                          items:
+                            properties:
+                              mountPath:
+                                maxLength: 65536
+                                type: string
+                              mountPropagation:
+                                maxLength: 65536
+                                type: string
+                              name:
+                                maxLength: 65536
+                                type: string
+                              readOnly:
+                                type: boolean
+                              recursiveReadOnly:
+                                maxLength: 65536
+                                type: string
+                              subPath:
+                                maxLength: 65536
+                                type: string
+                              subPathExpr:
+                                maxLength: 65536
+                                type: string
+                            required:
+                            - mountPath
+                            - name
+                            type: object
+                          maxItems: 256
+                          type: array
+                        workingDir:
+                          maxLength: 65536
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    maxItems: 16
                     type: array
                   labels:
                     additionalProperties:
@@ -928,6 +2106,929 @@ spec:
                     description: Pod RuntimeClass.
                     maxLength: 253
                     type: string
+                  securityContext:
+                    description: Pod security context. Each field that is set replaces Katazuke's value, including runAsUser and fsGroup above.
+                    properties:
+                      appArmorProfile:
+                        properties:
+                          localhostProfile:
+                            maxLength: 65536
+                            type: string
+                          type:
+                            maxLength: 65536
+                            type: string
+                        required:
+                        - type
+                        type: object
+                      fsGroup:
+                        format: int64
+                        type: integer
+                      fsGroupChangePolicy:
+                        maxLength: 65536
+                        type: string
+                      runAsGroup:
+                        format: int64
+                        type: integer
+                      runAsNonRoot:
+                        type: boolean
+                      runAsUser:
+                        format: int64
+                        type: integer
+                      seLinuxChangePolicy:
+                        maxLength: 65536
+                        type: string
+                      seLinuxOptions:
+                        properties:
+                          level:
+                            maxLength: 65536
+                            type: string
+                          role:
+                            maxLength: 65536
+                            type: string
+                          type:
+                            maxLength: 65536
+                            type: string
+                          user:
+                            maxLength: 65536
+                            type: string
+                        type: object
+                      seccompProfile:
+                        properties:
+                          localhostProfile:
+                            maxLength: 65536
+                            type: string
+                          type:
+                            maxLength: 65536
+                            type: string
+                        required:
+                        - type
+                        type: object
+                      supplementalGroups:
+                        items:
+                          format: int64
+                          type: integer
+                        maxItems: 256
+                        type: array
+                      supplementalGroupsPolicy:
+                        maxLength: 65536
+                        type: string
+                      sysctls:
+                        items:
+                          properties:
+                            name:
+                              maxLength: 65536
+                              type: string
+                            value:
+                              maxLength: 65536
+                              type: string
+                          required:
+                          - name
+                          - value
+                          type: object
+                        maxItems: 256
+                        type: array
+                      windowsOptions:
+                        properties:
+                          gmsaCredentialSpec:
+                            maxLength: 65536
+                            type: string
+                          gmsaCredentialSpecName:
+                            maxLength: 65536
+                            type: string
+                          hostProcess:
+                            type: boolean
+                          runAsUserName:
+                            maxLength: 65536
+                            type: string
+                        type: object
+                    type: object
+                  serviceAccountName:
+                    description: ServiceAccount of the instances. Katazuke needs no permissions in it.
+                    maxLength: 253
+                    type: string
+                  sidecars:
+                    description: Containers that run beside mysqld. Without a securityContext, they get one that meets the restricted Pod Security Standard.
+                    items:
+                      properties:
+                        args:
+                          items:
+                            maxLength: 65536
+                            type: string
+                          maxItems: 256
+                          type: array
+                        command:
+                          items:
+                            maxLength: 65536
+                            type: string
+                          maxItems: 256
+                          type: array
+                        env:
+                          items:
+                            properties:
+                              name:
+                                maxLength: 65536
+                                type: string
+                              value:
+                                maxLength: 65536
+                                type: string
+                              valueFrom:
+                                properties:
+                                  configMapKeyRef:
+                                    properties:
+                                      key:
+                                        maxLength: 65536
+                                        type: string
+                                      name:
+                                        maxLength: 65536
+                                        type: string
+                                      optional:
+                                        type: boolean
+                                    required:
+                                    - key
+                                    - name
+                                    type: object
+                                  fieldRef:
+                                    properties:
+                                      apiVersion:
+                                        maxLength: 65536
+                                        type: string
+                                      fieldPath:
+                                        maxLength: 65536
+                                        type: string
+                                    required:
+                                    - fieldPath
+                                    type: object
+                                  fileKeyRef:
+                                    properties:
+                                      key:
+                                        maxLength: 65536
+                                        type: string
+                                      optional:
+                                        type: boolean
+                                      path:
+                                        maxLength: 65536
+                                        type: string
+                                      volumeName:
+                                        maxLength: 65536
+                                        type: string
+                                    required:
+                                    - key
+                                    - path
+                                    - volumeName
+                                    type: object
+                                  resourceFieldRef:
+                                    properties:
+                                      containerName:
+                                        maxLength: 65536
+                                        type: string
+                                      divisor:
+                                        maxLength: 65536
+                                        x-kubernetes-int-or-string: true
+                                      resource:
+                                        maxLength: 65536
+                                        type: string
+                                    required:
+                                    - resource
+                                    type: object
+                                  secretKeyRef:
+                                    properties:
+                                      key:
+                                        maxLength: 65536
+                                        type: string
+                                      name:
+                                        maxLength: 65536
+                                        type: string
+                                      optional:
+                                        type: boolean
+                                    required:
+                                    - key
+                                    - name
+                                    type: object
+                                type: object
+                            required:
+                            - name
+                            type: object
+                          maxItems: 256
+                          type: array
+                        envFrom:
+                          items:
+                            properties:
+                              configMapRef:
+                                properties:
+                                  name:
+                                    maxLength: 65536
+                                    type: string
+                                  optional:
+                                    type: boolean
+                                required:
+                                - name
+                                type: object
+                              prefix:
+                                maxLength: 65536
+                                type: string
+                              secretRef:
+                                properties:
+                                  name:
+                                    maxLength: 65536
+                                    type: string
+                                  optional:
+                                    type: boolean
+                                required:
+                                - name
+                                type: object
+                            type: object
+                          maxItems: 256
+                          type: array
+                        image:
+                          maxLength: 65536
+                          type: string
+                        imagePullPolicy:
+                          maxLength: 65536
+                          type: string
+                        lifecycle:
+                          properties:
+                            postStart:
+                              properties:
+                                exec:
+                                  properties:
+                                    command:
+                                      items:
+                                        maxLength: 65536
+                                        type: string
+                                      maxItems: 256
+                                      type: array
+                                  type: object
+                                httpGet:
+                                  properties:
+                                    host:
+                                      maxLength: 65536
+                                      type: string
+                                    httpHeaders:
+                                      items:
+                                        properties:
+                                          name:
+                                            maxLength: 65536
+                                            type: string
+                                          value:
+                                            maxLength: 65536
+                                            type: string
+                                        required:
+                                        - name
+                                        - value
+                                        type: object
+                                      maxItems: 256
+                                      type: array
+                                    path:
+                                      maxLength: 65536
+                                      type: string
+                                    port:
+                                      maxLength: 65536
+                                      x-kubernetes-int-or-string: true
+                                    scheme:
+                                      maxLength: 65536
+                                      type: string
+                                  required:
+                                  - port
+                                  type: object
+                                sleep:
+                                  properties:
+                                    seconds:
+                                      format: int64
+                                      type: integer
+                                  required:
+                                  - seconds
+                                  type: object
+                                tcpSocket:
+                                  properties:
+                                    host:
+                                      maxLength: 65536
+                                      type: string
+                                    port:
+                                      maxLength: 65536
+                                      x-kubernetes-int-or-string: true
+                                  required:
+                                  - port
+                                  type: object
+                              type: object
+                            preStop:
+                              properties:
+                                exec:
+                                  properties:
+                                    command:
+                                      items:
+                                        maxLength: 65536
+                                        type: string
+                                      maxItems: 256
+                                      type: array
+                                  type: object
+                                httpGet:
+                                  properties:
+                                    host:
+                                      maxLength: 65536
+                                      type: string
+                                    httpHeaders:
+                                      items:
+                                        properties:
+                                          name:
+                                            maxLength: 65536
+                                            type: string
+                                          value:
+                                            maxLength: 65536
+                                            type: string
+                                        required:
+                                        - name
+                                        - value
+                                        type: object
+                                      maxItems: 256
+                                      type: array
+                                    path:
+                                      maxLength: 65536
+                                      type: string
+                                    port:
+                                      maxLength: 65536
+                                      x-kubernetes-int-or-string: true
+                                    scheme:
+                                      maxLength: 65536
+                                      type: string
+                                  required:
+                                  - port
+                                  type: object
+                                sleep:
+                                  properties:
+                                    seconds:
+                                      format: int64
+                                      type: integer
+                                  required:
+                                  - seconds
+                                  type: object
+                                tcpSocket:
+                                  properties:
+                                    host:
+                                      maxLength: 65536
+                                      type: string
+                                    port:
+                                      maxLength: 65536
+                                      x-kubernetes-int-or-string: true
+                                  required:
+                                  - port
+                                  type: object
+                              type: object
+                            stopSignal:
+                              maxLength: 65536
+                              type: string
+                          type: object
+                        livenessProbe:
+                          properties:
+                            exec:
+                              properties:
+                                command:
+                                  items:
+                                    maxLength: 65536
+                                    type: string
+                                  maxItems: 256
+                                  type: array
+                              type: object
+                            failureThreshold:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            grpc:
+                              properties:
+                                port:
+                                  format: int32
+                                  maximum: 2147483647.0
+                                  minimum: -2147483648.0
+                                  type: integer
+                                service:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - port
+                              type: object
+                            httpGet:
+                              properties:
+                                host:
+                                  maxLength: 65536
+                                  type: string
+                                httpHeaders:
+                                  items:
+                                    properties:
+                                      name:
+                                        maxLength: 65536
+                                        type: string
+                                      value:
+                                        maxLength: 65536
+                                        type: string
+                                    required:
+                                    - name
+                                    - value
+                                    type: object
+                                  maxItems: 256
+                                  type: array
+                                path:
+                                  maxLength: 65536
+                                  type: string
+                                port:
+                                  maxLength: 65536
+                                  x-kubernetes-int-or-string: true
+                                scheme:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - port
+                              type: object
+                            initialDelaySeconds:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            periodSeconds:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            successThreshold:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            tcpSocket:
+                              properties:
+                                host:
+                                  maxLength: 65536
+                                  type: string
+                                port:
+                                  maxLength: 65536
+                                  x-kubernetes-int-or-string: true
+                              required:
+                              - port
+                              type: object
+                            terminationGracePeriodSeconds:
+                              format: int64
+                              type: integer
+                            timeoutSeconds:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                          type: object
+                        name:
+                          maxLength: 63
+                          type: string
+                          x-kubernetes-validations:
+                          - message: must not be mysqld or agent, the names of Katazuke's containers
+                            rule: '!(self in [''mysqld'', ''agent''])'
+                        ports:
+                          items:
+                            properties:
+                              containerPort:
+                                format: int32
+                                maximum: 2147483647.0
+                                minimum: -2147483648.0
+                                type: integer
+                              hostIP:
+                                maxLength: 65536
+                                type: string
+                              hostPort:
+                                format: int32
+                                maximum: 2147483647.0
+                                minimum: -2147483648.0
+                                type: integer
+                              name:
+                                maxLength: 65536
+                                type: string
+                              protocol:
+                                maxLength: 65536
+                                type: string
+                            required:
+                            - containerPort
+                            type: object
+                          maxItems: 256
+                          type: array
+                        readinessProbe:
+                          properties:
+                            exec:
+                              properties:
+                                command:
+                                  items:
+                                    maxLength: 65536
+                                    type: string
+                                  maxItems: 256
+                                  type: array
+                              type: object
+                            failureThreshold:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            grpc:
+                              properties:
+                                port:
+                                  format: int32
+                                  maximum: 2147483647.0
+                                  minimum: -2147483648.0
+                                  type: integer
+                                service:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - port
+                              type: object
+                            httpGet:
+                              properties:
+                                host:
+                                  maxLength: 65536
+                                  type: string
+                                httpHeaders:
+                                  items:
+                                    properties:
+                                      name:
+                                        maxLength: 65536
+                                        type: string
+                                      value:
+                                        maxLength: 65536
+                                        type: string
+                                    required:
+                                    - name
+                                    - value
+                                    type: object
+                                  maxItems: 256
+                                  type: array
+                                path:
+                                  maxLength: 65536
+                                  type: string
+                                port:
+                                  maxLength: 65536
+                                  x-kubernetes-int-or-string: true
+                                scheme:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - port
+                              type: object
+                            initialDelaySeconds:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            periodSeconds:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            successThreshold:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            tcpSocket:
+                              properties:
+                                host:
+                                  maxLength: 65536
+                                  type: string
+                                port:
+                                  maxLength: 65536
+                                  x-kubernetes-int-or-string: true
+                              required:
+                              - port
+                              type: object
+                            terminationGracePeriodSeconds:
+                              format: int64
+                              type: integer
+                            timeoutSeconds:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                          type: object
+                        resizePolicy:
+                          items:
+                            properties:
+                              resourceName:
+                                maxLength: 65536
+                                type: string
+                              restartPolicy:
+                                maxLength: 65536
+                                type: string
+                            required:
+                            - resourceName
+                            - restartPolicy
+                            type: object
+                          maxItems: 256
+                          type: array
+                        resources:
+                          properties:
+                            claims:
+                              items:
+                                properties:
+                                  name:
+                                    maxLength: 65536
+                                    type: string
+                                  request:
+                                    maxLength: 65536
+                                    type: string
+                                required:
+                                - name
+                                type: object
+                              maxItems: 256
+                              type: array
+                            limits:
+                              additionalProperties:
+                                maxLength: 65536
+                                x-kubernetes-int-or-string: true
+                              maxProperties: 256
+                              type: object
+                            requests:
+                              additionalProperties:
+                                maxLength: 65536
+                                x-kubernetes-int-or-string: true
+                              maxProperties: 256
+                              type: object
+                          type: object
+                        restartPolicy:
+                          maxLength: 65536
+                          type: string
+                        restartPolicyRules:
+                          items:
+                            properties:
+                              action:
+                                maxLength: 65536
+                                type: string
+                              exitCodes:
+                                properties:
+                                  operator:
+                                    maxLength: 65536
+                                    type: string
+                                  values:
+                                    items:
+                                      format: int32
+                                      maximum: 2147483647.0
+                                      minimum: -2147483648.0
+                                      type: integer
+                                    maxItems: 256
+                                    type: array
+                                required:
+                                - operator
+                                type: object
+                            required:
+                            - action
+                            type: object
+                          maxItems: 256
+                          type: array
+                        securityContext:
+                          properties:
+                            allowPrivilegeEscalation:
+                              type: boolean
+                            appArmorProfile:
+                              properties:
+                                localhostProfile:
+                                  maxLength: 65536
+                                  type: string
+                                type:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - type
+                              type: object
+                            capabilities:
+                              properties:
+                                add:
+                                  items:
+                                    maxLength: 65536
+                                    type: string
+                                  maxItems: 256
+                                  type: array
+                                drop:
+                                  items:
+                                    maxLength: 65536
+                                    type: string
+                                  maxItems: 256
+                                  type: array
+                              type: object
+                            privileged:
+                              type: boolean
+                            procMount:
+                              maxLength: 65536
+                              type: string
+                            readOnlyRootFilesystem:
+                              type: boolean
+                            runAsGroup:
+                              format: int64
+                              type: integer
+                            runAsNonRoot:
+                              type: boolean
+                            runAsUser:
+                              format: int64
+                              type: integer
+                            seLinuxOptions:
+                              properties:
+                                level:
+                                  maxLength: 65536
+                                  type: string
+                                role:
+                                  maxLength: 65536
+                                  type: string
+                                type:
+                                  maxLength: 65536
+                                  type: string
+                                user:
+                                  maxLength: 65536
+                                  type: string
+                              type: object
+                            seccompProfile:
+                              properties:
+                                localhostProfile:
+                                  maxLength: 65536
+                                  type: string
+                                type:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - type
+                              type: object
+                            windowsOptions:
+                              properties:
+                                gmsaCredentialSpec:
+                                  maxLength: 65536
+                                  type: string
+                                gmsaCredentialSpecName:
+                                  maxLength: 65536
+                                  type: string
+                                hostProcess:
+                                  type: boolean
+                                runAsUserName:
+                                  maxLength: 65536
+                                  type: string
+                              type: object
+                          type: object
+                        startupProbe:
+                          properties:
+                            exec:
+                              properties:
+                                command:
+                                  items:
+                                    maxLength: 65536
+                                    type: string
+                                  maxItems: 256
+                                  type: array
+                              type: object
+                            failureThreshold:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            grpc:
+                              properties:
+                                port:
+                                  format: int32
+                                  maximum: 2147483647.0
+                                  minimum: -2147483648.0
+                                  type: integer
+                                service:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - port
+                              type: object
+                            httpGet:
+                              properties:
+                                host:
+                                  maxLength: 65536
+                                  type: string
+                                httpHeaders:
+                                  items:
+                                    properties:
+                                      name:
+                                        maxLength: 65536
+                                        type: string
+                                      value:
+                                        maxLength: 65536
+                                        type: string
+                                    required:
+                                    - name
+                                    - value
+                                    type: object
+                                  maxItems: 256
+                                  type: array
+                                path:
+                                  maxLength: 65536
+                                  type: string
+                                port:
+                                  maxLength: 65536
+                                  x-kubernetes-int-or-string: true
+                                scheme:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - port
+                              type: object
+                            initialDelaySeconds:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            periodSeconds:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            successThreshold:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            tcpSocket:
+                              properties:
+                                host:
+                                  maxLength: 65536
+                                  type: string
+                                port:
+                                  maxLength: 65536
+                                  x-kubernetes-int-or-string: true
+                              required:
+                              - port
+                              type: object
+                            terminationGracePeriodSeconds:
+                              format: int64
+                              type: integer
+                            timeoutSeconds:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                          type: object
+                        stdin:
+                          type: boolean
+                        stdinOnce:
+                          type: boolean
+                        terminationMessagePath:
+                          maxLength: 65536
+                          type: string
+                        terminationMessagePolicy:
+                          maxLength: 65536
+                          type: string
+                        tty:
+                          type: boolean
+                        volumeDevices:
+                          items:
+                            properties:
+                              devicePath:
+                                maxLength: 65536
+                                type: string
+                              name:
+                                maxLength: 65536
+                                type: string
+                            required:
+                            - devicePath
+                            - name
+                            type: object
+                          maxItems: 256
+                          type: array
+                        volumeMounts:
+                          items:
+                            properties:
+                              mountPath:
+                                maxLength: 65536
+                                type: string
+                              mountPropagation:
+                                maxLength: 65536
+                                type: string
+                              name:
+                                maxLength: 65536
+                                type: string
+                              readOnly:
+                                type: boolean
+                              recursiveReadOnly:
+                                maxLength: 65536
+                                type: string
+                              subPath:
+                                maxLength: 65536
+                                type: string
+                              subPathExpr:
+                                maxLength: 65536
+                                type: string
+                            required:
+                            - mountPath
+                            - name
+                            type: object
+                          maxItems: 256
+                          type: array
+                        workingDir:
+                          maxLength: 65536
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    maxItems: 16
+                    type: array
+                  terminationGracePeriodSeconds:
+                    description: 'Time for a switchover and a clean shutdown: 40 to 86400 seconds, 60 by default. mysqld is killed if its shutdown takes longer than this minus 30 seconds.'
+                    format: int64
+                    type: integer
+                    x-kubernetes-validations:
+                    - message: must be between 40 and 86400 seconds
+                      rule: self >= 40 && self <= 86400
                   tolerations:
                     description: Pod tolerations.
                     items:
@@ -935,12 +3036,15 @@ spec:
                       properties:
                         effect:
                           description: Effect indicates the taint effect to match. Empty means match all taint effects. When specified, allowed values are NoSchedule, PreferNoSchedule and NoExecute.
+                          maxLength: 65536
                           type: string
                         key:
                           description: Key is the taint key that the toleration applies to. Empty means match all taint keys. If the key is empty, operator must be Exists; this combination means to match all values and all keys.
+                          maxLength: 65536
                           type: string
                         operator:
                           description: Operator represents a key's relationship to the value. Valid operators are Exists, Equal, Lt, and Gt. Defaults to Equal. Exists is equivalent to wildcard for value, so that a pod can tolerate all taints of a particular category. Lt and Gt perform numeric comparisons (requires feature gate TaintTolerationComparisonOperators).
+                          maxLength: 65536
                           type: string
                         tolerationSeconds:
                           description: TolerationSeconds represents the period of time the toleration (which must be of effect NoExecute, otherwise this field is ignored) tolerates the taint. By default, it is not set, which means tolerate the taint forever (do not evict). Zero and negative values will be treated as 0 (evict immediately) by the system.
@@ -948,8 +3052,10 @@ spec:
                           type: integer
                         value:
                           description: Value is the taint value the toleration matches to. If the operator is Exists, the value should be empty, otherwise just a regular string.
+                          maxLength: 65536
                           type: string
                       type: object
+                    maxItems: 256
                     type: array
                   topologySpreadConstraints:
                     description: Pod topology spread constraints.
@@ -966,24 +3072,31 @@ spec:
                                 properties:
                                   key:
                                     description: key is the label key that the selector applies to.
+                                    maxLength: 65536
                                     type: string
                                   operator:
                                     description: operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
+                                    maxLength: 65536
                                     type: string
                                   values:
                                     description: values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
                                     items:
+                                      maxLength: 65536
                                       type: string
+                                    maxItems: 256
                                     type: array
                                 required:
                                 - key
                                 - operator
                                 type: object
+                              maxItems: 256
                               type: array
                             matchLabels:
                               additionalProperties:
+                                maxLength: 65536
                                 type: string
                               description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
+                              maxProperties: 256
                               type: object
                           type: object
                         matchLabelKeys:
@@ -992,11 +3105,15 @@ spec:
 
                             This is a beta field and requires the MatchLabelKeysInPodTopologySpread feature gate to be enabled (enabled by default).
                           items:
+                            maxLength: 65536
                             type: string
+                          maxItems: 256
                           type: array
                         maxSkew:
                           description: 'MaxSkew describes the degree to which pods may be unevenly distributed. When `whenUnsatisfiable=DoNotSchedule`, it is the maximum permitted difference between the number of matching pods in the target topology and the global minimum. The global minimum is the minimum number of matching pods in an eligible domain or zero if the number of eligible domains is less than MinDomains. For example, in a 3-zone cluster, MaxSkew is set to 1, and pods with the same labelSelector spread as 2/2/1: In this case, the global minimum is 1. | zone1 | zone2 | zone3 | |  P P  |  P P  |   P   | - if MaxSkew is 1, incoming pod can only be scheduled to zone3 to become 2/2/2; scheduling it onto zone1(zone2) would make the ActualSkew(3-1) on zone1(zone2) violate MaxSkew(1). - if MaxSkew is 2, incoming pod can be scheduled onto any zone. When `whenUnsatisfiable=ScheduleAnyway`, it is used to give higher precedence to topologies that satisfy it. It''s a required field. Default value is 1 and 0 is not allowed.'
                           format: int32
+                          maximum: 2147483647.0
+                          minimum: -2147483648.0
                           type: integer
                         minDomains:
                           description: |-
@@ -1004,21 +3121,26 @@ spec:
 
                             For example, in a 3-zone cluster, MaxSkew is set to 2, MinDomains is set to 5 and pods with the same labelSelector spread as 2/2/2: | zone1 | zone2 | zone3 | |  P P  |  P P  |  P P  | The number of domains is less than 5(MinDomains), so "global minimum" is treated as 0. In this situation, new pod with the same labelSelector cannot be scheduled, because computed skew will be 3(3 - 0) if new Pod is scheduled to any of the three zones, it will violate MaxSkew.
                           format: int32
+                          maximum: 2147483647.0
+                          minimum: -2147483648.0
                           type: integer
                         nodeAffinityPolicy:
                           description: |-
                             NodeAffinityPolicy indicates how we will treat Pod's nodeAffinity/nodeSelector when calculating pod topology spread skew. Options are: - Honor: only nodes matching nodeAffinity/nodeSelector are included in the calculations. - Ignore: nodeAffinity/nodeSelector are ignored. All nodes are included in the calculations.
 
                             If this value is nil, the behavior is equivalent to the Honor policy.
+                          maxLength: 65536
                           type: string
                         nodeTaintsPolicy:
                           description: |-
                             NodeTaintsPolicy indicates how we will treat node taints when calculating pod topology spread skew. Options are: - Honor: nodes without taints, along with tainted nodes for which the incoming pod has a toleration, are included. - Ignore: node taints are ignored. All nodes are included.
 
                             If this value is nil, the behavior is equivalent to the Ignore policy.
+                          maxLength: 65536
                           type: string
                         topologyKey:
                           description: TopologyKey is the key of node labels. Nodes that have a label with this key and identical values are considered to be in the same topology. We consider each <key, value> as a "bucket", and try to put balanced number of pods into each bucket. We define a domain as a particular instance of a topology. Also, we define an eligible domain as a domain whose nodes meet the requirements of nodeAffinityPolicy and nodeTaintsPolicy. e.g. If TopologyKey is "kubernetes.io/hostname", each Node is a domain of that topology. And, if TopologyKey is "topology.kubernetes.io/zone", each zone is a domain of that topology. It's a required field.
+                          maxLength: 65536
                           type: string
                         whenUnsatisfiable:
                           description: |-
@@ -1026,12 +3148,1106 @@ spec:
                               but giving higher precedence to topologies that would help reduce the
                               skew.
                             A constraint is considered "Unsatisfiable" for an incoming pod if and only if every possible node assignment for that pod would violate "MaxSkew" on some topology. For example, in a 3-zone cluster, MaxSkew is set to 1, and pods with the same labelSelector spread as 3/1/1: | zone1 | zone2 | zone3 | | P P P |   P   |   P   | If WhenUnsatisfiable is set to DoNotSchedule, incoming pod can only be scheduled to zone2(zone3) to become 3/2/1(3/1/2) as ActualSkew(2-1) on zone2(zone3) satisfies MaxSkew(1). In other words, the cluster can still be imbalanced, but scheduler won't make it *more* imbalanced. It's a required field.
+                          maxLength: 65536
                           type: string
                       required:
                       - maxSkew
                       - topologyKey
                       - whenUnsatisfiable
                       type: object
+                    maxItems: 256
+                    type: array
+                  volumeMounts:
+                    description: Additional volume mounts of the mysqld container.
+                    items:
+                      properties:
+                        mountPath:
+                          maxLength: 65536
+                          type: string
+                        mountPropagation:
+                          maxLength: 65536
+                          type: string
+                        name:
+                          maxLength: 65536
+                          type: string
+                        readOnly:
+                          type: boolean
+                        recursiveReadOnly:
+                          maxLength: 65536
+                          type: string
+                        subPath:
+                          maxLength: 65536
+                          type: string
+                        subPathExpr:
+                          maxLength: 65536
+                          type: string
+                      required:
+                      - mountPath
+                      - name
+                      type: object
+                    maxItems: 256
+                    type: array
+                  volumes:
+                    description: Additional volumes. An emptyDir or ephemeral volume named tmp replaces mysqld's temporary directory, by default an emptyDir limited to twice storage.size and at least 10Gi.
+                    items:
+                      properties:
+                        awsElasticBlockStore:
+                          properties:
+                            fsType:
+                              maxLength: 65536
+                              type: string
+                            partition:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            readOnly:
+                              type: boolean
+                            volumeID:
+                              maxLength: 65536
+                              type: string
+                          required:
+                          - volumeID
+                          type: object
+                        azureDisk:
+                          properties:
+                            cachingMode:
+                              maxLength: 65536
+                              type: string
+                            diskName:
+                              maxLength: 65536
+                              type: string
+                            diskURI:
+                              maxLength: 65536
+                              type: string
+                            fsType:
+                              maxLength: 65536
+                              type: string
+                            kind:
+                              maxLength: 65536
+                              type: string
+                            readOnly:
+                              type: boolean
+                          required:
+                          - diskName
+                          - diskURI
+                          type: object
+                        azureFile:
+                          properties:
+                            readOnly:
+                              type: boolean
+                            secretName:
+                              maxLength: 65536
+                              type: string
+                            shareName:
+                              maxLength: 65536
+                              type: string
+                          required:
+                          - secretName
+                          - shareName
+                          type: object
+                        cephfs:
+                          properties:
+                            monitors:
+                              items:
+                                maxLength: 65536
+                                type: string
+                              maxItems: 256
+                              type: array
+                            path:
+                              maxLength: 65536
+                              type: string
+                            readOnly:
+                              type: boolean
+                            secretFile:
+                              maxLength: 65536
+                              type: string
+                            secretRef:
+                              properties:
+                                name:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - name
+                              type: object
+                            user:
+                              maxLength: 65536
+                              type: string
+                          required:
+                          - monitors
+                          type: object
+                        cinder:
+                          properties:
+                            fsType:
+                              maxLength: 65536
+                              type: string
+                            readOnly:
+                              type: boolean
+                            secretRef:
+                              properties:
+                                name:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - name
+                              type: object
+                            volumeID:
+                              maxLength: 65536
+                              type: string
+                          required:
+                          - volumeID
+                          type: object
+                        configMap:
+                          properties:
+                            defaultMode:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            items:
+                              items:
+                                properties:
+                                  key:
+                                    maxLength: 65536
+                                    type: string
+                                  mode:
+                                    format: int32
+                                    maximum: 2147483647.0
+                                    minimum: -2147483648.0
+                                    type: integer
+                                  path:
+                                    maxLength: 65536
+                                    type: string
+                                required:
+                                - key
+                                - path
+                                type: object
+                              maxItems: 256
+                              type: array
+                            name:
+                              maxLength: 65536
+                              type: string
+                            optional:
+                              type: boolean
+                          required:
+                          - name
+                          type: object
+                        csi:
+                          properties:
+                            driver:
+                              maxLength: 65536
+                              type: string
+                            fsType:
+                              maxLength: 65536
+                              type: string
+                            nodePublishSecretRef:
+                              properties:
+                                name:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - name
+                              type: object
+                            readOnly:
+                              type: boolean
+                            volumeAttributes:
+                              additionalProperties:
+                                maxLength: 65536
+                                type: string
+                              maxProperties: 256
+                              type: object
+                          required:
+                          - driver
+                          type: object
+                        downwardAPI:
+                          properties:
+                            defaultMode:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            items:
+                              items:
+                                properties:
+                                  fieldRef:
+                                    properties:
+                                      apiVersion:
+                                        maxLength: 65536
+                                        type: string
+                                      fieldPath:
+                                        maxLength: 65536
+                                        type: string
+                                    required:
+                                    - fieldPath
+                                    type: object
+                                  mode:
+                                    format: int32
+                                    maximum: 2147483647.0
+                                    minimum: -2147483648.0
+                                    type: integer
+                                  path:
+                                    maxLength: 65536
+                                    type: string
+                                  resourceFieldRef:
+                                    properties:
+                                      containerName:
+                                        maxLength: 65536
+                                        type: string
+                                      divisor:
+                                        maxLength: 65536
+                                        x-kubernetes-int-or-string: true
+                                      resource:
+                                        maxLength: 65536
+                                        type: string
+                                    required:
+                                    - resource
+                                    type: object
+                                required:
+                                - path
+                                type: object
+                              maxItems: 256
+                              type: array
+                          type: object
+                        emptyDir:
+                          properties:
+                            medium:
+                              maxLength: 65536
+                              type: string
+                            sizeLimit:
+                              maxLength: 65536
+                              x-kubernetes-int-or-string: true
+                          type: object
+                        ephemeral:
+                          properties:
+                            volumeClaimTemplate:
+                              properties:
+                                metadata:
+                                  properties:
+                                    annotations:
+                                      additionalProperties:
+                                        maxLength: 65536
+                                        type: string
+                                      maxProperties: 256
+                                      type: object
+                                    creationTimestamp:
+                                      format: date-time
+                                      maxLength: 65536
+                                      type: string
+                                    deletionGracePeriodSeconds:
+                                      format: int64
+                                      type: integer
+                                    deletionTimestamp:
+                                      format: date-time
+                                      maxLength: 65536
+                                      type: string
+                                    finalizers:
+                                      items:
+                                        maxLength: 65536
+                                        type: string
+                                      maxItems: 256
+                                      type: array
+                                    generateName:
+                                      maxLength: 65536
+                                      type: string
+                                    generation:
+                                      format: int64
+                                      type: integer
+                                    labels:
+                                      additionalProperties:
+                                        maxLength: 65536
+                                        type: string
+                                      maxProperties: 256
+                                      type: object
+                                    managedFields:
+                                      items:
+                                        properties:
+                                          apiVersion:
+                                            maxLength: 65536
+                                            type: string
+                                          fieldsType:
+                                            maxLength: 65536
+                                            type: string
+                                          fieldsV1:
+                                            type: object
+                                          manager:
+                                            maxLength: 65536
+                                            type: string
+                                          operation:
+                                            maxLength: 65536
+                                            type: string
+                                          subresource:
+                                            maxLength: 65536
+                                            type: string
+                                          time:
+                                            format: date-time
+                                            maxLength: 65536
+                                            type: string
+                                        type: object
+                                      maxItems: 256
+                                      type: array
+                                    name:
+                                      maxLength: 65536
+                                      type: string
+                                    namespace:
+                                      maxLength: 65536
+                                      type: string
+                                    ownerReferences:
+                                      items:
+                                        properties:
+                                          apiVersion:
+                                            maxLength: 65536
+                                            type: string
+                                          blockOwnerDeletion:
+                                            type: boolean
+                                          controller:
+                                            type: boolean
+                                          kind:
+                                            maxLength: 65536
+                                            type: string
+                                          name:
+                                            maxLength: 65536
+                                            type: string
+                                          uid:
+                                            maxLength: 65536
+                                            type: string
+                                        required:
+                                        - apiVersion
+                                        - kind
+                                        - name
+                                        - uid
+                                        type: object
+                                      maxItems: 256
+                                      type: array
+                                    resourceVersion:
+                                      maxLength: 65536
+                                      type: string
+                                    selfLink:
+                                      maxLength: 65536
+                                      type: string
+                                    uid:
+                                      maxLength: 65536
+                                      type: string
+                                  type: object
+                                spec:
+                                  properties:
+                                    accessModes:
+                                      items:
+                                        maxLength: 65536
+                                        type: string
+                                      maxItems: 256
+                                      type: array
+                                    dataSource:
+                                      properties:
+                                        apiGroup:
+                                          maxLength: 65536
+                                          type: string
+                                        kind:
+                                          maxLength: 65536
+                                          type: string
+                                        name:
+                                          maxLength: 65536
+                                          type: string
+                                      required:
+                                      - kind
+                                      - name
+                                      type: object
+                                    dataSourceRef:
+                                      properties:
+                                        apiGroup:
+                                          maxLength: 65536
+                                          type: string
+                                        kind:
+                                          maxLength: 65536
+                                          type: string
+                                        name:
+                                          maxLength: 65536
+                                          type: string
+                                        namespace:
+                                          maxLength: 65536
+                                          type: string
+                                      required:
+                                      - kind
+                                      - name
+                                      type: object
+                                    resources:
+                                      properties:
+                                        limits:
+                                          additionalProperties:
+                                            maxLength: 65536
+                                            x-kubernetes-int-or-string: true
+                                          maxProperties: 256
+                                          type: object
+                                        requests:
+                                          additionalProperties:
+                                            maxLength: 65536
+                                            x-kubernetes-int-or-string: true
+                                          maxProperties: 256
+                                          type: object
+                                      type: object
+                                    selector:
+                                      properties:
+                                        matchExpressions:
+                                          items:
+                                            properties:
+                                              key:
+                                                maxLength: 65536
+                                                type: string
+                                              operator:
+                                                maxLength: 65536
+                                                type: string
+                                              values:
+                                                items:
+                                                  maxLength: 65536
+                                                  type: string
+                                                maxItems: 256
+                                                type: array
+                                            required:
+                                            - key
+                                            - operator
+                                            type: object
+                                          maxItems: 256
+                                          type: array
+                                        matchLabels:
+                                          additionalProperties:
+                                            maxLength: 65536
+                                            type: string
+                                          maxProperties: 256
+                                          type: object
+                                      type: object
+                                    storageClassName:
+                                      maxLength: 65536
+                                      type: string
+                                    volumeAttributesClassName:
+                                      maxLength: 65536
+                                      type: string
+                                    volumeMode:
+                                      maxLength: 65536
+                                      type: string
+                                    volumeName:
+                                      maxLength: 65536
+                                      type: string
+                                  type: object
+                              required:
+                              - spec
+                              type: object
+                          type: object
+                        fc:
+                          properties:
+                            fsType:
+                              maxLength: 65536
+                              type: string
+                            lun:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            readOnly:
+                              type: boolean
+                            targetWWNs:
+                              items:
+                                maxLength: 65536
+                                type: string
+                              maxItems: 256
+                              type: array
+                            wwids:
+                              items:
+                                maxLength: 65536
+                                type: string
+                              maxItems: 256
+                              type: array
+                          type: object
+                        flexVolume:
+                          properties:
+                            driver:
+                              maxLength: 65536
+                              type: string
+                            fsType:
+                              maxLength: 65536
+                              type: string
+                            options:
+                              additionalProperties:
+                                maxLength: 65536
+                                type: string
+                              maxProperties: 256
+                              type: object
+                            readOnly:
+                              type: boolean
+                            secretRef:
+                              properties:
+                                name:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - name
+                              type: object
+                          required:
+                          - driver
+                          type: object
+                        flocker:
+                          properties:
+                            datasetName:
+                              maxLength: 65536
+                              type: string
+                            datasetUUID:
+                              maxLength: 65536
+                              type: string
+                          type: object
+                        gcePersistentDisk:
+                          properties:
+                            fsType:
+                              maxLength: 65536
+                              type: string
+                            partition:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            pdName:
+                              maxLength: 65536
+                              type: string
+                            readOnly:
+                              type: boolean
+                          required:
+                          - pdName
+                          type: object
+                        gitRepo:
+                          properties:
+                            directory:
+                              maxLength: 65536
+                              type: string
+                            repository:
+                              maxLength: 65536
+                              type: string
+                            revision:
+                              maxLength: 65536
+                              type: string
+                          required:
+                          - repository
+                          type: object
+                        glusterfs:
+                          properties:
+                            endpoints:
+                              maxLength: 65536
+                              type: string
+                            path:
+                              maxLength: 65536
+                              type: string
+                            readOnly:
+                              type: boolean
+                          required:
+                          - endpoints
+                          - path
+                          type: object
+                        hostPath:
+                          properties:
+                            path:
+                              maxLength: 65536
+                              type: string
+                            type:
+                              maxLength: 65536
+                              type: string
+                          required:
+                          - path
+                          type: object
+                        image:
+                          properties:
+                            pullPolicy:
+                              maxLength: 65536
+                              type: string
+                            reference:
+                              maxLength: 65536
+                              type: string
+                          type: object
+                        iscsi:
+                          properties:
+                            chapAuthDiscovery:
+                              type: boolean
+                            chapAuthSession:
+                              type: boolean
+                            fsType:
+                              maxLength: 65536
+                              type: string
+                            initiatorName:
+                              maxLength: 65536
+                              type: string
+                            iqn:
+                              maxLength: 65536
+                              type: string
+                            iscsiInterface:
+                              maxLength: 65536
+                              type: string
+                            lun:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            portals:
+                              items:
+                                maxLength: 65536
+                                type: string
+                              maxItems: 256
+                              type: array
+                            readOnly:
+                              type: boolean
+                            secretRef:
+                              properties:
+                                name:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - name
+                              type: object
+                            targetPortal:
+                              maxLength: 65536
+                              type: string
+                          required:
+                          - iqn
+                          - lun
+                          - targetPortal
+                          type: object
+                        name:
+                          maxLength: 63
+                          type: string
+                          x-kubernetes-validations:
+                          - message: must not be data, run, bin, config, tls or app, the names of Katazuke's volumes
+                            rule: '!(self in [''data'', ''run'', ''bin'', ''config'', ''tls'', ''app''])'
+                        nfs:
+                          properties:
+                            path:
+                              maxLength: 65536
+                              type: string
+                            readOnly:
+                              type: boolean
+                            server:
+                              maxLength: 65536
+                              type: string
+                          required:
+                          - path
+                          - server
+                          type: object
+                        persistentVolumeClaim:
+                          properties:
+                            claimName:
+                              maxLength: 65536
+                              type: string
+                            readOnly:
+                              type: boolean
+                          required:
+                          - claimName
+                          type: object
+                        photonPersistentDisk:
+                          properties:
+                            fsType:
+                              maxLength: 65536
+                              type: string
+                            pdID:
+                              maxLength: 65536
+                              type: string
+                          required:
+                          - pdID
+                          type: object
+                        portworxVolume:
+                          properties:
+                            fsType:
+                              maxLength: 65536
+                              type: string
+                            readOnly:
+                              type: boolean
+                            volumeID:
+                              maxLength: 65536
+                              type: string
+                          required:
+                          - volumeID
+                          type: object
+                        projected:
+                          properties:
+                            defaultMode:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            sources:
+                              items:
+                                properties:
+                                  clusterTrustBundle:
+                                    properties:
+                                      labelSelector:
+                                        properties:
+                                          matchExpressions:
+                                            items:
+                                              properties:
+                                                key:
+                                                  maxLength: 65536
+                                                  type: string
+                                                operator:
+                                                  maxLength: 65536
+                                                  type: string
+                                                values:
+                                                  items:
+                                                    maxLength: 65536
+                                                    type: string
+                                                  maxItems: 256
+                                                  type: array
+                                              required:
+                                              - key
+                                              - operator
+                                              type: object
+                                            maxItems: 256
+                                            type: array
+                                          matchLabels:
+                                            additionalProperties:
+                                              maxLength: 65536
+                                              type: string
+                                            maxProperties: 256
+                                            type: object
+                                        type: object
+                                      name:
+                                        maxLength: 65536
+                                        type: string
+                                      optional:
+                                        type: boolean
+                                      path:
+                                        maxLength: 65536
+                                        type: string
+                                      signerName:
+                                        maxLength: 65536
+                                        type: string
+                                    required:
+                                    - path
+                                    type: object
+                                  configMap:
+                                    properties:
+                                      items:
+                                        items:
+                                          properties:
+                                            key:
+                                              maxLength: 65536
+                                              type: string
+                                            mode:
+                                              format: int32
+                                              maximum: 2147483647.0
+                                              minimum: -2147483648.0
+                                              type: integer
+                                            path:
+                                              maxLength: 65536
+                                              type: string
+                                          required:
+                                          - key
+                                          - path
+                                          type: object
+                                        maxItems: 256
+                                        type: array
+                                      name:
+                                        maxLength: 65536
+                                        type: string
+                                      optional:
+                                        type: boolean
+                                    required:
+                                    - name
+                                    type: object
+                                  downwardAPI:
+                                    properties:
+                                      items:
+                                        items:
+                                          properties:
+                                            fieldRef:
+                                              properties:
+                                                apiVersion:
+                                                  maxLength: 65536
+                                                  type: string
+                                                fieldPath:
+                                                  maxLength: 65536
+                                                  type: string
+                                              required:
+                                              - fieldPath
+                                              type: object
+                                            mode:
+                                              format: int32
+                                              maximum: 2147483647.0
+                                              minimum: -2147483648.0
+                                              type: integer
+                                            path:
+                                              maxLength: 65536
+                                              type: string
+                                            resourceFieldRef:
+                                              properties:
+                                                containerName:
+                                                  maxLength: 65536
+                                                  type: string
+                                                divisor:
+                                                  maxLength: 65536
+                                                  x-kubernetes-int-or-string: true
+                                                resource:
+                                                  maxLength: 65536
+                                                  type: string
+                                              required:
+                                              - resource
+                                              type: object
+                                          required:
+                                          - path
+                                          type: object
+                                        maxItems: 256
+                                        type: array
+                                    type: object
+                                  podCertificate:
+                                    properties:
+                                      certificateChainPath:
+                                        maxLength: 65536
+                                        type: string
+                                      credentialBundlePath:
+                                        maxLength: 65536
+                                        type: string
+                                      keyPath:
+                                        maxLength: 65536
+                                        type: string
+                                      keyType:
+                                        maxLength: 65536
+                                        type: string
+                                      maxExpirationSeconds:
+                                        format: int32
+                                        maximum: 2147483647.0
+                                        minimum: -2147483648.0
+                                        type: integer
+                                      signerName:
+                                        maxLength: 65536
+                                        type: string
+                                      userAnnotations:
+                                        additionalProperties:
+                                          maxLength: 65536
+                                          type: string
+                                        maxProperties: 256
+                                        type: object
+                                    required:
+                                    - keyType
+                                    - signerName
+                                    type: object
+                                  secret:
+                                    properties:
+                                      items:
+                                        items:
+                                          properties:
+                                            key:
+                                              maxLength: 65536
+                                              type: string
+                                            mode:
+                                              format: int32
+                                              maximum: 2147483647.0
+                                              minimum: -2147483648.0
+                                              type: integer
+                                            path:
+                                              maxLength: 65536
+                                              type: string
+                                          required:
+                                          - key
+                                          - path
+                                          type: object
+                                        maxItems: 256
+                                        type: array
+                                      name:
+                                        maxLength: 65536
+                                        type: string
+                                      optional:
+                                        type: boolean
+                                    required:
+                                    - name
+                                    type: object
+                                  serviceAccountToken:
+                                    properties:
+                                      audience:
+                                        maxLength: 65536
+                                        type: string
+                                      expirationSeconds:
+                                        format: int64
+                                        type: integer
+                                      path:
+                                        maxLength: 65536
+                                        type: string
+                                    required:
+                                    - path
+                                    type: object
+                                type: object
+                              maxItems: 256
+                              type: array
+                          type: object
+                        quobyte:
+                          properties:
+                            group:
+                              maxLength: 65536
+                              type: string
+                            readOnly:
+                              type: boolean
+                            registry:
+                              maxLength: 65536
+                              type: string
+                            tenant:
+                              maxLength: 65536
+                              type: string
+                            user:
+                              maxLength: 65536
+                              type: string
+                            volume:
+                              maxLength: 65536
+                              type: string
+                          required:
+                          - registry
+                          - volume
+                          type: object
+                        rbd:
+                          properties:
+                            fsType:
+                              maxLength: 65536
+                              type: string
+                            image:
+                              maxLength: 65536
+                              type: string
+                            keyring:
+                              maxLength: 65536
+                              type: string
+                            monitors:
+                              items:
+                                maxLength: 65536
+                                type: string
+                              maxItems: 256
+                              type: array
+                            pool:
+                              maxLength: 65536
+                              type: string
+                            readOnly:
+                              type: boolean
+                            secretRef:
+                              properties:
+                                name:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - name
+                              type: object
+                            user:
+                              maxLength: 65536
+                              type: string
+                          required:
+                          - image
+                          - monitors
+                          type: object
+                        scaleIO:
+                          properties:
+                            fsType:
+                              maxLength: 65536
+                              type: string
+                            gateway:
+                              maxLength: 65536
+                              type: string
+                            protectionDomain:
+                              maxLength: 65536
+                              type: string
+                            readOnly:
+                              type: boolean
+                            secretRef:
+                              properties:
+                                name:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - name
+                              type: object
+                            sslEnabled:
+                              type: boolean
+                            storageMode:
+                              maxLength: 65536
+                              type: string
+                            storagePool:
+                              maxLength: 65536
+                              type: string
+                            system:
+                              maxLength: 65536
+                              type: string
+                            volumeName:
+                              maxLength: 65536
+                              type: string
+                          required:
+                          - gateway
+                          - secretRef
+                          - system
+                          type: object
+                        secret:
+                          properties:
+                            defaultMode:
+                              format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
+                              type: integer
+                            items:
+                              items:
+                                properties:
+                                  key:
+                                    maxLength: 65536
+                                    type: string
+                                  mode:
+                                    format: int32
+                                    maximum: 2147483647.0
+                                    minimum: -2147483648.0
+                                    type: integer
+                                  path:
+                                    maxLength: 65536
+                                    type: string
+                                required:
+                                - key
+                                - path
+                                type: object
+                              maxItems: 256
+                              type: array
+                            optional:
+                              type: boolean
+                            secretName:
+                              maxLength: 65536
+                              type: string
+                          type: object
+                        storageos:
+                          properties:
+                            fsType:
+                              maxLength: 65536
+                              type: string
+                            readOnly:
+                              type: boolean
+                            secretRef:
+                              properties:
+                                name:
+                                  maxLength: 65536
+                                  type: string
+                              required:
+                              - name
+                              type: object
+                            volumeName:
+                              maxLength: 65536
+                              type: string
+                            volumeNamespace:
+                              maxLength: 65536
+                              type: string
+                          type: object
+                        vsphereVolume:
+                          properties:
+                            fsType:
+                              maxLength: 65536
+                              type: string
+                            storagePolicyID:
+                              maxLength: 65536
+                              type: string
+                            storagePolicyName:
+                              maxLength: 65536
+                              type: string
+                            volumePath:
+                              maxLength: 65536
+                              type: string
+                          required:
+                          - volumePath
+                          type: object
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-validations:
+                      - message: tmp must be an emptyDir or ephemeral volume, so that it is deleted with its Pod
+                        rule: self.name != 'tmp' || has(self.emptyDir) || has(self.ephemeral)
+                    maxItems: 32
                     type: array
                 type: object
               primaryService:
@@ -1049,6 +4265,18 @@ spec:
                     x-kubernetes-validations:
                     - message: must have valid annotation keys, such as example.com/owner, without the reserved prefix mysql.katazuke.dev/
                       rule: self.all(key, !format.qualifiedName().validate(key.lowerAscii()).hasValue() && !key.startsWith('mysql.katazuke.dev/'))
+                  externalTrafficPolicy:
+                    description: Which endpoints a node routes traffic to.
+                    enum:
+                    - Cluster
+                    - Local
+                    type: string
+                  internalTrafficPolicy:
+                    description: Which endpoints a node routes traffic to.
+                    enum:
+                    - Cluster
+                    - Local
+                    type: string
                   labels:
                     additionalProperties:
                       maxLength: 63
@@ -1061,6 +4289,29 @@ spec:
                       rule: self.all(key, !format.qualifiedName().validate(key).hasValue() && !format.labelValue().validate(self[key]).hasValue())
                     - message: must not use the reserved prefixes mysql.katazuke.dev/ and app.kubernetes.io/
                       rule: self.all(key, !key.startsWith('mysql.katazuke.dev/') && !key.startsWith('app.kubernetes.io/'))
+                  loadBalancerClass:
+                    description: Load balancer implementation. Requires type LoadBalancer, and Kubernetes rejects changes while the Service has that type.
+                    maxLength: 65536
+                    type: string
+                  loadBalancerSourceRanges:
+                    description: Client CIDRs that may use the load balancer. Requires type LoadBalancer.
+                    items:
+                      maxLength: 49
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be a CIDR, such as 192.0.2.0/24
+                        rule: isCIDR(self)
+                    maxItems: 256
+                    type: array
+                  nodePort:
+                    description: Port on every node. Allocated by Kubernetes if unset. Requires type NodePort or LoadBalancer.
+                    format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
+                    type: integer
+                    x-kubernetes-validations:
+                    - message: must be a port in the node port range, such as 30306
+                      rule: self >= 1 && self <= 65535
                   type:
                     default: ClusterIP
                     description: Service type.
@@ -1070,6 +4321,11 @@ spec:
                     - LoadBalancer
                     type: string
                 type: object
+                x-kubernetes-validations:
+                - message: 'loadBalancerSourceRanges and loadBalancerClass require type: LoadBalancer'
+                  rule: self.type == 'LoadBalancer' || !(has(self.loadBalancerSourceRanges) && size(self.loadBalancerSourceRanges) > 0 || has(self.loadBalancerClass))
+                - message: 'externalTrafficPolicy and nodePort require type: NodePort or LoadBalancer'
+                  rule: self.type != 'ClusterIP' || !(has(self.externalTrafficPolicy) || has(self.nodePort))
               reads:
                 default: Available
                 description: 'Read policy while a restarted or promoted primary waits for enough replicas to receive its transactions. Available: allow reads after 30 seconds (condition Available is False, reason ReadsOnly); rows read may be lost if the primary fails. Strict: keep waiting. Writes always wait.'
@@ -1123,6 +4379,18 @@ spec:
                     x-kubernetes-validations:
                     - message: must have valid annotation keys, such as example.com/owner, without the reserved prefix mysql.katazuke.dev/
                       rule: self.all(key, !format.qualifiedName().validate(key.lowerAscii()).hasValue() && !key.startsWith('mysql.katazuke.dev/'))
+                  externalTrafficPolicy:
+                    description: Which endpoints a node routes traffic to.
+                    enum:
+                    - Cluster
+                    - Local
+                    type: string
+                  internalTrafficPolicy:
+                    description: Which endpoints a node routes traffic to.
+                    enum:
+                    - Cluster
+                    - Local
+                    type: string
                   labels:
                     additionalProperties:
                       maxLength: 63
@@ -1135,6 +4403,29 @@ spec:
                       rule: self.all(key, !format.qualifiedName().validate(key).hasValue() && !format.labelValue().validate(self[key]).hasValue())
                     - message: must not use the reserved prefixes mysql.katazuke.dev/ and app.kubernetes.io/
                       rule: self.all(key, !key.startsWith('mysql.katazuke.dev/') && !key.startsWith('app.kubernetes.io/'))
+                  loadBalancerClass:
+                    description: Load balancer implementation. Requires type LoadBalancer, and Kubernetes rejects changes while the Service has that type.
+                    maxLength: 65536
+                    type: string
+                  loadBalancerSourceRanges:
+                    description: Client CIDRs that may use the load balancer. Requires type LoadBalancer.
+                    items:
+                      maxLength: 49
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be a CIDR, such as 192.0.2.0/24
+                        rule: isCIDR(self)
+                    maxItems: 256
+                    type: array
+                  nodePort:
+                    description: Port on every node. Allocated by Kubernetes if unset. Requires type NodePort or LoadBalancer.
+                    format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
+                    type: integer
+                    x-kubernetes-validations:
+                    - message: must be a port in the node port range, such as 30306
+                      rule: self >= 1 && self <= 65535
                   type:
                     default: ClusterIP
                     description: Service type.
@@ -1144,10 +4435,17 @@ spec:
                     - LoadBalancer
                     type: string
                 type: object
+                x-kubernetes-validations:
+                - message: 'loadBalancerSourceRanges and loadBalancerClass require type: LoadBalancer'
+                  rule: self.type == 'LoadBalancer' || !(has(self.loadBalancerSourceRanges) && size(self.loadBalancerSourceRanges) > 0 || has(self.loadBalancerClass))
+                - message: 'externalTrafficPolicy and nodePort require type: NodePort or LoadBalancer'
+                  rule: self.type != 'ClusterIP' || !(has(self.externalTrafficPolicy) || has(self.nodePort))
               replicas:
                 default: 3
                 description: 'Number of instances, including the primary: 1 to 9. A single instance has no failover. An even count tolerates no more failures than the odd count below it. Scaling down removes the highest ordinals one at a time, switching over if needed, and preserves acknowledged writes. See deletion.onScaleDown.'
                 format: int32
+                maximum: 2147483647.0
+                minimum: -2147483648.0
                 type: integer
                 x-kubernetes-validations:
                 - message: 'must be between 1 and 9; to stop all instances, set offline: true'
@@ -1299,6 +4597,28 @@ spec:
               storage:
                 description: Data volume of each instance.
                 properties:
+                  annotations:
+                    additionalProperties:
+                      maxLength: 8192
+                      type: string
+                    description: Additional PVC annotations, also applied to existing PVCs.
+                    maxProperties: 32
+                    type: object
+                    x-kubernetes-validations:
+                    - message: must have valid annotation keys, such as example.com/owner, without the reserved prefix mysql.katazuke.dev/
+                      rule: self.all(key, !format.qualifiedName().validate(key.lowerAscii()).hasValue() && !key.startsWith('mysql.katazuke.dev/'))
+                  labels:
+                    additionalProperties:
+                      maxLength: 63
+                      type: string
+                    description: Additional PVC labels, also applied to existing PVCs.
+                    maxProperties: 32
+                    type: object
+                    x-kubernetes-validations:
+                    - message: 'must be valid Kubernetes labels, such as team: payments'
+                      rule: self.all(key, !format.qualifiedName().validate(key).hasValue() && !format.labelValue().validate(self[key]).hasValue())
+                    - message: must not use the reserved prefixes mysql.katazuke.dev/ and app.kubernetes.io/
+                      rule: self.all(key, !key.startsWith('mysql.katazuke.dev/') && !key.startsWith('app.kubernetes.io/'))
                   size:
                     description: Volume size, such as 20Gi. Expansion requires StorageClass support and skips unused PVCs. Larger PVCs do not shrink and are reported in the condition Reconciled.
                     maxLength: 32
@@ -1316,6 +4636,40 @@ spec:
                 x-kubernetes-validations:
                 - message: storageClassName cannot be changed; to use another class, migrate the data to a new cluster
                   rule: has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)
+              tls:
+                description: The certificate that mysqld presents to clients. Changes need no restart.
+                properties:
+                  dnsNames:
+                    description: Additional DNS names in the certificates that Katazuke issues.
+                    items:
+                      maxLength: 253
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be a lowercase DNS name, such as db.example.com
+                        rule: self.matches(r'^(\*\.)?[a-z0-9-]+(\.[a-z0-9-]+)*$')
+                    maxItems: 32
+                    type: array
+                  ipAddresses:
+                    description: Additional IP addresses in the certificates that Katazuke issues.
+                    items:
+                      maxLength: 45
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be an IP address, such as 192.0.2.10
+                        rule: isIP(self)
+                    maxItems: 32
+                    type: array
+                  secretName:
+                    description: Secret with your own server certificate in tls.crt, tls.key and ca.crt, as cert-manager writes it. The certificate must cover *.<name>.<namespace>.svc and <name>-primary.<namespace>.svc.
+                    maxLength: 253
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be the name of a Secret in the same namespace
+                      rule: self.matches(r'^[a-z0-9][a-z0-9.-]*$')
+                type: object
+                x-kubernetes-validations:
+                - message: dnsNames and ipAddresses have no effect with secretName; put them in your certificate
+                  rule: '!has(self.secretName) || !(has(self.dnsNames) && size(self.dnsNames) > 0 || has(self.ipAddresses) && size(self.ipAddresses) > 0)'
             required:
             - image
             - storage
@@ -1352,9 +4706,11 @@ spec:
                       properties:
                         id:
                           description: Identifier in the store, for spec.restore.backup.
+                          maxLength: 1572864
                           type: string
                         name:
                           description: Name of the MySQLBackup that requested it.
+                          maxLength: 1572864
                           type: string
                         sizeBytes:
                           description: Compressed size in bytes.
@@ -1364,6 +4720,7 @@ spec:
                         takenAt:
                           description: The point in time that the backup contains.
                           format: date-time
+                          maxLength: 1572864
                           type: string
                         verification:
                           description: 'Result of the test restore: Passed, Failed or Skipped.'
@@ -1379,13 +4736,16 @@ spec:
                       - takenAt
                       - verification
                       type: object
+                    maxItems: 65536
                     type: array
                   restorableFrom:
                     description: Earliest time from which every later archived time can be restored. The latest is the metric katazuke_backup_restorable_until_timestamp_seconds.
                     format: date-time
+                    maxLength: 1572864
                     type: string
                   schedule:
                     description: Cron schedule in effect, in spec.backup.timeZone.
+                    maxLength: 1572864
                     type: string
                 type: object
               conditions:
@@ -1396,9 +4756,11 @@ spec:
                     lastTransitionTime:
                       description: lastTransitionTime is the last time the condition transitioned from one status to another. This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
+                      maxLength: 1572864
                       type: string
                     message:
                       description: message is a human readable message indicating details about the transition. This may be an empty string.
+                      maxLength: 1572864
                       type: string
                     observedGeneration:
                       description: observedGeneration represents the .metadata.generation that the condition was set based upon. For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date with respect to the current state of the instance.
@@ -1406,12 +4768,15 @@ spec:
                       type: integer
                     reason:
                       description: reason contains a programmatic identifier indicating the reason for the condition's last transition. Producers of specific condition types may define expected values and meanings for this field, and whether the values are considered a guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      maxLength: 1572864
                       type: string
                     status:
                       description: status of the condition, one of True, False, Unknown.
+                      maxLength: 1572864
                       type: string
                     type:
                       description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      maxLength: 1572864
                       type: string
                   required:
                   - lastTransitionTime
@@ -1420,6 +4785,7 @@ spec:
                   - status
                   - type
                   type: object
+                maxItems: 65536
                 type: array
                 x-kubernetes-list-map-keys:
                 - type
@@ -1434,20 +4800,24 @@ spec:
                       properties:
                         incarnation:
                           description: Node boot and Pod identity on joining. After a change, the replica may have lost acknowledged transactions.
+                          maxLength: 1572864
                           type: string
                         ordinal:
                           description: Instance ordinal.
                           format: int64
+                          maximum: 4294967295.0
                           minimum: 0.0
                           type: integer
                         uuid:
                           description: MySQL server_uuid.
+                          maxLength: 1572864
                           type: string
                       required:
                       - incarnation
                       - ordinal
                       - uuid
                       type: object
+                    maxItems: 65536
                     type: array
                   acknowledge:
                     description: Minimum durability level in effect.
@@ -1466,10 +4836,12 @@ spec:
                       ordinal:
                         description: Instance ordinal.
                         format: int64
+                        maximum: 4294967295.0
                         minimum: 0.0
                         type: integer
                       volume:
                         description: UID of the PVC.
+                        maxLength: 1572864
                         type: string
                     required:
                     - ordinal
@@ -1487,6 +4859,7 @@ spec:
                           type: integer
                         kept:
                           description: Its successor's GTID set at promotion.
+                          maxLength: 1572864
                           type: string
                         strict:
                           description: Whether transactions outside kept are known to be unacknowledged.
@@ -1496,9 +4869,11 @@ spec:
                           type: boolean
                         uuid:
                           description: MySQL server_uuid.
+                          maxLength: 1572864
                           type: string
                         why:
                           description: Why it was replaced.
+                          maxLength: 1572864
                           type: string
                       required:
                       - epoch
@@ -1506,6 +4881,7 @@ spec:
                       - strict
                       - uuid
                       type: object
+                    maxItems: 65536
                     type: array
                   enforce:
                     description: What a replica must have done before it acknowledges.
@@ -1526,35 +4902,44 @@ spec:
                         generation:
                           description: Volume generation.
                           format: int64
+                          maximum: 4294967295.0
                           minimum: 0.0
                           type: integer
                         ordinal:
                           description: Instance ordinal.
                           format: int64
+                          maximum: 4294967295.0
                           minimum: 0.0
                           type: integer
                         volume:
                           description: UID of the PVC.
+                          maxLength: 1572864
                           type: string
                       required:
                       - generation
                       - ordinal
                       - volume
                       type: object
+                    maxItems: 65536
                     type: array
                   handledConsents:
                     description: Last executed approval annotation of each kind. Prevents repeating it.
                     items:
+                      maxLength: 1572864
                       type: string
+                    maxItems: 65536
                     type: array
                   handledRequests:
                     description: Recent completed or rejected switchover requests, oldest first. Prevents repeating them.
                     items:
+                      maxLength: 1572864
                       type: string
+                    maxItems: 65536
                     type: array
                   k:
                     description: Replica acknowledgements required per commit.
                     format: int64
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                   notStrict:
@@ -1567,14 +4952,17 @@ spec:
                     properties:
                       incarnation:
                         description: Node boot and Pod identity at promotion. Informational.
+                        maxLength: 1572864
                         type: string
                       ordinal:
                         description: Instance ordinal.
                         format: int64
+                        maximum: 4294967295.0
                         minimum: 0.0
                         type: integer
                       uuid:
                         description: MySQL server_uuid.
+                        maxLength: 1572864
                         type: string
                     required:
                     - ordinal
@@ -1586,10 +4974,12 @@ spec:
                       from:
                         description: Ordinal of the old primary.
                         format: int64
+                        maximum: 4294967295.0
                         minimum: 0.0
                         type: integer
                       id:
                         description: Transition ID. Responses with another ID are ignored.
+                        maxLength: 1572864
                         type: string
                       kind:
                         description: Type of change.
@@ -1602,8 +4992,10 @@ spec:
                         description: Ordinals being removed from semi-sync.
                         items:
                           format: int64
+                          maximum: 4294967295.0
                           minimum: 0.0
                           type: integer
+                        maxItems: 65536
                         type: array
                       since:
                         description: Record version that started this step. Older observations are ignored.
@@ -1621,6 +5013,7 @@ spec:
                       to:
                         description: Ordinal of the new primary, once chosen.
                         format: int64
+                        maximum: 4294967295.0
                         minimum: 0.0
                         type: integer
                     required:
@@ -1642,20 +5035,24 @@ spec:
                         generation:
                           description: Increases when the instance gets a new PVC.
                           format: int64
+                          maximum: 4294967295.0
                           minimum: 0.0
                           type: integer
                         ordinal:
                           description: Instance ordinal.
                           format: int64
+                          maximum: 4294967295.0
                           minimum: 0.0
                           type: integer
                       required:
                       - generation
                       - ordinal
                       type: object
+                    maxItems: 65536
                     type: array
                   watermark:
                     description: GTID set that every future primary must contain.
+                    maxLength: 1572864
                     type: string
                 required:
                 - acknowledge
@@ -1679,6 +5076,7 @@ spec:
                         count:
                           description: Number of archives.
                           format: int64
+                          maximum: 4294967295.0
                           minimum: 0.0
                           type: integer
                         newest:
@@ -1689,6 +5087,7 @@ spec:
                               at:
                                 description: Creation time by the instance's clock, if known.
                                 format: date-time
+                                maxLength: 1572864
                                 type: string
                               bytes:
                                 description: Archive size.
@@ -1697,12 +5096,15 @@ spec:
                                 type: integer
                               gtids:
                                 description: GTID set, truncated if long.
+                                maxLength: 1572864
                                 type: string
                               name:
                                 description: Directory name on the volume.
+                                maxLength: 1572864
                                 type: string
                               reason:
                                 description: 'Rollback method: Trim (binary log truncation), Reclone, Discard (relay log reset) or Unknown.'
+                                maxLength: 1572864
                                 type: string
                             required:
                             - bytes
@@ -1710,6 +5112,7 @@ spec:
                             - name
                             - reason
                             type: object
+                          maxItems: 65536
                           type: array
                           x-kubernetes-list-map-keys:
                           - name
@@ -1720,6 +5123,7 @@ spec:
                       type: object
                     errantGtids:
                       description: Transactions that the primary lacks. They are rolled back automatically only if known to be unacknowledged.
+                      maxLength: 1572864
                       type: string
                     lastRepairId:
                       description: ID of the agent's latest automatic repair that was published as an Event.
@@ -1727,9 +5131,11 @@ spec:
                       type: integer
                     message:
                       description: Any problem and the action required.
+                      maxLength: 1572864
                       type: string
                     name:
                       description: Instance and Pod name.
+                      maxLength: 1572864
                       type: string
                     role:
                       description: The replication role of an instance.
@@ -1739,14 +5145,17 @@ spec:
                       type: string
                     situation:
                       description: Current phase of the instance.
+                      maxLength: 1572864
                       type: string
                     volume:
                       description: Name of the PVC.
+                      maxLength: 1572864
                       type: string
                   required:
                   - name
                   - situation
                   type: object
+                maxItems: 65536
                 type: array
                 x-kubernetes-list-map-keys:
                 - name
@@ -1757,15 +5166,19 @@ spec:
                   at:
                     description: When the new primary became writable.
                     format: date-time
+                    maxLength: 1572864
                     type: string
                   from:
                     description: Old primary.
+                    maxLength: 1572864
                     type: string
                   reason:
                     description: Why the primary changed.
+                    maxLength: 1572864
                     type: string
                   to:
                     description: New primary.
+                    maxLength: 1572864
                     type: string
                   writeGapMilliseconds:
                     description: Write downtime.
@@ -1784,15 +5197,19 @@ spec:
                   at:
                     description: When the new primary became writable.
                     format: date-time
+                    maxLength: 1572864
                     type: string
                   from:
                     description: Old primary.
+                    maxLength: 1572864
                     type: string
                   reason:
                     description: Why the primary changed.
+                    maxLength: 1572864
                     type: string
                   to:
                     description: New primary.
+                    maxLength: 1572864
                     type: string
                   writeGapMilliseconds:
                     description: Write downtime.
@@ -1811,17 +5228,23 @@ spec:
                 type: integer
               onDeletion:
                 description: Effect on the PVCs of deleting this resource now.
+                maxLength: 1572864
                 type: string
               primary:
                 description: Name of the primary instance.
+                maxLength: 1572864
                 type: string
               readyInstances:
                 description: Number of verified, serving instances.
                 format: int32
+                maximum: 2147483647.0
+                minimum: -2147483648.0
                 type: integer
               replicas:
                 description: Number of instances with a Pod, including those being removed.
                 format: int32
+                maximum: 2147483647.0
+                minimum: -2147483648.0
                 type: integer
               restore:
                 description: Progress and result of spec.restore, while it is set.
@@ -1829,6 +5252,7 @@ spec:
                   failures:
                     description: Number of Jobs that have failed.
                     format: int64
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                   percent:
@@ -1852,13 +5276,16 @@ spec:
                     properties:
                       backup:
                         description: ID of the backup that the restore started from.
+                        maxLength: 1572864
                         type: string
                       gtids:
                         description: Restored GTID set, truncated if long.
+                        maxLength: 1572864
                         type: string
                       recoveredUntil:
                         description: Commit time of the last replayed transaction, or else the time of the backup.
                         format: date-time
+                        maxLength: 1572864
                         type: string
                       replayedTransactions:
                         description: Number of transactions replayed after the backup.
@@ -1872,11 +5299,14 @@ spec:
                         type: integer
                       volumeUid:
                         description: UID of the PVC that received the data.
+                        maxLength: 1572864
                         type: string
                       warnings:
                         description: What needs attention, such as disabled scheduled events or prepared XA transactions.
                         items:
+                          maxLength: 1572864
                           type: string
+                        maxItems: 65536
                         type: array
                     required:
                     - backup
@@ -1888,9 +5318,11 @@ spec:
                   retryAt:
                     description: When the restore is tried again. Absent in the phase Failed if a retry cannot help.
                     format: date-time
+                    maxLength: 1572864
                     type: string
                   stage:
                     description: 'Current step while Running: Starting, Downloading, Replaying or Finishing.'
+                    maxLength: 1572864
                     type: string
                 type: object
               retainedVolumes:
@@ -1901,30 +5333,37 @@ spec:
                     deleteAfter:
                       description: Earliest automatic deletion, which requires a Healthy cluster. Absent if retained indefinitely.
                       format: date-time
+                      maxLength: 1572864
                       type: string
                     name:
                       description: Name of the PVC.
+                      maxLength: 1572864
                       type: string
                     reason:
                       description: Why it is retained.
+                      maxLength: 1572864
                       type: string
                     since:
                       description: When it became unused.
                       format: date-time
+                      maxLength: 1572864
                       type: string
                   required:
                   - name
                   - reason
                   type: object
+                maxItems: 65536
                 type: array
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
               selector:
                 description: Pod label selector, for autoscalers.
+                maxLength: 1572864
                 type: string
               situation:
                 description: Current phase of the cluster.
+                maxLength: 1572864
                 type: string
               warnings:
                 description: Current problems that need attention but do not change the situation.
@@ -1934,21 +5373,27 @@ spec:
                     instances:
                       description: Affected instances. Absent if the warning concerns the whole cluster.
                       items:
+                        maxLength: 1572864
                         type: string
+                      maxItems: 65536
                       type: array
                     message:
                       description: The problem, its impact and the action required.
+                      maxLength: 1572864
                       type: string
                     reason:
                       description: Kind of problem, also used as the Event reason.
+                      maxLength: 1572864
                       type: string
                   required:
                   - message
                   - reason
                   type: object
+                maxItems: 65536
                 type: array
               why:
                 description: 'Status message: the cause and any action required.'
+                maxLength: 1572864
                 type: string
             type: object
         required:
@@ -2045,6 +5490,7 @@ spec:
             properties:
               clusterUid:
                 description: UID of the cluster that was backed up.
+                maxLength: 1572864
                 type: string
               conditions:
                 description: Complete is True once the backup is in the store.
@@ -2054,9 +5500,11 @@ spec:
                     lastTransitionTime:
                       description: lastTransitionTime is the last time the condition transitioned from one status to another. This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
+                      maxLength: 1572864
                       type: string
                     message:
                       description: message is a human readable message indicating details about the transition. This may be an empty string.
+                      maxLength: 1572864
                       type: string
                     observedGeneration:
                       description: observedGeneration represents the .metadata.generation that the condition was set based upon. For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date with respect to the current state of the instance.
@@ -2064,12 +5512,15 @@ spec:
                       type: integer
                     reason:
                       description: reason contains a programmatic identifier indicating the reason for the condition's last transition. Producers of specific condition types may define expected values and meanings for this field, and whether the values are considered a guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      maxLength: 1572864
                       type: string
                     status:
                       description: status of the condition, one of True, False, Unknown.
+                      maxLength: 1572864
                       type: string
                     type:
                       description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      maxLength: 1572864
                       type: string
                   required:
                   - lastTransitionTime
@@ -2078,6 +5529,7 @@ spec:
                   - status
                   - type
                   type: object
+                maxItems: 65536
                 type: array
                 x-kubernetes-list-map-keys:
                 - type
@@ -2085,15 +5537,19 @@ spec:
               finishedAt:
                 description: When the backup succeeded or failed.
                 format: date-time
+                maxLength: 1572864
                 type: string
               id:
                 description: Identifier in the store, for spec.restore.backup.
+                maxLength: 1572864
                 type: string
               message:
                 description: Progress, result, or the problem and the action required.
+                maxLength: 1572864
                 type: string
               mysqlVersion:
                 description: Version of the server that was backed up.
+                maxLength: 1572864
                 type: string
               phase:
                 default: Pending
@@ -2106,6 +5562,7 @@ spec:
                 type: string
               size:
                 description: Compressed size, rounded, such as 1.5Gi.
+                maxLength: 1572864
                 type: string
               sizeBytes:
                 description: Compressed size in bytes.
@@ -2114,14 +5571,17 @@ spec:
                 type: integer
               stage:
                 description: 'Current step while Running: Starting, Cloning, Uploading, Verifying or Pruning.'
+                maxLength: 1572864
                 type: string
               startedAt:
                 description: When the Job was created.
                 format: date-time
+                maxLength: 1572864
                 type: string
               takenAt:
                 description: The point in time that the backup contains.
                 format: date-time
+                maxLength: 1572864
                 type: string
               verification:
                 description: Result of the test restore.
@@ -2129,9 +5589,11 @@ spec:
                   finishedAt:
                     description: When the verification finished.
                     format: date-time
+                    maxLength: 1572864
                     type: string
                   message:
                     description: What was compared, or the problem and the action required.
+                    maxLength: 1572864
                     type: string
                   restoreSeconds:
                     description: Duration of the test restore.

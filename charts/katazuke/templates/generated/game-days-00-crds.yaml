@@ -53,11 +53,15 @@ spec:
                     default: 20
                     description: Limit for Fail and Invalid runs and, separately, for Refused and Aborted runs.
                     format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
                     type: integer
                   passed:
                     default: 10
                     description: Limit for passed runs.
                     format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
                     type: integer
                 type: object
                 x-kubernetes-validations:
@@ -99,6 +103,8 @@ spec:
                         fillPercent:
                           description: Target disk usage for FillVolume. Defaults to full.
                           format: int32
+                          maximum: 2147483647.0
+                          minimum: -2147483648.0
                           type: integer
                           x-kubernetes-validations:
                           - message: must be a percentage between 1 and 100
@@ -273,9 +279,11 @@ spec:
                     lastTransitionTime:
                       description: lastTransitionTime is the last time the condition transitioned from one status to another. This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
+                      maxLength: 1572864
                       type: string
                     message:
                       description: message is a human readable message indicating details about the transition. This may be an empty string.
+                      maxLength: 1572864
                       type: string
                     observedGeneration:
                       description: observedGeneration represents the .metadata.generation that the condition was set based upon. For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date with respect to the current state of the instance.
@@ -283,12 +291,15 @@ spec:
                       type: integer
                     reason:
                       description: reason contains a programmatic identifier indicating the reason for the condition's last transition. Producers of specific condition types may define expected values and meanings for this field, and whether the values are considered a guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      maxLength: 1572864
                       type: string
                     status:
                       description: status of the condition, one of True, False, Unknown.
+                      maxLength: 1572864
                       type: string
                     type:
                       description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      maxLength: 1572864
                       type: string
                   required:
                   - lastTransitionTime
@@ -297,6 +308,7 @@ spec:
                   - status
                   - type
                   type: object
+                maxItems: 65536
                 type: array
                 x-kubernetes-list-map-keys:
                 - type
@@ -304,12 +316,14 @@ spec:
               lastMissed:
                 description: Last scheduled time missed because the controller was down or could not create the run.
                 format: date-time
+                maxLength: 1572864
                 type: string
               lastRun:
                 description: The most recent run.
                 properties:
                   name:
                     description: GameDayRun name.
+                    maxLength: 1572864
                     type: string
                   verdict:
                     description: The result of a run or drill.
@@ -326,6 +340,7 @@ spec:
               nextRun:
                 description: Start time of the next run.
                 format: date-time
+                maxLength: 1572864
                 type: string
               observedGeneration:
                 description: Spec generation that this status reflects.
@@ -333,6 +348,7 @@ spec:
                 type: integer
               why:
                 description: Status message.
+                maxLength: 1572864
                 type: string
             type: object
         required:
@@ -401,9 +417,11 @@ spec:
               endBy:
                 description: Deadline for starting the run and reverting its faults. If unset, the run starts within an hour, or on approval, and has no time limit.
                 format: date-time
+                maxLength: 65536
                 type: string
               gameDay:
                 description: Name of the parent GameDay.
+                maxLength: 65536
                 type: string
               run:
                 description: Copy of the GameDay's template at creation.
@@ -441,6 +459,8 @@ spec:
                         fillPercent:
                           description: Target disk usage for FillVolume. Defaults to full.
                           format: int32
+                          maximum: 2147483647.0
+                          minimum: -2147483648.0
                           type: integer
                           x-kubernetes-validations:
                           - message: must be a percentage between 1 and 100
@@ -593,10 +613,12 @@ spec:
                     decidedAt:
                       description: When a failover or switchover was first observed.
                       format: date-time
+                      maxLength: 1572864
                       type: string
                     detectedAt:
                       description: When the cluster was first observed unhealthy.
                       format: date-time
+                      maxLength: 1572864
                       type: string
                     epochBefore:
                       description: Epoch before the drill.
@@ -610,31 +632,38 @@ spec:
                         properties:
                           hits:
                             description: Pod UID or process identity of the exact target.
+                            maxLength: 1572864
                             type: string
                           injectedAt:
                             description: When the fault was observed to take effect.
                             format: date-time
+                            maxLength: 1572864
                             type: string
                           instance:
                             description: Target instance name, or operator.
+                            maxLength: 1572864
                             type: string
                           plannedAt:
                             description: When the fault was planned.
                             format: date-time
+                            maxLength: 1572864
                             type: string
                           undoneAt:
                             description: When the fault was observed to end.
                             format: date-time
+                            maxLength: 1572864
                             type: string
                         required:
                         - hits
                         - instance
                         - plannedAt
                         type: object
+                      maxItems: 65536
                       type: array
                     firstWriteAt:
                       description: When the longest write downtime ended.
                       format: date-time
+                      maxLength: 1572864
                       type: string
                     generationBefore:
                       description: Cluster spec generation before the drill.
@@ -643,19 +672,24 @@ spec:
                     healthyAt:
                       description: When the cluster became stably Healthy.
                       format: date-time
+                      maxLength: 1572864
                       type: string
                     name:
                       description: Drill name.
+                      maxLength: 1572864
                       type: string
                     primaryAfter:
                       description: Primary after the drill.
+                      maxLength: 1572864
                       type: string
                     primaryBefore:
                       description: Primary before the drill.
+                      maxLength: 1572864
                       type: string
                     promotedAt:
                       description: When a new primary was first observed.
                       format: date-time
+                      maxLength: 1572864
                       type: string
                     scenario:
                       description: Fault scenario.
@@ -688,6 +722,7 @@ spec:
                       type: string
                     why:
                       description: Reason for the verdict.
+                      maxLength: 1572864
                       type: string
                     writes:
                       description: Write statistics for the drill.
@@ -730,6 +765,7 @@ spec:
                   - primaryBefore
                   - scenario
                   type: object
+                maxItems: 65536
                 type: array
                 x-kubernetes-list-map-keys:
                 - name
@@ -741,20 +777,25 @@ spec:
                   properties:
                     drill:
                       description: Drill that found it.
+                      maxLength: 1572864
                       type: string
                     repeat:
                       description: Command to reproduce it.
+                      maxLength: 1572864
                       type: string
                     text:
                       description: Description of the issue.
+                      maxLength: 1572864
                       type: string
                   required:
                   - text
                   type: object
+                maxItems: 65536
                 type: array
               finishedAt:
                 description: Completion time.
                 format: date-time
+                maxLength: 1572864
                 type: string
               invariants:
                 description: Results of the checks common to all runs.
@@ -766,18 +807,22 @@ spec:
                       type: boolean
                     name:
                       description: Invariant name.
+                      maxLength: 1572864
                       type: string
                     since:
                       description: Response time of the first violating write, if known.
                       format: date-time
+                      maxLength: 1572864
                       type: string
                     why:
                       description: Details of the check.
+                      maxLength: 1572864
                       type: string
                   required:
                   - name
                   - why
                   type: object
+                maxItems: 65536
                 type: array
                 x-kubernetes-list-map-keys:
                 - name
@@ -798,14 +843,17 @@ spec:
               startedAt:
                 description: Start time, after any waiting.
                 format: date-time
+                maxLength: 1572864
                 type: string
               steadySince:
                 description: When the cluster became Healthy and writable, if it still is.
                 format: date-time
+                maxLength: 1572864
                 type: string
               unsteadySince:
                 description: When the cluster degraded again after recovering from the last drill, if still degraded.
                 format: date-time
+                maxLength: 1572864
                 type: string
               verdict:
                 description: The result of a run or drill.
@@ -818,6 +866,7 @@ spec:
                 type: string
               why:
                 description: Status message.
+                maxLength: 1572864
                 type: string
               writes:
                 description: Write statistics for the run, once verified.

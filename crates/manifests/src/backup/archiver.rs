@@ -9,7 +9,7 @@ use k8s_openapi::api::core::v1::{
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use wire::layout;
 
-use super::pod::{BackupPod, StoreAccess, selector_labels};
+use super::pod::{BackupPod, StoreAccess, selector_labels, workload_labels};
 use super::{ValidatedBackup, cluster_argument, mysql_address};
 use crate::labels::{self, Component};
 use crate::pod::{mount, probe, quantities, resource_requirements, to_strings};
@@ -40,7 +40,7 @@ pub fn archiver_deployment(
     mode: ArchiverMode,
     agent_image: &str,
 ) -> Deployment {
-    let labels = labels::common_labels(cluster, Component::Archiver);
+    let labels = workload_labels(cluster, Component::Archiver);
     let selector = selector_labels(&cluster.name, Component::Archiver);
     Deployment {
         metadata: owner::owned_metadata(cluster, names::archiver(&cluster.name), labels),

@@ -11,9 +11,9 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use wire::backup::SCRATCH_DIR;
 use wire::layout;
 
-use super::pod::{BackupPod, StoreAccess, named_args, store_node};
+use super::pod::{BackupPod, StoreAccess, named_args, store_node, workload_labels};
 use super::{ATTEMPT, BACKUP_UID, ValidatedBackup, cluster_argument, mysql_address};
-use crate::labels::{self, Component};
+use crate::labels::Component;
 use crate::pod::{self, mount, read_only, to_strings};
 use crate::validate::ValidatedCluster;
 use crate::{names, owner, quantity};
@@ -82,7 +82,7 @@ pub fn backup_job(
         cluster,
         &spec.resources.clone().unwrap_or_default(),
     );
-    let labels = labels::common_labels(cluster, Component::Backup);
+    let labels = workload_labels(cluster, Component::Backup);
     let mut metadata = owner::owned_metadata(cluster, names::backup_job(&cluster.name), labels);
     metadata.annotations = Some([(BACKUP_UID.to_owned(), request.uid.clone())].into());
     Job {
@@ -141,7 +141,7 @@ pub fn restore_job(
     pod.add_instance_volume(mount("data", layout::VOLUME));
     pod.add_instance_volume(read_only(mount("config", layout::CONFIG_DIR)));
     run_in_mysql_image(&mut pod, cluster, &cluster.resources);
-    let labels = labels::common_labels(cluster, Component::Restore);
+    let labels = workload_labels(cluster, Component::Restore);
     let mut metadata = owner::owned_metadata(cluster, names::restore_job(&cluster.name), labels);
     metadata.annotations = Some([(ATTEMPT.to_owned(), attempt.to_string())].into());
     Job {

@@ -20,6 +20,8 @@ const FIRST_INSTANCE: InstanceGeneration = InstanceGeneration {
     ordinal: 0,
     generation: 0,
 };
+/// A restored copy of an archiver or Job would write to the original cluster's backups.
+const VELERO_EXCLUDE: &str = "velero.io/exclude-from-backup";
 /// Makes Azure's webhook project the ServiceAccount's token into the Pod.
 const AZURE_WORKLOAD_IDENTITY: &str = "azure.workload.identity/use";
 
@@ -47,6 +49,7 @@ impl BackupPod {
         labels.extend(selector_labels(&cluster.name, component));
         labels.insert(labels::MANAGED_BY.to_owned(), labels::KATAZUKE.to_owned());
         labels.insert(labels::CLUSTER_UID.to_owned(), cluster.uid.clone());
+        labels.insert(VELERO_EXCLUDE.to_owned(), "true".to_owned());
         let container = Container {
             name: CONTAINER.to_owned(),
             ports: Some(vec![pod::port(PORT_PROBES, layout::PROBE_PORT)]),
@@ -148,6 +151,13 @@ impl BackupPod {
 pub(super) enum StoreAccess {
     Read,
     Write,
+}
+
+/// The labels of a Deployment or Job.
+pub(super) fn workload_labels(cluster: &ValidatedCluster, component: Component) -> Labels {
+    let mut labels = labels::common_labels(cluster, component);
+    labels.insert(VELERO_EXCLUDE.to_owned(), "true".to_owned());
+    labels
 }
 
 /// Selects a cluster's Pods of one component.
