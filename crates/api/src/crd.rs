@@ -77,7 +77,7 @@ fn complete_crd(
     for schema in schemas.filter_map(|schema| schema.open_api_v3_schema.as_mut()) {
         bounds::add_default_bounds(schema);
         visit_schemas(schema, &normalize_schema);
-        remove_embedded_descriptions(schema);
+        trim_embedded_types(schema);
         for size_limit in limits {
             apply_size_limit(schema, size_limit);
         }
@@ -131,13 +131,18 @@ fn normalize_schema(schema: &mut JSONSchemaProps) {
 }
 
 /// Keeps only the description of each field in [`EMBEDDED_POD_FIELDS`] itself.
-fn remove_embedded_descriptions(schema: &mut JSONSchemaProps) {
+fn trim_embedded_types(schema: &mut JSONSchemaProps) {
     for name in EMBEDDED_POD_FIELDS {
         if let Some(field) = schema_at(schema, &format!("spec.podTemplate.{name}")) {
             let description = field.description.take();
             visit_schemas(field, &|schema| schema.description = None);
             field.description = description;
         }
+    }
+    // Kubernetes accepts no other metadata in a PVC template.
+    let path = "spec.podTemplate.volumes.*.ephemeral.volumeClaimTemplate.metadata";
+    if let Some(fields) = schema_at(schema, path).and_then(|it| it.properties.as_mut()) {
+        fields.retain(|name, _| ["labels", "annotations"].contains(&name.as_str()));
     }
 }
 

@@ -3429,104 +3429,12 @@ spec:
                                         type: string
                                       maxProperties: 256
                                       type: object
-                                    creationTimestamp:
-                                      format: date-time
-                                      maxLength: 65536
-                                      type: string
-                                    deletionGracePeriodSeconds:
-                                      format: int64
-                                      type: integer
-                                    deletionTimestamp:
-                                      format: date-time
-                                      maxLength: 65536
-                                      type: string
-                                    finalizers:
-                                      items:
-                                        maxLength: 65536
-                                        type: string
-                                      maxItems: 256
-                                      type: array
-                                    generateName:
-                                      maxLength: 65536
-                                      type: string
-                                    generation:
-                                      format: int64
-                                      type: integer
                                     labels:
                                       additionalProperties:
                                         maxLength: 65536
                                         type: string
                                       maxProperties: 256
                                       type: object
-                                    managedFields:
-                                      items:
-                                        properties:
-                                          apiVersion:
-                                            maxLength: 65536
-                                            type: string
-                                          fieldsType:
-                                            maxLength: 65536
-                                            type: string
-                                          fieldsV1:
-                                            type: object
-                                          manager:
-                                            maxLength: 65536
-                                            type: string
-                                          operation:
-                                            maxLength: 65536
-                                            type: string
-                                          subresource:
-                                            maxLength: 65536
-                                            type: string
-                                          time:
-                                            format: date-time
-                                            maxLength: 65536
-                                            type: string
-                                        type: object
-                                      maxItems: 256
-                                      type: array
-                                    name:
-                                      maxLength: 65536
-                                      type: string
-                                    namespace:
-                                      maxLength: 65536
-                                      type: string
-                                    ownerReferences:
-                                      items:
-                                        properties:
-                                          apiVersion:
-                                            maxLength: 65536
-                                            type: string
-                                          blockOwnerDeletion:
-                                            type: boolean
-                                          controller:
-                                            type: boolean
-                                          kind:
-                                            maxLength: 65536
-                                            type: string
-                                          name:
-                                            maxLength: 65536
-                                            type: string
-                                          uid:
-                                            maxLength: 65536
-                                            type: string
-                                        required:
-                                        - apiVersion
-                                        - kind
-                                        - name
-                                        - uid
-                                        type: object
-                                      maxItems: 256
-                                      type: array
-                                    resourceVersion:
-                                      maxLength: 65536
-                                      type: string
-                                    selfLink:
-                                      maxLength: 65536
-                                      type: string
-                                    uid:
-                                      maxLength: 65536
-                                      type: string
                                   type: object
                                 spec:
                                   properties:

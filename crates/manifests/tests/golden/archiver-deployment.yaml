@@ -8,6 +8,7 @@ metadata:
     app.kubernetes.io/name: mysql
     mysql.katazuke.dev/cluster: shop
     mysql.katazuke.dev/cluster-uid: 6f2f4f6a
+    velero.io/exclude-from-backup: 'true'
   name: shop-archiver
   namespace: db
   ownerReferences:
@@ -37,6 +38,7 @@ spec:
         app.kubernetes.io/managed-by: katazuke
         mysql.katazuke.dev/backup: shop
         mysql.katazuke.dev/cluster-uid: 6f2f4f6a
+        velero.io/exclude-from-backup: 'true'
     spec:
       automountServiceAccountToken: false
       containers:

@@ -10,6 +10,7 @@ metadata:
     app.kubernetes.io/name: mysql
     mysql.katazuke.dev/cluster: shop
     mysql.katazuke.dev/cluster-uid: 6f2f4f6a
+    velero.io/exclude-from-backup: 'true'
   name: shop-backup
   namespace: db
   ownerReferences:
@@ -28,6 +29,7 @@ spec:
         app.kubernetes.io/managed-by: katazuke
         mysql.katazuke.dev/backup: shop
         mysql.katazuke.dev/cluster-uid: 6f2f4f6a
+        velero.io/exclude-from-backup: 'true'
     spec:
       automountServiceAccountToken: false
       containers:

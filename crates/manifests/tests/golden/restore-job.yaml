@@ -10,6 +10,7 @@ metadata:
     app.kubernetes.io/name: mysql
     mysql.katazuke.dev/cluster: shop
     mysql.katazuke.dev/cluster-uid: 6f2f4f6a
+    velero.io/exclude-from-backup: 'true'
   name: shop-restore
   namespace: db
   ownerReferences:
@@ -27,6 +28,7 @@ spec:
         app.kubernetes.io/managed-by: katazuke
         mysql.katazuke.dev/backup: shop
         mysql.katazuke.dev/cluster-uid: 6f2f4f6a
+        velero.io/exclude-from-backup: 'true'
     spec:
       affinity:
         podAntiAffinity:
