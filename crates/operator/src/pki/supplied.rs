@@ -32,12 +32,12 @@ pub(crate) fn root_certificates(bundle: &str) -> Vec<String> {
     blocks.filter(is_root).collect()
 }
 
-/// Checks the key, the chain at the time `at`, and each host name. The error completes a sentence
-/// that starts with the Secret's name, and never contains the key.
+/// Checks the key, the chain at the time `at`, and each host name; `required` summarizes the names.
+/// The error completes a sentence that starts with the Secret's name, and never contains the key.
 pub(crate) fn verify(
     pair: &CertificateAndKey,
     roots: &[String],
-    hosts: &[String],
+    (hosts, required): (&[String], &str),
     at: OffsetDateTime,
 ) -> Result<(), String> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
@@ -48,9 +48,8 @@ pub(crate) fn verify(
     };
     let key = PrivateKeyDer::from_pem_slice(pair.key.as_bytes())
         .map_err(|_| "has no unencrypted PEM private key in tls.key".to_owned())?;
-    CertifiedKey::from_der(chain.clone(), key, &provider).map_err(|error| {
-        format!("has a tls.key that is unsupported or does not match tls.crt ({error})")
-    })?;
+    CertifiedKey::from_der(chain.clone(), key, &provider)
+        .map_err(|_| "has a tls.key that is unsupported or does not match tls.crt".to_owned())?;
     let mut store = RootCertStore::empty();
     let roots = roots
         .iter()
@@ -66,7 +65,7 @@ pub(crate) fn verify(
             ServerName::try_from(host.as_str()).map_err(|_| format!("cannot cover {host}"))?;
         verifier
             .verify_server_cert(leaf, intermediates, &name, &[], at)
-            .map_err(|error| describe(&error, host))?;
+            .map_err(|error| describe(&error, host, required))?;
     }
     Ok(())
 }
@@ -80,7 +79,7 @@ pub(crate) fn overdue_expiry(certificate: &str, now: OffsetDateTime) -> Option<O
 }
 
 /// The texts contain no current time, so that the status does not change in every pass.
-fn describe(error: &rustls::Error, host: &str) -> String {
+fn describe(error: &rustls::Error, host: &str, required: &str) -> String {
     use rustls::CertificateError::{
         BadSignature, ExpiredContext, NotValidForNameContext, NotValidYetContext, UnknownIssuer,
     };
@@ -94,8 +93,13 @@ fn describe(error: &rustls::Error, host: &str) -> String {
     let problem = match cause {
         ExpiredContext { .. } => "has expired or is about to".to_owned(),
         NotValidYetContext { .. } => "is not valid yet".to_owned(),
-        NotValidForNameContext { .. } => format!("does not cover {host}"),
-        UnknownIssuer | BadSignature => "does not chain to a root CA in ca.crt".to_owned(),
+        NotValidForNameContext { .. } => {
+            format!("does not cover {host}; it needs the names {required}")
+        }
+        UnknownIssuer | BadSignature => {
+            "does not chain to a root CA in ca.crt; tls.crt must include any intermediate CAs"
+                .to_owned()
+        }
         other => format!("fails verification ({other})"),
     };
     format!("has a certificate that {problem}")

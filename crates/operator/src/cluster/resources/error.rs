@@ -48,7 +48,9 @@ pub(super) enum ReconcileError {
     )]
     InvalidServerCertificate { secret: String, problem: String },
     /// The certificate in `spec.tls.secretName` is valid but not in use yet.
-    #[error("mysqld does not present the certificate in Secret {secret} yet: {reason}")]
+    #[error(
+        "the certificate in Secret {secret} is not in use yet, because {reason}. No action is needed"
+    )]
     ServerCertificatePending {
         secret: String,
         reason: &'static str,

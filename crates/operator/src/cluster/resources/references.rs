@@ -13,6 +13,8 @@ use super::error::ReconcileError;
 /// Referenced objects are polled, because the watches cover only managed objects.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
+const TLS_FIELD: &str = "spec.tls.secretName";
+
 /// A referenced Secret that does not exist.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct MissingSecret {
@@ -24,15 +26,22 @@ pub(super) struct MissingSecret {
     pub namespace: String,
 }
 
-/// Returns the image pull Secrets that do not exist. Reads only metadata.
+/// Returns the image pull and TLS Secrets that do not exist. Reads only metadata.
 pub(super) async fn find_missing_secrets(
     client: &Client,
     cluster: &ValidatedCluster,
 ) -> Result<Vec<MissingSecret>, ReconcileError> {
     let secrets: Api<Secret> = Api::namespaced(client.clone(), &cluster.namespace);
     let mut missing = Vec::new();
-    for reference in &cluster.pod_template.image_pull_secrets {
-        let name = &reference.name;
+    let pull_secrets = cluster.pod_template.image_pull_secrets.iter();
+    let pull_secrets = pull_secrets.map(|it| ("spec.podTemplate.imagePullSecrets", &it.name));
+    let tls_secret = cluster
+        .tls
+        .secret_name
+        .as_ref()
+        .map(|name| (TLS_FIELD, name));
+    let references: Vec<_> = pull_secrets.chain(tls_secret).collect();
+    for (field, name) in references {
         let found = secrets.get_metadata_opt(name).await;
         let found = found.map_err(|source| ReconcileError::Api {
             verb: "read",
@@ -42,7 +51,7 @@ pub(super) async fn find_missing_secrets(
         })?;
         if found.is_none() {
             missing.push(MissingSecret {
-                field: "spec.podTemplate.imagePullSecrets",
+                field,
                 secret: name.clone(),
                 namespace: cluster.namespace.clone(),
             });
@@ -59,9 +68,13 @@ pub(super) fn condition(missing: &[MissingSecret]) -> Condition {
             secret,
             namespace,
         } = missing;
+        let impact = match *field == TLS_FIELD {
+            true => "Clients get another certificate",
+            false => "Image pulls may fail",
+        };
         format!(
             "Secret {secret}, referenced by {field}, does not exist in namespace {namespace}. \
-             Image pulls may fail. Create the Secret or remove the reference."
+             {impact}. Create the Secret or remove the reference."
         )
     };
     let all: Vec<String> = missing.iter().map(describe).collect();

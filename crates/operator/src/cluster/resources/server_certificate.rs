@@ -88,8 +88,11 @@ impl ServerTls {
         let hosts: Vec<_> = instances
             .chain([names::primary_host(namespace, name)])
             .collect();
-        supplied::verify(pair, &self.roots, &hosts, now)?;
-        supplied::verify(pair, &self.roots, &hosts, now + EXPIRY_MARGIN)
+        let primary = names::primary_host(namespace, name);
+        let required = format!("*.{name}.{namespace}.svc and {primary}");
+        let hosts = (hosts.as_slice(), required.as_str());
+        supplied::verify(pair, &self.roots, hosts, now)?;
+        supplied::verify(pair, &self.roots, hosts, now + EXPIRY_MARGIN)
     }
 
     /// Takes the next step toward `target`.
@@ -199,7 +202,7 @@ impl ResourceReconciler {
             true => (next, Ok(())),
             false => (
                 next,
-                pending("its CA is first distributed to all Pods, which takes two minutes"),
+                pending("all Pods must first trust its CA, which takes up to three minutes"),
             ),
         }
     }

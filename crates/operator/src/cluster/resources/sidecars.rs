@@ -50,8 +50,9 @@ pub(super) fn warning(pod: &Pod, now: Timestamp) -> Option<ClusterWarning> {
     Some(ClusterWarning {
         reason: "SidecarFailing".to_owned(),
         message: format!(
-            "Container {} fails ({problem}). Its Pod serves no reads, and blocks node drains and \
-             rolling restarts. Check the container's logs and spec.podTemplate.",
+            "Container {} fails ({problem}), so its Pod is not ready. The replica Service omits \
+             the Pod, and node drains and other instances' restarts wait. Check the container with \
+             kubectl describe pod, or correct spec.podTemplate.",
             sidecar.name
         ),
         instances: vec![pod.name_any()],
