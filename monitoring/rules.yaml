@@ -422,7 +422,7 @@ groups:
   rules:
   # One alert for all clusters.
   - alert: KatazukeOperatorNotLeading
-    expr: absent(katazuke_leading == 1)
+    expr: absent(katazuke_leading == 1) or max(katazuke_inactive_shards) > 0
     for: 3m
     labels:
       severity: critical

@@ -30,6 +30,9 @@ logLevel: info
 
 operator:
   replicas: 2
+  # Additional operators, for example [a, b]. Each manages the clusters whose label
+  # mysql.katazuke.dev/shard has its name.
+  shards: []
   resources:
     requests: {cpu: 100m, memory: 64Mi}
     limits: {memory: 512Mi}

@@ -1,6 +1,8 @@
 //! Timeouts and timers. This crate has no clock, so the caller supplies the time. A change of
 //! leader resets the timers, which only lengthens a wait or causes an extra retry.
 
+mod deadline;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::observed::{
@@ -16,6 +18,8 @@ use crate::replication::switchover::freeze::{is_primary_frozen, primary_with_fai
 use crate::situation::degraded_reasons::is_acker_lagging;
 use crate::storage::disk_space::DiskSpace;
 use crate::storage::fsync_latency::is_volume_slow;
+
+pub use deadline::{UNRESPONSIVE_THRESHOLD_MILLISECONDS, next_timeout_milliseconds};
 
 /// The delay before `whenShort: Continue` sets k = 0. It outlasts a replica's mysqld restart, and
 /// is independent of `failover.silenceSeconds`.
@@ -37,6 +41,9 @@ pub const SLOW_REPORT_DELAY_MILLISECONDS: u64 = 30_000;
 /// The retry interval for an applier stopped by a disk-full error. Retries are spaced out because a
 /// table size limit gives the same error.
 pub const APPLIER_RETRY_MILLISECONDS: u64 = 30_000;
+
+/// The applier's retry gets one second, then the interval restarts whatever the outcome.
+const APPLIER_RETRY_END_MILLISECONDS: u64 = APPLIER_RETRY_MILLISECONDS + 1_001;
 
 /// The retry interval for an automatic switchover, since each failed freeze interrupts writes.
 pub const SWITCHOVER_RETRY_MILLISECONDS: u64 = 60_000;
@@ -121,9 +128,8 @@ impl WaitTimers {
         self.lagging = since(&self.lagging, lagging);
         self.slow = since(&self.slow, slow);
         self.applier_stopped = since(&self.applier_stopped, applier_stopped);
-        // Allow one second for the retry, then restart the interval whatever the outcome.
         for since in self.applier_stopped.values_mut() {
-            if now.saturating_sub(*since) > APPLIER_RETRY_MILLISECONDS + 1_000 {
+            if now.saturating_sub(*since) >= APPLIER_RETRY_END_MILLISECONDS {
                 *since = now;
             }
         }

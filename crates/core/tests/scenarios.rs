@@ -10,7 +10,8 @@
 
 use std::path::{Path, PathBuf};
 
-use katazuke_core::{judge, notation, plan};
+use katazuke_core::waits::{UNRESPONSIVE_THRESHOLD_MILLISECONDS, next_timeout_milliseconds};
+use katazuke_core::{Observed, Seen, judge, notation, plan};
 
 const SEPARATOR: &str = "\n---\n";
 
@@ -83,4 +84,76 @@ fn scenarios_round_trip_through_notation() {
         let reparsed = reparsed.unwrap_or_else(|error| panic!("{error}\n{printed}"));
         assert_eq!(reparsed, observed, "{}:\n{printed}", file.display());
     }
+}
+
+/// Advances every timer that is running.
+fn advance(observed: &mut Observed, milliseconds: u64) {
+    let holds = katazuke_core::waits::timed_conditions(observed);
+    let waits = &mut observed.waits;
+    let mut timers: Vec<&mut u64> = Vec::new();
+    for (is_running, timer) in [
+        (holds.too_few_ackers, &mut waits.too_few_ackers_milliseconds),
+        (holds.unwritable, &mut waits.unwritable_milliseconds),
+        (holds.disk_full, &mut waits.disk_full_milliseconds),
+        (holds.misrouted.is_some(), &mut waits.misrouted_milliseconds),
+        (holds.frozen.is_some(), &mut waits.frozen_milliseconds),
+    ] {
+        timers.extend(is_running.then_some(timer));
+    }
+    for (running, all) in [
+        (&holds.lagging, &mut waits.lagging_milliseconds),
+        (&holds.slow, &mut waits.slow_milliseconds),
+        (
+            &holds.applier_stopped,
+            &mut waits.applier_stopped_milliseconds,
+        ),
+    ] {
+        for ordinal in running {
+            *all.entry(*ordinal).or_default() += milliseconds;
+        }
+    }
+    timers.extend(waits.freeze_failed_milliseconds.values_mut());
+    timers.extend(waits.stale_endpoint_milliseconds.values_mut());
+    for instance in observed.instances.values_mut() {
+        match &mut instance.agent {
+            Seen::Present(agent) => {
+                let silences = agent.source_silent_milliseconds.iter_mut();
+                let silences = silences.chain([&mut agent.unresponsive_milliseconds]);
+                timers.extend(silences.filter(|it| **it >= UNRESPONSIVE_THRESHOLD_MILLISECONDS));
+                timers.push(&mut agent.unchanged_milliseconds);
+            }
+            Seen::Unknown(failure) => timers.push(&mut failure.milliseconds),
+            Seen::Absent => {}
+        }
+    }
+    for timer in timers {
+        *timer += milliseconds;
+    }
+}
+
+/// The operator sleeps until the next timeout, so a timeout that is not listed would be missed.
+#[test]
+fn decisions_change_only_at_announced_timeouts() {
+    let decide = |observed: &Observed| {
+        let judgement = judge(observed);
+        (plan(observed, &judgement), judgement)
+    };
+    let mut changes = 0;
+    for file in scenario_files() {
+        let text = std::fs::read_to_string(&file).unwrap();
+        let (given, _) = text.split_once(SEPARATOR).unwrap();
+        let mut observed = notation::parse_snapshot(given).unwrap();
+        for _ in 0..40 {
+            let before = decide(&observed);
+            let next = next_timeout_milliseconds(&observed);
+            advance(&mut observed, next.unwrap_or(3_600_000) - 1);
+            assert_eq!(decide(&observed), before, "{}", file.display());
+            if next.is_none() {
+                break;
+            }
+            advance(&mut observed, 1);
+            changes += usize::from(decide(&observed) != before);
+        }
+    }
+    assert!(changes > 20, "only {changes} decisions depend on a timer");
 }

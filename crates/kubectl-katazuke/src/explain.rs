@@ -14,8 +14,6 @@ use crate::exit::ExitStatus;
 use crate::operator_namespace::resolve;
 use crate::snapshot::OUTCOME_SEPARATOR;
 
-/// The operator's Lease, container and binary path must match `deploy/`.
-const OPERATOR_LEASE: &str = "katazuke-operator";
 pub(crate) const OPERATOR_CONTAINER: &str = "operator";
 const OPERATOR_BINARY: &str = "/usr/bin/katazuke";
 /// Keeps an unresponsive operator from blocking `status` and `topology`.
@@ -64,9 +62,14 @@ pub(crate) async fn query_operator(
     operator_namespace: &str,
 ) -> Result<ExplainResponse, PluginError> {
     let operator_namespace = resolve(backend, target.namespace, operator_namespace).await;
+    let cluster = backend.get_cluster(target).await.ok();
+    let labels = cluster
+        .and_then(|it| it.metadata.labels)
+        .unwrap_or_default();
+    let shard = labels.get(manifests::labels::SHARD).map(String::as_str);
     let lease = NamespacedName {
         namespace: &operator_namespace,
-        name: OPERATOR_LEASE,
+        name: &manifests::names::operator_lease(shard),
     };
     match timeout(EXPLAIN_TIMEOUT, exec_in_leader(backend, target, lease)).await {
         Ok(response) => response,

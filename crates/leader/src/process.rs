@@ -9,6 +9,7 @@ use std::time::Duration;
 use axum::Router;
 use kube::client::ClientBuilder;
 use kube::{Client, Config};
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
@@ -48,6 +49,9 @@ where
 {
     // Two libraries use rustls and must share a provider. One may already be installed.
     let _set = rustls::crypto::ring::default_provider().install_default();
+    if let Err(error) = raise_open_file_limit() {
+        tracing::warn!(%error, "failed to raise the open file limit; each instance needs a socket");
+    }
     let runtime = match tokio::runtime::Runtime::new() {
         Ok(runtime) => runtime,
         Err(error) => {
@@ -68,6 +72,12 @@ where
             ExitCode::FAILURE
         }
     }
+}
+
+/// Raises the soft limit, often 1,024, to the hard limit.
+fn raise_open_file_limit() -> nix::Result<()> {
+    let (_, hard) = getrlimit(Resource::RLIMIT_NOFILE)?;
+    setrlimit(Resource::RLIMIT_NOFILE, hard, hard)
 }
 
 /// Binds `address` and returns the future that serves `router` on it. `0.0.0.0` includes IPv6.
@@ -154,6 +164,14 @@ mod tests {
         let ipv4 = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await;
         let ipv6 = TcpStream::connect((Ipv6Addr::LOCALHOST, port)).await;
         (ipv4.is_ok(), ipv6.is_ok())
+    }
+
+    #[test]
+    fn raises_the_open_file_limit() {
+        let (_, hard) = getrlimit(Resource::RLIMIT_NOFILE).unwrap();
+        setrlimit(Resource::RLIMIT_NOFILE, 512, hard).unwrap();
+        raise_open_file_limit().unwrap();
+        assert_eq!(getrlimit(Resource::RLIMIT_NOFILE).unwrap(), (hard, hard));
     }
 
     #[tokio::test]

@@ -24,6 +24,8 @@ pub const ROLE_REPLICA: &str = "replica";
 pub const READS: &str = "mysql.katazuke.dev/reads";
 /// If `true` on a PVC, CRD or namespace, the API server rejects its deletion.
 pub const PROTECTED: &str = "mysql.katazuke.dev/protected";
+/// On a MySQLCluster: the shard of the operator that manages it.
+pub const SHARD: &str = "mysql.katazuke.dev/shard";
 /// Namespace label. The value [`GAME_DAYS_ALLOWED`] allows fault injection.
 pub const GAME_DAYS: &str = "mysql.katazuke.dev/game-days";
 /// Value of [`GAME_DAYS`].

@@ -43,6 +43,14 @@ pub fn conflicting_clusters(cluster: &str) -> Vec<(String, String)> {
         .collect()
 }
 
+/// The leader election Lease of an operator shard. The default shard has no name.
+pub fn operator_lease(shard: Option<&str>) -> String {
+    match shard {
+        None | Some("") => crate::OPERATOR_SERVICE_ACCOUNT.to_owned(),
+        Some(shard) => format!("{}-{shard}", crate::OPERATOR_SERVICE_ACCOUNT),
+    }
+}
+
 /// ConfigMap with my.cnf.
 pub fn config_map(cluster: &str) -> String {
     format!("{cluster}-config")

@@ -25,7 +25,10 @@ use crate::cluster::crd_check::CrdSchemaCheck;
 use crate::cluster::explain::PassExplanations;
 use crate::cluster::mysqld_states::MysqldStates;
 use crate::cluster::resources::{CertificateExpiries, EventMessages, GameDayMode, ValidatedSpec};
+use crate::cluster::service_name_locks::ServiceNameLocks;
+use crate::cluster::shard::Shard;
 use crate::events::EventPublisher;
+use crate::k8s::budget::ApiBudget;
 use crate::k8s::cache::{Cache, ClusterKey, key_by_label, key_by_name};
 use crate::metrics::Metrics;
 use crate::pass::PassCounter;
@@ -139,8 +142,12 @@ impl Default for Caches {
 
 /// Dependencies shared by all tasks.
 pub struct Context {
-    /// The Kubernetes client, which writes only while this process is the leader.
+    /// The Kubernetes client for background work. It writes only while this process is the leader.
     pub client: Client,
+    /// Creates clients with other priorities.
+    pub budget: ApiBudget,
+    /// The clusters that this process manages.
+    pub shard: Shard,
     /// The watch caches.
     pub caches: Caches,
     /// The operator's metrics.
@@ -158,7 +165,7 @@ pub struct Context {
     /// Limits concurrent reconciliations of owned objects.
     pub reconcile_permits: Semaphore,
     /// Held while checking and creating Services, because two clusters may need the same name.
-    pub service_name_lock: tokio::sync::Mutex<()>,
+    pub service_name_locks: ServiceNameLocks,
     /// The operator's own image, from which the agent is copied.
     pub agent_image: String,
     /// The platform settings.
@@ -169,8 +176,12 @@ pub struct Context {
 
 /// The arguments of [`Context::new`].
 pub struct ContextParams {
-    /// The Kubernetes client, which writes only while this process is the leader.
+    /// The Kubernetes client for background work. It writes only while this process is the leader.
     pub client: Client,
+    /// Creates clients with other priorities.
+    pub budget: ApiBudget,
+    /// The clusters that this process manages.
+    pub shard: Shard,
     /// The operator's metrics.
     pub metrics: Arc<Metrics>,
     /// The current leadership term.
@@ -192,6 +203,8 @@ impl Context {
     pub fn new(params: ContextParams) -> Arc<Self> {
         let ContextParams {
             client,
+            budget,
+            shard,
             metrics,
             term,
             dialer,
@@ -204,6 +217,8 @@ impl Context {
             (Caches::new(), Semaphore::new(MAX_CONCURRENT_RECONCILES));
         Arc::new(Self {
             client,
+            budget,
+            shard,
             caches,
             metrics,
             term,
@@ -212,7 +227,7 @@ impl Context {
             explanations: PassExplanations::default(),
             crd_check: CrdSchemaCheck::default(),
             reconcile_permits,
-            service_name_lock: tokio::sync::Mutex::default(),
+            service_name_locks: ServiceNameLocks::default(),
             agent_image,
             platform,
             game_days,

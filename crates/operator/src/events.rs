@@ -29,11 +29,11 @@ const MAX_REPEATS_PER_WINDOW: usize = 4;
 const RATE_LIMIT_WINDOW: Duration = Duration::from_mins(1);
 /// The minimum time between identical events.
 const MIN_REPEAT_INTERVAL: Duration = Duration::from_secs(5);
-/// When the queue is full, new events are dropped with a warning.
-const QUEUE_CAPACITY: usize = 1024;
+/// Holds the events of several hundred simultaneous failovers, which are published afterwards. When
+/// the queue is full, new events are dropped with a warning.
+const QUEUE_CAPACITY: usize = 16_384;
 /// The API server's limit on `action`, less room for the suffix that identifies a series.
 const REASON_BYTES_MAX: usize = 100;
-const PUBLISH_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// An event to publish.
 #[derive(Debug, Clone, PartialEq)]
@@ -133,31 +133,34 @@ async fn send_event(recorder: &Recorder, queued: QueuedEvent) {
     };
     let (reason, note) = (&event.reason, event.note.as_deref());
     let (kind, name) = (regarding.kind.as_deref(), regarding.name.as_deref());
-    match tokio::time::timeout(PUBLISH_TIMEOUT, recorder.publish(&event, &regarding)).await {
-        Ok(Ok(())) => tracing::info!(reason, note, kind, name, "event published"),
-        Ok(Err(error)) if is_namespace_terminating(&error) => {}
-        Ok(Err(error)) => {
-            tracing::warn!(%error, reason, note, kind, name, "failed to publish event");
-        }
-        Err(_) => tracing::warn!(reason, note, kind, name, "timed out publishing event"),
+    match recorder.publish(&event, &regarding).await {
+        Ok(()) => tracing::info!(reason, note, kind, name, "event published"),
+        Err(error) if is_namespace_terminating(&error) => {}
+        Err(error) => tracing::warn!(%error, reason, note, kind, name, "failed to publish event"),
     }
 }
 
 #[derive(Default)]
-struct EventRateLimiter(BTreeMap<(String, EventReason, String), Vec<Instant>>);
+struct EventRateLimiter {
+    sent_at: BTreeMap<(String, EventReason, String), Vec<Instant>>,
+    next_eviction: Option<Instant>,
+}
 
 impl EventRateLimiter {
     fn allows(&mut self, object_uid: &str, cluster_event: &ClusterEvent, now: Instant) -> bool {
-        self.0.retain(|_, sent_at| {
-            sent_at.retain(|at| now.duration_since(*at) < RATE_LIMIT_WINDOW);
-            !sent_at.is_empty()
-        });
+        let is_recent = |at: &Instant| now.duration_since(*at) < RATE_LIMIT_WINDOW;
+        if self.next_eviction.is_none_or(|due| now >= due) {
+            self.sent_at
+                .retain(|_, sent_at| sent_at.iter().any(is_recent));
+            self.next_eviction = Some(now + RATE_LIMIT_WINDOW);
+        }
         let key = (
             object_uid.to_owned(),
             cluster_event.reason,
             cluster_event.message.clone(),
         );
-        let sent_at = self.0.entry(key).or_default();
+        let sent_at = self.sent_at.entry(key).or_default();
+        sent_at.retain(is_recent);
         let too_soon = sent_at
             .last()
             .is_some_and(|last| now.duration_since(*last) < MIN_REPEAT_INTERVAL);

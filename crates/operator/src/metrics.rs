@@ -101,6 +101,12 @@ pub struct Metrics {
     pub fault_injected: Gauge,
     /// Agents whose stream is connected.
     pub agents_connected: Gauge,
+    /// API requests that wait for the budget.
+    pub api_requests_waiting: Gauge,
+    /// Whether this process leads a named shard.
+    pub shard_leading: Gauge,
+    /// Shards that have clusters but no leader.
+    pub inactive_shards: Gauge,
 }
 
 const LATENCY_BUCKETS: [f64; 10] = [0.001, 0.005, 0.02, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 10.0];
@@ -210,6 +216,9 @@ impl Metrics {
             leading: Gauge::default(),
             fault_injected: Gauge::default(),
             agents_connected: Gauge::default(),
+            api_requests_waiting: Gauge::default(),
+            shard_leading: Gauge::default(),
+            inactive_shards: Gauge::default(),
         }
     }
 
@@ -357,6 +366,21 @@ impl Metrics {
             "Number of agents with a connected watch stream",
             self.agents_connected.clone(),
         );
+        r.register(
+            "api_requests_waiting",
+            "Number of Kubernetes API requests that wait for the request budget",
+            self.api_requests_waiting.clone(),
+        );
+        r.register(
+            "shard_leading",
+            "Whether this process is the leader of a named shard",
+            self.shard_leading.clone(),
+        );
+        r.register(
+            "inactive_shards",
+            "Number of named shards that have clusters but no leader",
+            self.inactive_shards.clone(),
+        );
     }
 
     /// Encodes the metrics in the OpenMetrics text format.
@@ -406,6 +430,9 @@ impl Metrics {
             leading: _,
             fault_injected: _,
             agents_connected: _,
+            api_requests_waiting: _,
+            shard_leading: _,
+            inactive_shards: _,
         } = self;
         situations.remove_cluster(cluster);
         condition.remove_cluster(cluster);

@@ -60,6 +60,11 @@ pub const PATH_HOSTS: &str = "/v1/hosts";
 pub type HostAddresses = std::collections::BTreeMap<String, std::net::IpAddr>;
 /// Maximum interval between frames on a healthy watch stream.
 pub const HEARTBEAT_MILLISECONDS: u64 = 250;
+/// The query parameter of [`PATH_WATCH`] that allows a longer interval, in milliseconds, while
+/// mysqld and its source respond. Older agents ignore it.
+pub const IDLE_HEARTBEAT_PARAMETER: &str = "idleHeartbeat";
+/// The largest value of [`IDLE_HEARTBEAT_PARAMETER`].
+pub const IDLE_HEARTBEAT_MILLISECONDS_MAX: u64 = 1_250;
 /// Exit code of `katazuke agent mysql` if the image has no mysql client, like a shell's "command
 /// not found". Other codes come from the client.
 pub const EXIT_NO_MYSQL_CLIENT: u8 = 127;

@@ -16,7 +16,7 @@ use crate::storage::disk_space::DiskSpace;
 pub(crate) const SLOW_APPLY_SECONDS: u64 = 10;
 
 /// How long a restarted primary waits for its members to connect. It outlasts a cached DNS record.
-const RECONNECT_TIMEOUT_MILLISECONDS: u64 = 40_000;
+pub(crate) const RECONNECT_TIMEOUT_MILLISECONDS: u64 = 40_000;
 
 /// Whether every member that could be elected is far behind in applying its relay log.
 pub(crate) fn is_failover_slow(observed: &Observed) -> bool {

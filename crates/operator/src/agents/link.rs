@@ -19,11 +19,17 @@ use tokio_util::task::AbortOnDropHandle;
 use wire::{CommandRequest, CommandResponse, HostAddresses, WatchFrame};
 
 use super::PassTrigger;
-use super::state_cache::{AgentSnapshot, AgentStateCache, STREAM_TIMEOUT, StateChange};
+use super::state_cache::{AgentSnapshot, AgentStateCache, StateChange};
+use crate::k8s::budget::Priority;
 
 /// The initial reconnect delay, which doubles after each failure.
 const MIN_RECONNECT_BACKOFF: Duration = Duration::from_millis(100);
 const MAX_RECONNECT_BACKOFF: Duration = Duration::from_millis(500);
+/// After this long without a frame, an agent is unlikely to return at any moment.
+const LONG_OUTAGE: Duration = Duration::from_mins(1);
+const LONG_OUTAGE_RECONNECT_INTERVAL: Duration = Duration::from_secs(2);
+/// A stream times out this long after a heartbeat was due.
+const HEARTBEAT_GRACE_PERIOD: Duration = Duration::from_millis(750);
 
 /// The address and identity of an agent.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,8 +47,16 @@ pub struct AgentAddress {
 pub(super) struct AgentConnector {
     pub(super) dialer: Arc<dyn Dialer>,
     pub(super) tls: Arc<ClientConfig>,
+    /// The longest interval between frames that the agent may use.
+    pub(super) heartbeat: Duration,
     /// Sent after each connection and change.
     pub(super) hosts: watch::Receiver<HostAddresses>,
+}
+
+impl AgentConnector {
+    fn stream_timeout(&self) -> Duration {
+        self.heartbeat + HEARTBEAT_GRACE_PERIOD
+    }
 }
 
 /// A connection to an agent, closed on drop.
@@ -71,7 +85,10 @@ impl AgentLink {
         trigger: PassTrigger,
     ) -> Self {
         let shared = Arc::new(LinkState {
-            cache: Mutex::new(AgentStateCache::new(Instant::now())),
+            cache: Mutex::new(AgentStateCache::new(
+                Instant::now(),
+                connector.stream_timeout(),
+            )),
             connection: Mutex::new(None),
             trigger,
         });
@@ -171,6 +188,9 @@ async fn watch_with_reconnect(
         );
         let change = lock(&shared.cache).mark_disconnected(why);
         trigger.on_state_change(change);
+        if lock(&shared.cache).since_last_frame(Instant::now()) > LONG_OUTAGE {
+            backoff = LONG_OUTAGE_RECONNECT_INTERVAL;
+        }
         tokio::time::sleep(backoff).await;
         backoff = (backoff * 2).min(MAX_RECONNECT_BACKOFF);
     }
@@ -185,16 +205,18 @@ async fn connect_and_watch(
     let trigger = &shared.trigger;
     let (dialer, tls) = (&*connector.dialer, connector.tls.clone());
     let connection = dial::connect(dialer, address.socket, &address.server_name, tls).await?;
-    let watching = tokio::time::timeout(STREAM_TIMEOUT, connection.get(wire::PATH_WATCH));
-    let body = watching
+    let (parameter, timeout) = (wire::IDLE_HEARTBEAT_PARAMETER, connector.stream_timeout());
+    let heartbeat = connector.heartbeat.as_millis();
+    let path = format!("{}?{parameter}={heartbeat}", wire::PATH_WATCH);
+    let body = tokio::time::timeout(timeout, connection.get(&path))
         .await
-        .unwrap_or(Err(DialError::StreamTimeout(STREAM_TIMEOUT)))?;
+        .unwrap_or(Err(DialError::StreamTimeout(timeout)))?;
     let _close_guard = connection.closed.clone().drop_guard();
     let hosts = send_hosts(connection.clone(), connector.hosts.clone());
     let _hosts = AbortOnDropHandle::new(tokio::spawn(hosts));
     *lock(&shared.connection) = Some(connection);
     let _connected = trigger.track_connection();
-    read_frames(body, |frame| {
+    read_frames(body, timeout, |frame| {
         *backoff = MIN_RECONNECT_BACKOFF;
         let change = lock(&shared.cache).apply_frame(frame, Instant::now());
         trigger.on_state_change(change);
@@ -218,13 +240,14 @@ async fn send_hosts(connection: Connection, mut hosts: watch::Receiver<HostAddre
 /// Reads frames until the stream ends or times out.
 async fn read_frames(
     mut body: Incoming,
+    timeout: Duration,
     mut on_frame: impl FnMut(WatchFrame),
 ) -> Result<(), DialError> {
     let mut lines = LineBuffer::default();
     loop {
-        let next = tokio::time::timeout(STREAM_TIMEOUT, body.frame());
+        let next = tokio::time::timeout(timeout, body.frame());
         let Ok(next) = next.await else {
-            return Err(DialError::StreamTimeout(STREAM_TIMEOUT));
+            return Err(DialError::StreamTimeout(timeout));
         };
         let Some(part) = next else { return Ok(()) };
         let Ok(data) = part?.into_data() else {
@@ -270,8 +293,14 @@ impl PassTrigger {
     fn on_state_change(&self, change: StateChange) {
         let should_trigger = match change {
             StateChange::Insignificant => false,
-            StateChange::ReplicationProgress => self.wakes_on_progress(),
+            StateChange::LoadStatistics | StateChange::ReplicationProgress => {
+                self.wakes_on_progress()
+            }
             StateChange::Significant => true,
+            StateChange::PrimaryLost => {
+                self.priority.set(Priority::Failover(Instant::now()));
+                true
+            }
         };
         if should_trigger {
             self.trigger();

@@ -23,20 +23,30 @@ use wire::{
     HostAddresses,
 };
 
+use crate::k8s::budget::PriorityHandle;
 use crate::pki::{self, CertificateAndKey, PkiError};
 
 pub use link::AgentAddress;
 use link::{AgentConnector, AgentLink, LinkState};
-pub(crate) use state_cache::UNRESPONSIVE_THRESHOLD_MILLISECONDS;
 pub use state_cache::{AgentSnapshot, ReachableAgent};
+
+/// The heartbeat interval to request from agents. It must be well below `silenceSeconds`.
+pub(crate) fn heartbeat_interval(silence_seconds: i32) -> Duration {
+    Duration::from_millis(match silence_seconds {
+        ..3 => wire::HEARTBEAT_MILLISECONDS,
+        3.. => wire::IDLE_HEARTBEAT_MILLISECONDS_MAX,
+    })
+}
 
 /// Wakes a cluster's HA task to run a pass.
 #[derive(Clone, Default)]
 pub struct PassTrigger {
     notify: Arc<Notify>,
-    /// Whether replication progress also triggers a pass.
+    /// Whether replication progress and load statistics also trigger a pass.
     wake_on_progress: Arc<AtomicBool>,
     connected: Gauge,
+    /// Raised when the primary is lost, in case the task is waiting for the API budget.
+    pub(crate) priority: PriorityHandle,
 }
 
 impl PassTrigger {
@@ -58,7 +68,7 @@ impl PassTrigger {
         self.notify.notified().await;
     }
 
-    /// Sets whether advancing GTID sets trigger a pass.
+    /// Sets whether advancing GTID sets and load statistics trigger a pass.
     pub fn set_wake_on_progress(&self, enabled: bool) {
         self.wake_on_progress.store(enabled, Ordering::Relaxed);
     }
@@ -142,6 +152,7 @@ impl AgentPool {
         &mut self,
         addresses: BTreeMap<Ordinal, AgentAddress>,
         ca: Option<&CertificateAndKey>,
+        heartbeat: Duration,
         now: OffsetDateTime,
     ) -> Result<(), PkiError> {
         let hosts = addresses.values();
@@ -168,6 +179,7 @@ impl AgentPool {
                     AgentConnector {
                         dialer,
                         tls,
+                        heartbeat,
                         hosts: self.hosts.subscribe(),
                     },
                     self.trigger.clone(),

@@ -5,16 +5,12 @@
 use std::time::Duration;
 
 use katazuke_core::storage::disk_space::DiskSpace;
+use katazuke_core::waits::UNRESPONSIVE_THRESHOLD_MILLISECONDS;
 use tokio::time::Instant;
 use wire::{
     AgentState, BinlogPosition, DiskUsage, MysqldState, ReplicationStatus, ServerState,
     VolumeState, WatchFrame,
 };
-
-/// An agent is unreachable after this long without a frame (four heartbeats).
-pub(crate) const STREAM_TIMEOUT: Duration = Duration::from_millis(4 * wire::HEARTBEAT_MILLISECONDS);
-/// If mysqld or its source is unresponsive for this long, even an idle cluster is reconciled.
-pub(crate) const UNRESPONSIVE_THRESHOLD_MILLISECONDS: u64 = 1000;
 
 /// Time allowed for a new link to connect and receive its first frame.
 const FIRST_FRAME_GRACE_PERIOD: Duration = Duration::from_secs(3);
@@ -35,15 +31,21 @@ pub(super) struct AgentStateCache {
     last_writable_at: Option<Instant>,
     /// Why the stream is disconnected, or `None` while it is connected.
     disconnect_reason: Option<String>,
+    /// The agent is unreachable after this long without a frame.
+    stream_timeout: Duration,
 }
 
 /// The kind of a state change, which determines whether it triggers a pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum StateChange {
-    /// No change, or only load statistics changed.
+    /// No change.
     Insignificant,
+    /// Only lag, connection counts or disk usage changed. Ignored while the cluster is idle.
+    LoadStatistics,
     /// GTID sets or log positions advanced. Ignored while the cluster is idle.
     ReplicationProgress,
+    /// A writable server stopped or became unreachable.
+    PrimaryLost,
     /// Any other change.
     Significant,
 }
@@ -76,8 +78,9 @@ pub struct ReachableAgent {
 }
 
 impl AgentStateCache {
-    pub(super) fn new(now: Instant) -> Self {
+    pub(super) fn new(now: Instant, stream_timeout: Duration) -> Self {
         Self {
+            stream_timeout,
             state: None,
             sequence: 0,
             unanswered_milliseconds: 0,
@@ -107,7 +110,7 @@ impl AgentStateCache {
             self.apply_state(*state, now)
         });
         self.update_last_writable(now);
-        if reconnected || crossed_threshold {
+        if (reconnected || crossed_threshold) && change != StateChange::PrimaryLost {
             StateChange::Significant
         } else {
             change
@@ -124,7 +127,7 @@ impl AgentStateCache {
             None => StateChange::Significant,
             Some(previous) => classify_change(previous, &state),
         };
-        if change != StateChange::Insignificant {
+        if change != StateChange::Insignificant && change != StateChange::LoadStatistics {
             self.changed_at = now;
         }
         self.state = Some(state);
@@ -143,11 +146,7 @@ impl AgentStateCache {
     }
 
     fn update_last_writable(&mut self, now: Instant) {
-        let Some(MysqldState::Running { server }) = self.state.as_ref().map(|state| &state.mysqld)
-        else {
-            return;
-        };
-        if !server.read_only && !server.offline {
+        if self.state.as_ref().is_some_and(is_writable) {
             let answered = now.checked_sub(Duration::from_millis(self.unanswered_milliseconds));
             self.last_writable_at = self.last_writable_at.max(answered);
         }
@@ -159,17 +158,21 @@ impl AgentStateCache {
         self.sequence = 0;
         let first = self.disconnect_reason.is_none();
         self.disconnect_reason = Some(reason);
-        if first {
-            StateChange::Significant
-        } else {
-            StateChange::Insignificant
+        match (first, self.state.as_ref().is_some_and(is_writable)) {
+            (true, true) => StateChange::PrimaryLost,
+            (true, false) => StateChange::Significant,
+            (false, _) => StateChange::Insignificant,
         }
+    }
+
+    /// The time since the last frame, or since the link was opened.
+    pub(super) fn since_last_frame(&self, now: Instant) -> Duration {
+        now.saturating_duration_since(self.last_frame_at.unwrap_or(self.created_at))
     }
 
     /// Returns the state for use in one pass.
     pub(super) fn snapshot(&self, now: Instant) -> AgentSnapshot {
-        let since_last_frame =
-            now.saturating_duration_since(self.last_frame_at.unwrap_or(self.created_at));
+        let since_last_frame = self.since_last_frame(now);
         let unreachable = |reason: &str| AgentSnapshot::Unreachable {
             milliseconds: saturating_millis(since_last_frame),
             reason: reason.to_owned(),
@@ -177,7 +180,7 @@ impl AgentStateCache {
         match (&self.state, &self.disconnect_reason) {
             (_, Some(reason)) => unreachable(reason),
             (None, None) => unreachable("no state received from the agent yet"),
-            (Some(_), None) if since_last_frame > STREAM_TIMEOUT => {
+            (Some(_), None) if since_last_frame > self.stream_timeout => {
                 unreachable("watch stream timed out")
             }
             (Some(state), None) => AgentSnapshot::Reachable(Box::new(ReachableAgent {
@@ -200,13 +203,27 @@ fn crossed_unresponsive_threshold(before: u64, after: u64) -> bool {
     (before < UNRESPONSIVE_THRESHOLD_MILLISECONDS) != (after < UNRESPONSIVE_THRESHOLD_MILLISECONDS)
 }
 
+fn is_writable(state: &AgentState) -> bool {
+    matches!(&state.mysqld, MysqldState::Running { server } if !server.read_only && !server.offline)
+}
+
 fn classify_change(previous: &AgentState, state: &AgentState) -> StateChange {
+    if is_writable(previous) && !matches!(state.mysqld, MysqldState::Running { .. }) {
+        return StateChange::PrimaryLost;
+    }
+    let renumbered = AgentState {
+        sequence: previous.sequence,
+        ..state.clone()
+    };
+    if renumbered == *previous {
+        return StateChange::Insignificant;
+    }
     let (previous, state) = (
         without_load_statistics(previous),
         without_load_statistics(state),
     );
     if previous == state {
-        StateChange::Insignificant
+        StateChange::LoadStatistics
     } else if without_replication_progress(&previous) == without_replication_progress(&state) {
         StateChange::ReplicationProgress
     } else {
@@ -214,7 +231,7 @@ fn classify_change(previous: &AgentState, state: &AgentState) -> StateChange {
     }
 }
 
-/// Clears load statistics, which should not trigger a pass.
+/// Clears load statistics, which change constantly.
 fn without_load_statistics(state: &AgentState) -> AgentState {
     let disk_space = DiskSpace::classify(state.disk.total_bytes, state.disk.free_bytes);
     let mut state = AgentState {
@@ -279,6 +296,8 @@ fn without_replication_progress(state: &AgentState) -> AgentState {
 mod tests {
     use super::*;
 
+    const STREAM_TIMEOUT: Duration = Duration::from_secs(1);
+
     fn state(sequence: u64, version: u64) -> AgentState {
         let state = serde_json::json!({
             "instance": "shop-0", "agent_version": "1", "cluster_uid": "c",
@@ -322,7 +341,7 @@ mod tests {
             "0000000b-0000-0000-0000-000000000000",
         );
         let now = Instant::now();
-        let mut cache = AgentStateCache::new(now);
+        let mut cache = AgentStateCache::new(now, STREAM_TIMEOUT);
         cache.apply_frame(
             replica_frame(1, &format!("{a}:1-8"), &format!("{a}:6-9")),
             now,
@@ -336,6 +355,24 @@ mod tests {
         assert_eq!(cache.apply_frame(written, now), StateChange::Significant);
     }
 
+    #[test]
+    fn losing_a_writable_server_is_distinguished() {
+        let now = Instant::now();
+        for (read_only, expected) in [
+            (false, StateChange::PrimaryLost),
+            (true, StateChange::Significant),
+        ] {
+            let mut running = replica_frame(1, "", "");
+            if let MysqldState::Running { server } = &mut running.state.as_mut().unwrap().mysqld {
+                server.read_only = read_only;
+            }
+            let mut cache = AgentStateCache::new(now, STREAM_TIMEOUT);
+            cache.apply_frame(running, now);
+            assert_eq!(cache.clone().mark_disconnected(String::new()), expected);
+            assert_eq!(cache.apply_frame(frame(state(2, 7)), now), expected);
+        }
+    }
+
     fn cached_record_version(cache: &AgentStateCache) -> Option<u64> {
         cache
             .state
@@ -346,7 +383,7 @@ mod tests {
     #[test]
     fn ignores_out_of_order_state() {
         let now = Instant::now();
-        let mut cache = AgentStateCache::new(now);
+        let mut cache = AgentStateCache::new(now, STREAM_TIMEOUT);
         cache.apply_frame(frame(state(7, 7)), now);
         assert_eq!(
             cache.apply_state(state(6, 6), now),
@@ -372,7 +409,7 @@ mod tests {
     #[test]
     fn reconnect_resets_sequence() {
         let now = Instant::now();
-        let mut cache = AgentStateCache::new(now);
+        let mut cache = AgentStateCache::new(now, STREAM_TIMEOUT);
         cache.apply_frame(frame(state(7, 7)), now);
         cache.mark_disconnected("connection closed".to_owned());
         cache.apply_frame(frame(state(2, 5)), now);

@@ -22,6 +22,7 @@ use serde_json::json;
 use tokio::time::Instant;
 use tracing::Instrument;
 
+use crate::cluster::shard::Shard;
 use crate::events::{ClusterEvent, EventPublisher, EventReason};
 use crate::k8s::cache::{Cache, ClusterKey, LiveLookup, key_by_label};
 use crate::k8s::conflict::{last_external_manager, last_manager_sentence};
@@ -46,6 +47,8 @@ pub struct LabelRepairer {
     pub writes: WriteRateLimiter,
     /// The MySQLCluster cache.
     pub clusters: Arc<Cache<MySQLCluster>>,
+    /// Only the objects of this shard are repaired.
+    pub shard: Shard,
     /// Assigns pass ids to lookups, which run outside any other pass.
     pub passes: Arc<PassCounter>,
 }
@@ -79,6 +82,8 @@ impl LabelRepairer {
         // While a cluster is paused, only its Secrets are reconciled.
         let may_write = match cluster {
             Some(cluster) if cluster.spec.paused && K::kind(&()) != "Secret" => MayWrite::No,
+            Some(cluster) if !self.shard.contains(&cluster) => MayWrite::No,
+            None if !self.shard.is_default() => MayWrite::No,
             Some(_) | None => MayWrite::Yes,
         };
         let lookup = tokio::time::timeout(

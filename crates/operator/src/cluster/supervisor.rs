@@ -8,15 +8,23 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures::FutureExt;
+use katazuke_core::Situation;
 use kube::ResourceExt;
 use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
+use super::inactive_shards::report_inactive_shards;
+use super::unreadable::report_unreadable_objects;
 use crate::cluster::ha::clusters_needing_cleanup;
 use crate::context::{Context, SharedClusterState};
 use crate::k8s::cache::ClusterKey;
 
+/// A new leader starts one cluster per interval, so that thousands of TLS handshakes do not delay
+/// each other past their timeout. A cluster whose objects change starts at once.
+const STARTUP_INTERVAL: Duration = Duration::from_millis(5);
 const INITIAL_PANIC_BACKOFF: Duration = Duration::from_secs(1);
 const MAX_PANIC_BACKOFF: Duration = Duration::from_mins(1);
 
@@ -54,33 +62,30 @@ struct ClusterTasks {
     _backup: AbortOnDropHandle<()>,
 }
 
-/// Reconciles all clusters until the term ends, then aborts their tasks.
-pub async fn run(context: Arc<Context>, trigger: ReconcileTrigger, ended: CancellationToken) {
+/// Reconciles the shard's clusters until the term ends, then aborts their tasks. `namespace` is the
+/// operator's.
+pub async fn run(
+    context: Arc<Context>,
+    namespace: &str,
+    trigger: ReconcileTrigger,
+    ended: CancellationToken,
+) {
     let mut changed = trigger.subscribe();
-    let orphans = crate::backup::report_missing_clusters(context.clone());
-    let _orphans = AbortOnDropHandle::new(tokio::spawn(orphans));
-    let unreadable = super::unreadable::report_unreadable_objects(context.clone());
-    let _unreadable = AbortOnDropHandle::new(tokio::spawn(unreadable));
     let mut clusters = ClusterSupervisor {
-        cleanup_tasks: clusters_needing_cleanup(&context.caches)
-            .into_iter()
-            .map(|(key, uid)| {
-                let shared = Arc::new(SharedClusterState::new(
-                    context.metrics.agents_connected.clone(),
-                ));
-                spawn_ha_task(&context, key, uid, shared)
-            })
-            .collect(),
         context,
         tasks: BTreeMap::new(),
+        cleanup_tasks: Vec::new(),
     };
-    for key in clusters.context.caches.clusters.keys() {
-        clusters.sync_tasks(key);
-    }
+    let is_default = clusters.context.shard.is_default();
+    let _global = is_default.then(|| clusters.spawn_global_tasks(namespace));
+    let mut not_started = startup_order(&clusters.context).into_iter();
+    let mut pace = tokio::time::interval(STARTUP_INTERVAL);
+    pace.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         let key = tokio::select! {
             biased;
             () = ended.cancelled() => break,
+            _ = pace.tick(), if not_started.len() > 0 => not_started.next(),
             key = changed.recv() => key,
         };
         let Some(key) = key else { break };
@@ -88,6 +93,23 @@ pub async fn run(context: Arc<Context>, trigger: ReconcileTrigger, ended: Cancel
     }
     trigger.unsubscribe();
     drop(clusters);
+}
+
+/// The shard's clusters, starting with those that were not healthy.
+fn startup_order(context: &Context) -> Vec<ClusterKey> {
+    let cache = &context.caches.clusters;
+    let mut keys = cache.keys();
+    keys.retain(|key| {
+        cache
+            .get(key, &key.name)
+            .is_some_and(|it| context.shard.contains(&it))
+    });
+    keys.sort_by_cached_key(|key| {
+        let cluster = cache.get(key, &key.name);
+        let situation = cluster.and_then(|it| it.status.as_ref()?.situation.clone());
+        situation.as_deref() == Some(Situation::Healthy.as_str())
+    });
+    keys
 }
 
 /// The tasks of all clusters.
@@ -99,14 +121,40 @@ struct ClusterSupervisor {
 }
 
 impl ClusterSupervisor {
+    /// Starts the work that belongs to no existing cluster.
+    fn spawn_global_tasks(&mut self, namespace: &str) -> JoinSet<()> {
+        let context = &self.context;
+        for (key, uid) in clusters_needing_cleanup(&context.caches) {
+            let shared = SharedClusterState::new(context.metrics.agents_connected.clone());
+            let task = spawn_ha_task(context, key, uid, Arc::new(shared));
+            self.cleanup_tasks.push(task);
+        }
+        let mut tasks = JoinSet::new();
+        tasks.spawn(crate::backup::report_missing_clusters(context.clone()));
+        tasks.spawn(report_unreadable_objects(context.clone()));
+        tasks.spawn(report_inactive_shards(
+            context.clone(),
+            namespace.to_owned(),
+        ));
+        tasks
+    }
+
     /// Starts or wakes a cluster's tasks, or begins cleanup if it was deleted.
     fn sync_tasks(&mut self, key: ClusterKey) {
         self.cleanup_tasks.retain(|task| !task.is_finished());
         let cached = self.context.caches.clusters.get(&key, &key.name);
+        let is_managed = cached
+            .as_ref()
+            .is_some_and(|it| self.context.shard.contains(it));
         let uid = cached.and_then(|cluster| cluster.uid());
         if let Some(tasks) = self.tasks.get(&key)
             && uid.as_ref() == Some(&tasks.uid)
         {
+            if !is_managed {
+                tracing::info!(cluster = %key, "the cluster moved to another shard");
+                self.tasks.remove(&key);
+                return;
+            }
             tasks.shared.wake.trigger();
             tasks.shared.wake_resources.notify_one();
             tasks.shared.backup.wake.notify_one();
@@ -116,7 +164,7 @@ impl ClusterSupervisor {
             previous.shared.wake.trigger();
             self.cleanup_tasks.push(previous.ha);
         }
-        if let Some(uid) = uid {
+        if let Some(uid) = uid.filter(|_| is_managed) {
             let tasks = spawn_cluster_tasks(&self.context, key.clone(), uid);
             self.tasks.insert(key, tasks);
         }

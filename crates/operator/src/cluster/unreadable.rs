@@ -6,11 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::MySQLCluster;
-use kube::Api;
-use kube::api::{ApiResource, DynamicObject, Patch, PatchParams};
-use manifests::FieldManager;
-use serde_json::{Value, json};
+use serde_json::Value;
 
+use super::unmanaged_status::UnmanagedReport;
 use crate::context::{Caches, Context};
 use crate::events::{ClusterEvent, EventReason};
 use crate::k8s::cache::UnreadableObject;
@@ -103,44 +101,13 @@ fn report(context: &Context, object: &UnreadableObject) {
 async fn update_status(context: &Context, object: &UnreadableObject) -> Result<(), kube::Error> {
     let namespace = object.reference.namespace.as_deref().unwrap_or_default();
     let name = object.reference.name.as_deref().unwrap_or_default();
-    let resource = ApiResource::erase::<MySQLCluster>(&());
-    let api = Api::<DynamicObject>::namespaced_with(context.client.clone(), namespace, &resource);
-    let Some(live) = api.get_opt(name).await? else {
-        return Ok(());
+    let is_unreadable =
+        |live: &Value| serde_json::from_value::<MySQLCluster>(live.clone()).is_err();
+    let report = UnmanagedReport {
+        namespace,
+        name,
+        reason: REASON,
+        why: &message(object),
     };
-    let (live, why) = (json!(live), message(object));
-    let is_corrected = serde_json::from_value::<MySQLCluster>(live.clone()).is_ok();
-    if is_corrected || live["status"]["why"] == why {
-        return Ok(());
-    }
-    let patch = json!({
-        "metadata": {"resourceVersion": live["metadata"]["resourceVersion"]},
-        "status": {"why": why, "conditions": conditions(&live, &why)},
-    });
-    let params = PatchParams {
-        field_manager: Some(FieldManager::Status.name().to_owned()),
-        ..PatchParams::default()
-    };
-    let patch = Patch::Merge(patch);
-    api.patch_status(name, &params, &patch).await.map(drop)
-}
-
-/// The cluster's conditions, with `Ready` and `FailoverPossible` set to false.
-fn conditions(cluster: &Value, why: &str) -> Vec<Value> {
-    const OVERRIDDEN: [&str; 2] = ["Ready", "FailoverPossible"];
-    let overrides = OVERRIDDEN.map(|kind| {
-        json!({
-            "type": kind,
-            "status": "False",
-            "reason": REASON,
-            "message": why,
-            "observedGeneration": cluster["metadata"]["generation"].as_i64().unwrap_or(0),
-            "lastTransitionTime": jiff::Timestamp::now().strftime("%FT%TZ").to_string(),
-        })
-    });
-    let stored = cluster["status"]["conditions"].as_array().into_iter();
-    let others = stored
-        .flatten()
-        .filter(|condition| !OVERRIDDEN.iter().any(|kind| condition["type"] == *kind));
-    overrides.into_iter().chain(others.cloned()).collect()
+    report.write_if(&context.client, is_unreadable).await
 }

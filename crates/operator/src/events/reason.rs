@@ -107,6 +107,8 @@ pub enum EventReason {
     RecordUnreadable,
     /// A watched object cannot be deserialized.
     ObjectUnreadable,
+    /// No operator leads the shard that the cluster's label names.
+    ShardInactive,
     /// The `adopt-volumes` annotation is malformed or has no effect.
     AdoptionRefused,
     /// Commits are waiting for semi-sync replicas or the primary's disk.
@@ -252,6 +254,7 @@ impl EventReason {
             | Self::StatusBehind
             | Self::RecordUnreadable
             | Self::ObjectUnreadable
+            | Self::ShardInactive
             | Self::AdoptionRefused
             | Self::WritesWaiting
             | Self::DiskFull
@@ -337,6 +340,7 @@ impl EventReason {
             Self::StatusBehind => "StatusBehind",
             Self::RecordUnreadable => "RecordUnreadable",
             Self::ObjectUnreadable => "ObjectUnreadable",
+            Self::ShardInactive => "ShardInactive",
             Self::AdoptionRefused => "AdoptionRefused",
             Self::WritesWaiting => "WritesWaiting",
             Self::DiskFull => "DiskFull",

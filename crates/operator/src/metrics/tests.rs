@@ -112,6 +112,9 @@ fn populate_all_families(metrics: &Metrics) {
         leading: _,
         fault_injected: _,
         agents_connected: _,
+        api_requests_waiting: _,
+        shard_leading: _,
+        inactive_shards: _,
     } = metrics;
     let (shop, now) = (&shop(), Instant::now());
     situations.record_situation(shop, Situation::Healthy, now);

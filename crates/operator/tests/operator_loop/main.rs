@@ -8,6 +8,7 @@
 )]
 
 mod adoption;
+mod api_load;
 mod backups;
 mod clusters;
 mod crashes;
@@ -28,6 +29,7 @@ mod recreated_objects;
 mod rollback_archives;
 mod secrets;
 mod settings;
+mod shards;
 mod stale_cache;
 mod storms;
 mod terminating_pvcs;

@@ -1,13 +1,19 @@
-//! `cargo xtask bench`: repeats the demo's faults on a release build and reports medians. Node
-//! crashes are measured with the operator leader on another node and on the crashed node, where its
-//! Lease must expire first.
+//! `cargo xtask bench`: repeats the demo's faults on a release build, and compares the medians with
+//! their floor. Node crashes are measured with the operator leader on another node and on the
+//! crashed node, where its Lease must expire first.
+
+mod floor;
+mod phases;
 
 use crate::demo::{
-    CleanupPolicy, DemoError, DemoRun, Fault, LeaderLocation, StepMeasurement, finish_demo,
-    start_demo, start_test_bed,
+    DemoError, DemoRun, Fault, LeaderLocation, StepMeasurement, start_demo, start_test_bed,
+    start_writer, stop_test_bed, verify_demo,
 };
+use floor::{FloorAccount, FloorScript};
+use testbed::harness::AgentPasswordWatcher;
 use testbed::image::{BuildProfile, MysqlImage};
 use testbed::terminal::{Table, Terminal};
+use testbed::workload::{WriteHistory, write_gap};
 
 /// How often each fault is measured.
 const RUNS: usize = 5;
@@ -21,6 +27,8 @@ pub struct FaultTimings {
     pub gaps: Vec<u64>,
     /// Seconds to Healthy, where it can be.
     pub healthy: Vec<f64>,
+    /// The write gaps of the bare script, where there is one.
+    pub floor: Vec<u64>,
 }
 
 /// A fault to benchmark.
@@ -39,35 +47,64 @@ pub enum BenchScenario {
 impl BenchScenario {
     /// All scenarios, in execution order.
     pub const ALL: [Self; 4] = [Self::Mysqld, Self::Pod, Self::Switchover, Self::Node];
+
+    /// The fault, unless the scenario needs several.
+    fn fault(self) -> Option<Fault> {
+        match self {
+            Self::Mysqld => Some(Fault::KillMysqld),
+            Self::Pod => Some(Fault::ForceDeletePod),
+            Self::Switchover => Some(Fault::SwitchOver { to: None }),
+            Self::Node => None,
+        }
+    }
 }
 
 /// Runs the selected scenarios.
 pub fn bench(parts: &[BenchScenario]) -> Result<Vec<FaultTimings>, DemoError> {
     let mut terminal = Terminal::new();
     let harness = start_test_bed(BuildProfile::Release, &mut terminal)?;
+    let passwords = AgentPasswordWatcher::start();
     let mut play = start_demo(&harness, MysqlImage::default(), &mut terminal)?;
-    let played = parts
-        .iter()
-        .try_for_each(|part| measure(*part, &mut play, &mut terminal));
+    let name = play.name.clone();
+    let account = FloorAccount::create(&harness, &name, &passwords)?;
+    drop(passwords);
+    let played = parts.iter().try_for_each(|part| match part.fault() {
+        Some(fault) => (0..RUNS).try_for_each(|_| play.measure(&fault, &mut terminal)),
+        None => measure_node_crashes(&mut play, &mut terminal),
+    });
     let history = play.stop_writer(&mut terminal)?;
     played?;
-    let score = finish_demo(play, &history, CleanupPolicy::Delete, &mut terminal)?;
-    println!("{}", score.summary());
-    Ok(group_by_fault(&score.steps))
+    verify_demo(&mut play, &history, &mut terminal)?;
+    let report = play.into_report();
+    println!("{}", report.summary());
+    let mut rows = group_by_fault(&report.steps);
+    let actions = phases::finished_actions(&harness);
+    let mut writer = start_writer(&harness, &name, "katazuke_floor")?;
+    let mut script = FloorScript::take_over(&harness, &name, &account)?;
+    for (part, fault) in parts.iter().filter_map(|it| Some((*it, it.fault()?))) {
+        print_median_run(fault.title(), &report.steps, &history, &actions);
+        if let Some(row) = rows.iter_mut().find(|row| row.title == fault.title()) {
+            row.floor = script.measure(part, &mut writer)?;
+        }
+    }
+    writer.stop()?;
+    drop(script);
+    stop_test_bed(&mut terminal)?;
+    Ok(rows)
 }
 
-fn measure(
-    part: BenchScenario,
-    play: &mut DemoRun<'_>,
-    terminal: &mut Terminal,
-) -> Result<(), DemoError> {
-    let fault = match part {
-        BenchScenario::Mysqld => Fault::KillMysqld,
-        BenchScenario::Pod => Fault::ForceDeletePod,
-        BenchScenario::Switchover => Fault::SwitchOver { to: None },
-        BenchScenario::Node => return measure_node_crashes(play, terminal),
-    };
-    (0..RUNS).try_for_each(|_| play.measure(&fault, terminal))
+fn print_median_run(
+    title: &str,
+    steps: &[StepMeasurement],
+    history: &WriteHistory,
+    actions: &[(u64, String)],
+) {
+    let mut runs: Vec<_> = steps.iter().filter(|step| step.title == title).collect();
+    runs.sort_by_key(|step| step.gap_milliseconds);
+    let median = runs.get(runs.len() / 2);
+    if let Some(gap) = median.and_then(|it| write_gap(history, it.since_micros, it.until_micros)) {
+        println!("\n{}", phases::breakdown(title, &gap, actions));
+    }
 }
 
 fn measure_node_crashes(play: &mut DemoRun<'_>, terminal: &mut Terminal) -> Result<(), DemoError> {
@@ -137,6 +174,7 @@ fn group_by_fault(steps: &[StepMeasurement]) -> Vec<FaultTimings> {
                     title,
                     gaps: Vec::new(),
                     healthy: Vec::new(),
+                    floor: Vec::new(),
                 });
                 rows.len() - 1
             });
@@ -148,7 +186,15 @@ fn group_by_fault(steps: &[StepMeasurement]) -> Vec<FaultTimings> {
 
 /// Formats the medians and ranges.
 pub fn table(rows: &[FaultTimings]) -> Table {
-    let mut table = Table::new(&["fault", "runs", "write gap", "(min – max)", "Healthy after"]);
+    let mut table = Table::new(&[
+        "fault",
+        "runs",
+        "write gap",
+        "(min – max)",
+        "floor",
+        "ratio",
+        "Healthy after",
+    ]);
     for row in rows {
         let mut gaps = row.gaps.clone();
         gaps.sort_unstable();
@@ -157,11 +203,20 @@ pub fn table(rows: &[FaultTimings]) -> Table {
         let gap = |at: Option<&u64>| at.map_or("–".to_owned(), |gap| format!("{gap} ms"));
         let range = format!("{} – {}", gap(gaps.first()), gap(gaps.last()));
         let median = healthy.get(healthy.len() / 2);
+        let mut floor = row.floor.clone();
+        floor.sort_unstable();
+        let floor = floor.get(floor.len() / 2);
+        let percent = gaps.get(gaps.len() / 2).zip(floor);
+        let percent = percent.and_then(|(gap, floor)| (gap * 100).checked_div(*floor));
         table.row([
             row.title.clone(),
             gaps.len().to_string(),
             gap(gaps.get(gaps.len() / 2)),
             range,
+            gap(floor),
+            percent.map_or("–".to_owned(), |it| {
+                format!("{}.{:02}×", it / 100, it % 100)
+            }),
             median.map_or("–".to_owned(), |seconds| format!("{seconds:.1} s")),
         ]);
     }
@@ -178,12 +233,13 @@ mod tests {
             title: "x".into(),
             gaps: vec![900, 100, 300],
             healthy: vec![3.0, 1.0, 2.0],
+            floor: vec![200, 500, 100],
         }];
         let text = table(&rows).to_string();
         assert!(
             text.contains("300 ms") && text.contains("100 ms – 900 ms"),
             "{text}"
         );
-        assert!(text.contains("2.0 s"), "{text}");
+        assert!(text.contains("2.0 s") && text.contains("1.50×"), "{text}");
     }
 }

@@ -90,8 +90,7 @@ pub fn finish_demo(
     at_the_end: CleanupPolicy,
     terminal: &mut Terminal,
 ) -> Result<DemoReport, DemoError> {
-    teardown::verify_data(&mut play, history, terminal)?;
-    teardown::check_logs(&mut play, terminal)?;
+    verify_demo(&mut play, history, terminal)?;
     match at_the_end {
         CleanupPolicy::Keep => teardown::print_usage(play.harness, &play.name)?,
         CleanupPolicy::Delete => {
@@ -100,6 +99,16 @@ pub fn finish_demo(
         }
     }
     Ok(play.into_report())
+}
+
+/// Verifies the data and the logs.
+pub(crate) fn verify_demo(
+    play: &mut DemoRun<'_>,
+    history: &WriteHistory,
+    terminal: &mut Terminal,
+) -> Result<(), DemoError> {
+    teardown::verify_data(play, history, terminal)?;
+    teardown::check_logs(play, terminal)
 }
 
 /// Starts the local Kubernetes cluster and installs Katazuke.
@@ -135,24 +144,26 @@ pub fn start_demo<'a>(
     let name = demo_cluster_name();
     harness.ensure_namespace(&name.namespace)?;
     let ready_seconds = example::create(harness, &name, mysql.reference(), terminal)?;
-    let writer = Writer::start(CLIENT_NAMESPACE, &writer_arguments(harness, &name)?)?;
+    let writer = start_writer(harness, &name, TABLE)?;
     terminal.log("started the writer: four clients and a probe use Service shop-primary");
     Ok(DemoRun::new(harness, name, writer, ready_seconds))
 }
 
-fn writer_arguments(
+pub(crate) fn start_writer(
     harness: &TestHarness,
     name: &MysqlClusterName,
-) -> Result<RunArguments, DemoError> {
-    Ok(RunArguments {
-        target: harness.primary_target(name, TABLE)?,
+    table: &str,
+) -> Result<Writer, DemoError> {
+    let arguments = RunArguments {
+        target: harness.primary_target(name, table)?,
         record: history_path(),
         clients: 4,
         // Three servers on two slow cores apply about a hundred writes a second. A replica
         // that falls behind is no candidate, and then the machine is measured, not Katazuke.
         pause_milliseconds: 40,
         seconds_max: WRITER_SECONDS_MAX,
-    })
+    };
+    Ok(Writer::start(CLIENT_NAMESPACE, &arguments)?)
 }
 
 /// The write history, which is kept after the demo.

@@ -146,7 +146,7 @@ fn a_replica_that_lags() {
         lock.run("FLUSH TABLES WITH READ LOCK").unwrap();
         let mut primary = three.admin(&three.primary);
         primary.run("CREATE DATABASE waits_for_the_lock").unwrap();
-        let lag = format!("Replication lag on {replica} exceeds 30 s");
+        let lag = format!("{replica} is out of the replica Service until its replication lag");
         let waits = "Waiting for global read lock";
         three.cluster.wait_for_explanation(&[&lag, waits]);
         drop(lock);

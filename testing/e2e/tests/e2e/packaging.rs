@@ -148,6 +148,22 @@ fn a_namespace_scoped_release_needs_no_cluster_scoped_object() {
 }
 
 #[test]
+fn each_shard_has_a_deployment_and_may_renew_its_lease() {
+    let objects = render("ops", &json!({"operator": {"shards": ["a", "b"]}})).unwrap();
+    assert_eq!(env(pod(&objects, OPERATOR))["KATAZUKE_SHARD"], Value::Null);
+    for shard in ["a", "b"] {
+        let name = format!("{OPERATOR}-{shard}");
+        assert_eq!(env(pod(&objects, &name))["KATAZUKE_SHARD"], shard);
+        let selector = &objects[&name]["spec"]["selector"]["matchLabels"];
+        assert_eq!(selector[manifests::labels::SHARD], shard);
+    }
+    let leases = ["a", "b"].map(|shard| manifests::names::operator_lease(Some(shard)));
+    let role = &objects["Role/katazuke-operator-shards"];
+    assert_eq!(role["rules"][0]["resourceNames"], json!(leases));
+    assert!(render("ops", &json!({"operator": {"shards": ["A"]}})).is_err());
+}
+
+#[test]
 fn monitoring_objects_keep_the_alert_templates() {
     let monitoring =
         json!({"podMonitors": true, "prometheusRule": true, "labels": {"release": "p"}});

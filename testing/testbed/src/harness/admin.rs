@@ -60,6 +60,17 @@ impl TestHarness {
         self.open_session(&name.namespace, pod, login.db_name(Some(app.database)))
     }
 
+    /// Connects to the Pod's mysqld through its Unix socket with the given account.
+    pub fn session_as(
+        &self,
+        namespace: &str,
+        pod: &str,
+        (user, password): (&str, &str),
+    ) -> Result<AdminSession<'_>, HarnessError> {
+        let login = OptsBuilder::default().user(Some(user)).pass(Some(password));
+        self.open_session(namespace, pod, login)
+    }
+
     fn open_session(
         &self,
         namespace: &str,

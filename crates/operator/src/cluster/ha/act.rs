@@ -15,7 +15,7 @@ use katazuke_core::observed::Role;
 use katazuke_core::record::{Ordinal, Record};
 use katazuke_core::{Action, AgentCommand, Judgement, Observed, Situation};
 use kube::api::{DeleteParams, Patch, PatchParams, PostParams, Preconditions};
-use kube::{Api, ResourceExt};
+use kube::{Api, Client, ResourceExt};
 use manifests::{ConflictPolicy, FieldManager, names};
 use serde_json::json;
 use tokio::time::Instant;
@@ -42,8 +42,10 @@ use pvcs::PvcRef;
 
 /// The inputs shared by all actions of one pass.
 pub(super) struct ActionContext<'a> {
-    /// Clients and metrics.
+    /// Caches and metrics.
     pub context: &'a Context,
+    /// The client with this cluster's priority.
+    pub client: &'a Client,
     /// The MySQLCluster as read from the API server, bypassing the cache.
     pub cluster: &'a MySQLCluster,
     /// The snapshot on which the plan is based.
@@ -294,7 +296,7 @@ async fn update_fallback_endpoints(
     to: Option<Ordinal>,
 ) -> Result<ActionOutcome, ActionError> {
     let fallback = FallbackEndpointSlice {
-        client: &ctx.context.client,
+        client: ctx.client,
         writes: &ctx.context.metrics.writes,
         namespace: &ctx.cluster.namespace().unwrap_or_default(),
         service: &names::primary_service(&ctx.observed.cluster),
@@ -453,7 +455,7 @@ async fn delete_pod(
 
 fn cluster_api(ctx: &ActionContext<'_>) -> Api<MySQLCluster> {
     let namespace = ctx.cluster.namespace().unwrap_or_default();
-    Api::namespaced(ctx.context.client.clone(), &namespace)
+    Api::namespaced(ctx.client.clone(), &namespace)
 }
 
 pub(super) fn namespaced_api<K>(ctx: &ActionContext<'_>) -> Api<K>
@@ -461,5 +463,5 @@ where
     K: kube::Resource<DynamicType = (), Scope = k8s_openapi::NamespaceResourceScope>,
 {
     let namespace = ctx.cluster.namespace().unwrap_or_default();
-    Api::namespaced(ctx.context.client.clone(), &namespace)
+    Api::namespaced(ctx.client.clone(), &namespace)
 }

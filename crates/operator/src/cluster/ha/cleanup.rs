@@ -120,7 +120,8 @@ impl PostDeletionCleanup {
         let ca = crate::cluster::resources::cached_ca(caches, &self.key, &self.uid);
         let desired = agent_addresses(caches, &self.key, &self.uid);
         let now = OffsetDateTime::now_utc();
-        if let Err(error) = self.agents.sync_links(desired, ca.as_ref(), now) {
+        let heartbeat = Duration::from_millis(wire::HEARTBEAT_MILLISECONDS);
+        if let Err(error) = self.agents.sync_links(desired, ca.as_ref(), heartbeat, now) {
             tracing::info!(%error, "failed to set up TLS for agent connections");
         }
         self.last_known_gtids

@@ -155,6 +155,13 @@ impl ActionError {
         }
     }
 
+    /// Whether a quota, an admission policy or validation rejected a new object.
+    pub(super) fn is_creation_rejected(&self) -> bool {
+        matches!(self, Self::Create { source: kube::Error::Api(status), .. }
+            if matches!(status.code, 400 | 403 | 422))
+            && !self.is_namespace_terminating()
+    }
+
     /// Whether an immediate retry would probably fail again, as after an API error.
     pub(super) fn needs_retry_delay(&self) -> bool {
         match self {

@@ -13,6 +13,7 @@ mod events;
 mod metrics;
 mod notices;
 mod observe;
+mod priority;
 mod reconcile;
 mod requeue;
 mod status;
@@ -25,6 +26,7 @@ use katazuke_core::observed::RejectedCommand;
 use katazuke_core::record::Ordinal;
 use katazuke_core::requests::approval::RejectedAnnotation;
 use katazuke_core::{Judgement, Observed, Plan, Situation};
+use kube::Client;
 use tokio::time::Instant;
 use tracing::Instrument;
 
@@ -77,6 +79,8 @@ pub async fn run(
 /// The state that the HA loop of one cluster keeps between passes.
 struct HaReconciler {
     context: Arc<Context>,
+    /// Its priority follows the cluster's situation.
+    client: Client,
     key: ClusterKey,
     uid: String,
     labels: ClusterLabels,
@@ -94,8 +98,8 @@ struct HaReconciler {
     status_deferred_since: Option<Instant>,
     /// When the status was last written.
     status_written_at: Option<Instant>,
-    /// A fingerprint of the last judgement and plan, and when it last changed.
-    last_decision: (String, Instant),
+    last_decision: Option<(Judgement, Plan)>,
+    decision_changed_at: Instant,
     previous_instances: BTreeMap<Ordinal, events::InstanceEventState>,
     /// Rollback archive changes that have an event but are not in the status yet.
     reported_archive_changes: BTreeSet<events::rollback_archives::RollbackArchiveChange>,
@@ -137,6 +141,7 @@ impl HaReconciler {
             cluster: key.name.clone(),
         };
         Self {
+            client: context.budget.client(&shared.wake.priority),
             agents: AgentPool::new(
                 shared.wake.clone(),
                 context.term.clone(),
@@ -154,7 +159,8 @@ impl HaReconciler {
             last_written: None,
             situation: None,
             status_written_at: None,
-            last_decision: (String::new(), Instant::now()),
+            last_decision: None,
+            decision_changed_at: Instant::now(),
             previous_instances: BTreeMap::new(),
             reported_archive_changes: BTreeSet::new(),
             published_notices: notices::PublishedNotices::default(),

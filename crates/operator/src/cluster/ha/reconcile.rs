@@ -1,7 +1,8 @@
 //! One pass of the HA loop.
 //!
-//! A pass first decides from the cache. Before acting, it decides again on the live HA record.
-//! Agent states are captured before that read, so the record is never older than they are.
+//! A pass first decides from the cache. Before acting or asking for an administrator, it decides
+//! again on the live HA record. Agent states are captured before that read, so the record is never
+//! older than they are. A pass that only waits makes no request.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,11 +20,19 @@ use super::act::{ActionContext, ExecutedAction, execute_actions};
 use super::addresses::agent_addresses;
 use super::error::PassError;
 use super::observe::{SnapshotInputs, observe};
-use super::requeue::{API_ERROR_BACKOFF, Requeue, needs_fast_requeue};
+use super::priority::request_priority;
+use super::requeue::{API_ERROR_BACKOFF, Requeue, is_waiting};
 use super::{HaReconciler, PassDecision, events, notices, now_seconds};
-use crate::agents::AgentSnapshot;
+use crate::agents::{AgentSnapshot, heartbeat_interval};
 use crate::cluster::record::read_ha_record;
 use crate::context::ResourceReport;
+
+/// The part of a plan that is executed now.
+struct DueActions {
+    actions: Vec<Action>,
+    /// Why another action is delayed.
+    delay_message: Option<String>,
+}
 
 impl HaReconciler {
     pub(super) async fn reconcile(&mut self) -> Result<Requeue, PassError> {
@@ -38,15 +47,26 @@ impl HaReconciler {
         let findings = self.shared.resource_report();
         let mut base = cached;
         let mut decision = self.observe_and_plan(&base, &agent_snapshots, &findings)?;
-        if let Plan::Do(_) | Plan::NeedsHuman(_) = decision.plan {
+        let priority = request_priority(&decision, Instant::now());
+        self.shared.wake.priority.set(priority);
+        self.command_backoff.reset_on_new_spec(findings.generation);
+        let mut due = self.due_actions(&decision, &findings);
+        let asks_for_administrator =
+            matches!(decision.plan, Plan::NeedsHuman(_)) && self.is_new_decision(&decision);
+        if !due.actions.is_empty() || asks_for_administrator {
             // Publish this before calling the API server: a game day fault that blocks API access
             // relies on it to abort.
             self.store_explanation(&decision, &findings);
             let Some(live) = self.fetch_cluster().await? else {
                 return Ok(Requeue::Never);
             };
+            if !self.context.shard.contains(&live) {
+                // The supervisor stops this task when the cache catches up.
+                return Ok(Requeue::Backoff);
+            }
             base = Arc::new(live);
             decision = self.observe_and_plan(&base, &agent_snapshots, &findings)?;
+            due = self.due_actions(&decision, &findings);
         }
         self.waits.update(&decision.observed, Instant::now());
         self.record_decision(&decision, &findings);
@@ -59,40 +79,53 @@ impl HaReconciler {
                 &self.uid,
             );
         }
-        let valid_spec = findings.valid_spec.as_deref();
-        let mut actions = executable_actions(&decision.plan, valid_spec.is_some());
+        let action_context = ActionContext {
+            context: &self.context,
+            client: &self.client,
+            cluster: &base,
+            observed: &decision.observed,
+            judgement: &decision.judgement,
+            agents: &self.agents,
+            valid_spec: findings.valid_spec.as_deref(),
+        };
+        let executed = execute_actions(&action_context, &due.actions).await;
+        let mut results = self.record_results(&decision, &base, &executed);
+        results.pending.failure_message = results.pending.failure_message.or(due.delay_message);
+        let next = match (results.record_written, results.needs_retry_delay) {
+            (true, _) => Requeue::Now,
+            _ if executed.iter().any(ExecutedAction::is_record_unstorable) => Requeue::Backoff,
+            (false, true) => self.next_requeue(&decision, Some(API_ERROR_BACKOFF)),
+            (false, false) => {
+                let retry = (!executed.is_empty()).then(|| self.action_retry_interval());
+                self.next_requeue(&decision, retry)
+            }
+        };
+        self.publish_status_and_events(&decision, &findings, results)
+            .await?;
+        Ok(next)
+    }
+
+    /// Returns the planned actions except those that are backing off or cannot succeed.
+    fn due_actions(&self, decision: &PassDecision, findings: &ResourceReport) -> DueActions {
+        let mut actions = executable_actions(&decision.plan, findings.valid_spec.is_some());
+        let namespace_message = self.skip_creation_in_terminating_namespace(&mut actions);
         let backoff_message = self.command_backoff.remove_delayed_commands(
             &decision.observed,
             decision.judgement.situation,
             &mut actions,
             Instant::now(),
         );
-        let namespace_message = self.skip_creation_in_terminating_namespace(&mut actions);
-        let action_context = ActionContext {
-            context: &self.context,
-            cluster: &base,
-            observed: &decision.observed,
-            judgement: &decision.judgement,
-            agents: &self.agents,
-            valid_spec,
-        };
-        let executed = execute_actions(&action_context, &actions).await;
-        let mut results = self.record_results(&decision, &base, &executed);
-        results.needs_retry_delay |= namespace_message.is_some();
-        results.pending.failure_message = results
-            .pending
-            .failure_message
-            .or(backoff_message)
-            .or(namespace_message);
-        let next = match (results.record_written, results.needs_retry_delay) {
-            (true, _) => Requeue::Now,
-            _ if executed.iter().any(ExecutedAction::is_record_unstorable) => Requeue::Backoff,
-            (false, true) => Requeue::After(API_ERROR_BACKOFF),
-            (false, false) => self.next_requeue(&decision),
-        };
-        self.publish_status_and_events(&decision, &findings, results)
-            .await?;
-        Ok(next)
+        DueActions {
+            actions,
+            delay_message: backoff_message.or(namespace_message),
+        }
+    }
+
+    fn is_new_decision(&self, decision: &PassDecision) -> bool {
+        let last = self.last_decision.as_ref();
+        last.is_none_or(|(judgement, plan)| {
+            (judgement, plan) != (&decision.judgement, &decision.plan)
+        })
     }
 
     /// Skips instance creation that a terminating namespace has rejected, and returns the rejection
@@ -122,8 +155,7 @@ impl HaReconciler {
 
     /// Fetches the MySQLCluster with a quorum read. Returns `None` if it was deleted or recreated.
     async fn fetch_cluster(&self) -> Result<Option<MySQLCluster>, PassError> {
-        let api: Api<MySQLCluster> =
-            Api::namespaced(self.context.client.clone(), &self.key.namespace);
+        let api: Api<MySQLCluster> = Api::namespaced(self.client.clone(), &self.key.namespace);
         let live = api
             .get_opt(&self.key.name)
             .await
@@ -140,7 +172,8 @@ impl HaReconciler {
         let ca = crate::cluster::resources::cached_ca(caches, &self.key, &self.uid);
         let desired = agent_addresses(caches, &self.key, &self.uid);
         let now = OffsetDateTime::now_utc();
-        let synced = self.agents.sync_links(desired, ca.as_ref(), now);
+        let heartbeat = heartbeat_interval(cluster.spec.failover.silence_seconds);
+        let synced = self.agents.sync_links(desired, ca.as_ref(), heartbeat, now);
         if let Err(error) = synced {
             // Existing links keep working. The resources task reports the error in the status.
             tracing::warn!(%error, "failed to set up TLS for agent connections");
@@ -207,16 +240,16 @@ impl HaReconciler {
         } = decision;
         let Record { epoch, version, .. } = observed.record;
         crate::pass::record_span_fields(judgement.situation.as_str(), epoch, version);
-        let fingerprint = format!("{judgement:?} {plan:?}");
-        if fingerprint != self.last_decision.0 {
+        if self.is_new_decision(decision) {
+            self.last_decision = Some((judgement.clone(), plan.clone()));
+            self.decision_changed_at = Instant::now();
             let plan = notation::format_plan(&observed.cluster, plan);
             let plan = plan.trim_end().replace('\n', "; ");
             tracing::info!(why = judgement.why, plan, "cluster state evaluated");
-            self.last_decision = (fingerprint, Instant::now());
         }
         self.shared
             .wake
-            .set_wake_on_progress(needs_fast_requeue(observed, judgement));
+            .set_wake_on_progress(is_waiting(observed, judgement));
         self.store_explanation(decision, findings);
         if self.is_starting_up() {
             return;

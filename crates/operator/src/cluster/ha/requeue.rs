@@ -1,27 +1,32 @@
 //! Decides when the next pass runs.
 //!
-//! A stable cluster relies on watches and agent streams. Polling is needed during operations and
-//! while an instance is unresponsive or lagging, because no event signals that a timeout expired.
+//! Watches and agent streams trigger passes. Otherwise the task sleeps until a timeout expires or
+//! an action is due again.
 
 use std::time::Duration;
 
 use katazuke_core::observed::Agent;
-use katazuke_core::waits::timed_conditions;
+use katazuke_core::waits::{
+    UNRESPONSIVE_THRESHOLD_MILLISECONDS, next_timeout_milliseconds, timed_conditions,
+};
 use katazuke_core::{Judgement, Observed, Situation};
+use tokio::time::Instant;
 
+use super::status::publish::MAX_STATUS_DELAY;
 use super::{HaReconciler, PassDecision};
-use crate::agents::UNRESPONSIVE_THRESHOLD_MILLISECONDS;
 
-/// The interval for a stable cluster. Watches and agent streams trigger earlier passes.
+/// The longest time between passes. It covers retention periods and a healthy cluster's lag.
 const RESYNC_INTERVAL: Duration = Duration::from_secs(15);
-/// The interval while an operation is in progress or the cluster is unhealthy.
+/// The delay before repeating an action that changed nothing, and the interval at startup.
 const ACTIVE_REQUEUE_INTERVAL: Duration = Duration::from_millis(250);
-/// The interval for an unhealthy cluster whose plan has stopped changing.
+/// The same delay once the plan has stopped changing.
 const IDLE_REQUEUE_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the judgement and plan must be unchanged before the idle interval applies.
 const IDLE_THRESHOLD: Duration = Duration::from_mins(1);
-/// The delay after a status write, so that the next pass flushes rate-limited message updates.
-const STATUS_FLUSH_INTERVAL: Duration = Duration::from_secs(3);
+/// The interval while an agent runs a job, which keeps backups from competing with a clone.
+const JOB_REQUEUE_INTERVAL: Duration = Duration::from_secs(5);
+/// Timers that agents measure advance only with their frames, so they can be due several times.
+const MIN_TIMEOUT_DELAY: Duration = Duration::from_millis(50);
 /// The delay after the API server rejects an action.
 pub(super) const API_ERROR_BACKOFF: Duration = Duration::from_secs(2);
 /// The minimum time between the starts of two passes, unless the HA record was written.
@@ -34,34 +39,53 @@ pub(super) enum Requeue {
     Now,
     /// After this delay, or earlier on a change.
     After(Duration),
-    /// After a fixed delay that ignores triggers, because the HA record cannot be stored intact.
+    /// After a fixed delay that ignores triggers, because another attempt would fail the same way.
     Backoff,
     /// The cluster was deleted or leadership was lost.
     Never,
 }
 
 impl HaReconciler {
-    pub(super) fn next_requeue(&self, decision: &PassDecision) -> Requeue {
-        Requeue::After(
-            if !needs_fast_requeue(&decision.observed, &decision.judgement) {
-                match self
-                    .status_written_at
-                    .is_some_and(|at| at.elapsed() < STATUS_FLUSH_INTERVAL)
-                {
-                    true => STATUS_FLUSH_INTERVAL,
-                    false => RESYNC_INTERVAL,
-                }
-            } else if self.last_decision.1.elapsed() > IDLE_THRESHOLD {
-                IDLE_REQUEUE_INTERVAL
-            } else {
-                ACTIVE_REQUEUE_INTERVAL
-            },
-        )
+    /// `retry` is the delay before the actions of this pass may be repeated.
+    pub(super) fn next_requeue(&self, decision: &PassDecision, retry: Option<Duration>) -> Requeue {
+        let (observed, now) = (&decision.observed, Instant::now());
+        let timeout = is_waiting(observed, &decision.judgement)
+            .then(|| next_timeout_milliseconds(observed))
+            .flatten()
+            .map(|milliseconds| Duration::from_millis(milliseconds).max(MIN_TIMEOUT_DELAY));
+        // Flushes message updates that were deferred.
+        let status_due = self
+            .status_written_at
+            .and_then(|at| MAX_STATUS_DELAY.checked_sub(now.saturating_duration_since(at)));
+        let namespace = self.terminating_namespace.remaining_backoff(now);
+        let delays = [
+            retry,
+            timeout,
+            status_due,
+            self.command_backoff.next_expiry(now),
+            namespace.map(|(backoff, _)| backoff),
+            self.situation.is_none().then_some(ACTIVE_REQUEUE_INTERVAL),
+            has_job(observed).then_some(JOB_REQUEUE_INTERVAL),
+        ];
+        let delays = delays.into_iter().flatten();
+        Requeue::After(delays.fold(RESYNC_INTERVAL, Duration::min))
+    }
+
+    pub(super) fn action_retry_interval(&self) -> Duration {
+        match self.decision_changed_at.elapsed() > IDLE_THRESHOLD {
+            true => IDLE_REQUEUE_INTERVAL,
+            false => ACTIVE_REQUEUE_INTERVAL,
+        }
     }
 }
 
-/// Whether to poll frequently and also wake on replication progress.
-pub(super) fn needs_fast_requeue(observed: &Observed, judgement: &Judgement) -> bool {
+fn has_job(observed: &Observed) -> bool {
+    let mut instances = observed.instances.keys();
+    instances.any(|ordinal| observed.agent(*ordinal).is_some_and(|it| it.job.is_some()))
+}
+
+/// Whether timeouts and replication progress can change the decision.
+pub(super) fn is_waiting(observed: &Observed, judgement: &Judgement) -> bool {
     match judgement.situation {
         Situation::Paused | Situation::Offline | Situation::Deleting => {
             observed.record.transition.is_some()
@@ -118,7 +142,7 @@ mod tests {
 
     use super::*;
 
-    fn requeues_fast(primary: &str, acker: &str) -> bool {
+    fn waits(primary: &str, acker: &str) -> bool {
         let snapshot = format!(
             "record: v=7 e=2 primary=0/a k=1 ackers=1/b,2/c\n\
              shop-0: running=a executed=a:1-10 writes k=1 end=2:500 role=primary {primary}\n\
@@ -128,27 +152,27 @@ mod tests {
         let observed = notation::parse_snapshot(&snapshot).unwrap();
         let judgement = judge(&observed);
         assert_eq!(judgement.situation, Situation::Healthy);
-        needs_fast_requeue(&observed, &judgement)
+        is_waiting(&observed, &judgement)
     }
 
     #[test]
-    fn polls_while_replica_lags() {
-        assert!(!requeues_fast("", "lag=30"));
-        assert!(requeues_fast("", "lag=31"));
+    fn waits_while_replica_lags() {
+        assert!(!waits("", "lag=30"));
+        assert!(waits("", "lag=31"));
     }
 
     #[test]
-    fn polls_while_fsync_is_slow() {
-        assert!(!requeues_fast("flush=99ms", "flush=3ms"));
-        assert!(requeues_fast("flush=100ms", ""));
-        assert!(requeues_fast("", "flush=100ms"));
+    fn waits_while_fsync_is_slow() {
+        assert!(!waits("flush=99ms", "flush=3ms"));
+        assert!(waits("flush=100ms", ""));
+        assert!(waits("", "flush=100ms"));
     }
 
     #[test]
-    fn polls_while_server_is_unresponsive() {
-        assert!(!requeues_fast("", ""));
-        assert!(!requeues_fast("", "source-silent=900ms"));
-        assert!(requeues_fast("", "source-silent=2s"));
-        assert!(requeues_fast("unanswered=2s", ""));
+    fn waits_while_server_is_unresponsive() {
+        assert!(!waits("", ""));
+        assert!(!waits("", "source-silent=900ms"));
+        assert!(waits("", "source-silent=2s"));
+        assert!(waits("unanswered=2s", ""));
     }
 }

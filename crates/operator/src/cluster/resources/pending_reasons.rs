@@ -24,6 +24,9 @@ const INITIAL_POLL_DELAY: Duration = Duration::from_secs(4);
 const MIN_POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// An object may stay pending for days.
 const MAX_POLL_INTERVAL: Duration = Duration::from_mins(1);
+/// Reasons that mean that nothing happens to a PVC until the scheduler annotates it.
+const AWAITS_SCHEDULER_REASONS: [&str; 2] = ["WaitForFirstConsumer", "WaitForPodScheduled"];
+const SELECTED_NODE_ANNOTATION: &str = "volume.kubernetes.io/selected-node";
 
 /// Reasons that recur during volume or network setup whether or not it succeeds.
 const ROUTINE_REASONS: [&str; 5] = [
@@ -52,6 +55,8 @@ pub(super) struct PendingReasons {
     since: Option<Instant>,
     next_poll: Option<Instant>,
     messages: EventMessages,
+    /// The UIDs of PVCs that wait for their Pod to be scheduled. They are not polled.
+    awaiting_scheduler: BTreeSet<String>,
 }
 
 impl PendingReasons {
@@ -75,9 +80,19 @@ impl PendingReasons {
     ) {
         let mut pods = objects.pods.clone();
         pods.extend(objects.backup_pods.clone());
-        let pending = pending_uids(&pods, &objects.pvcs);
+        let mut pending = pending_uids(&pods, &objects.pvcs);
+        let unassigned = objects.pvcs.values();
+        let unassigned: BTreeSet<String> = unassigned
+            .filter(|pvc| !pvc.annotations().contains_key(SELECTED_NODE_ANNOTATION))
+            .filter_map(|pvc| pvc.uid().filter(|uid| pending.contains(uid)))
+            .collect();
+        self.awaiting_scheduler.retain(|it| unassigned.contains(it));
+        pending.retain(|uid| !self.awaiting_scheduler.contains(uid));
         if pending.is_empty() {
-            *self = Self::default();
+            *self = Self {
+                awaiting_scheduler: std::mem::take(&mut self.awaiting_scheduler),
+                ..Self::default()
+            };
             return;
         }
         self.messages.retain(|uid, _| pending.contains(uid));
@@ -88,10 +103,16 @@ impl PendingReasons {
         for uid in pending {
             let params = ListParams::default().fields(&format!("involvedObject.uid={uid}"));
             match events.list(&params).await {
-                Ok(listed) => match failure_message(&listed.items) {
-                    Some(message) => self.update_message(uid, message),
-                    None => drop(self.messages.remove(&uid)),
-                },
+                Ok(listed) => {
+                    if let Some(message) = failure_message(&listed.items) {
+                        self.update_message(uid, message);
+                        continue;
+                    }
+                    self.messages.remove(&uid);
+                    if unassigned.contains(&uid) && listed.iter().any(awaits_scheduler) {
+                        self.awaiting_scheduler.insert(uid);
+                    }
+                }
                 // Keep the previous message.
                 Err(error) => {
                     tracing::warn!(%error, "failed to list Events of a pending Pod or PVC");
@@ -141,6 +162,11 @@ fn pending_uids(
     let pvcs = pvcs.filter_map(|pvc| pvc.uid());
     let pods = pods.values().filter(|pod| !is_unscheduled_or_started(pod));
     pvcs.chain(pods.filter_map(|pod| pod.uid())).collect()
+}
+
+fn awaits_scheduler(event: &Event) -> bool {
+    let reason = event.reason.as_deref();
+    reason.is_some_and(|reason| AWAITS_SCHEDULER_REASONS.contains(&reason))
 }
 
 fn is_unscheduled_or_started(pod: &Pod) -> bool {

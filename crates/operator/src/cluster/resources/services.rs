@@ -29,7 +29,7 @@ impl ResourceReconciler {
         let context = self.context.clone();
         let _name_guard = match desired.iter().all(exists) {
             true => None,
-            false => Some(context.service_name_lock.lock().await),
+            false => Some(context.service_name_locks.lock(&self.key).await),
         };
         if !is_bootstrapped(resource) {
             self.check_service_name_conflicts(resource)?;

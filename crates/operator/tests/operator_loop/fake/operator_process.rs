@@ -47,6 +47,10 @@ pub(crate) struct OperatorProcess {
 impl OperatorProcess {
     /// Starts an operator. `name` is its leader election identity and must be unique.
     pub(crate) fn start(env: &TestEnv, name: &str, server: usize) -> Self {
+        Self::start_shard(env, name, server, "")
+    }
+
+    pub(crate) fn start_shard(env: &TestEnv, name: &str, server: usize, shard: &str) -> Self {
         log::install();
         let crash_injector = CrashInjector::default();
         let metrics = Metrics::new();
@@ -84,6 +88,7 @@ impl OperatorProcess {
             identity: name.into(),
             agent_image: "katazuke:test".into(),
             watch_namespace: None,
+            shard: shard.parse().unwrap(),
             protect_crd: false,
             game_days: !env.simulation.lock().unwrap().game_days_disabled,
             operator_faults,

@@ -1,8 +1,10 @@
-//! Exponential backoff for agent commands that were rejected or failed.
+//! Exponential backoff for agent commands that were rejected or failed, and for Pods and PVCs that
+//! could not be created.
 //!
-//! A persistent failure, such as a full disk, would otherwise flood the operator and agent logs.
-//! Backoff does not apply while clients may be waiting, or to the safety-critical `FenceSelf` and
-//! `SemiSync` commands. It is kept in memory and resets on a leader change.
+//! A persistent failure, such as a full disk or an exceeded quota, would otherwise flood the logs
+//! and the API server. Commands are not delayed while clients may be waiting, nor are the
+//! safety-critical `FenceSelf` and `SemiSync`. Backoff is kept in memory and resets on a leader
+//! change.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,11 +15,15 @@ use tokio::time::Instant;
 
 const MIN_BACKOFF: Duration = Duration::from_millis(500);
 const MAX_BACKOFF: Duration = Duration::from_secs(10);
+const MAX_CREATE_BACKOFF: Duration = Duration::from_mins(1);
+const CREATE_INSTANCE: &str = "CreateInstance";
 
 /// Backoff state by instance and command name.
 #[derive(Debug, Default)]
 pub(crate) struct CommandBackoff {
     failures: BTreeMap<(Ordinal, &'static str), FailedAttempt>,
+    /// The `metadata.generation` under which the failures occurred.
+    generation: Option<i64>,
 }
 
 #[derive(Debug)]
@@ -44,13 +50,15 @@ impl CommandBackoff {
         };
         let version = observed.record.version;
         let previous = self.failures.get(&key);
+        let max = match key.1 {
+            CREATE_INSTANCE => MAX_CREATE_BACKOFF,
+            _ => MAX_BACKOFF,
+        };
         let is_recent =
-            |previous: &&FailedAttempt| at.saturating_duration_since(previous.at) < 2 * MAX_BACKOFF;
+            |previous: &&FailedAttempt| at.saturating_duration_since(previous.at) < 2 * max;
         let previous =
             previous.filter(|previous| previous.version == version && is_recent(previous));
-        let delay = previous.map_or(MIN_BACKOFF, |previous| {
-            (previous.delay * 2).min(MAX_BACKOFF)
-        });
+        let delay = previous.map_or(MIN_BACKOFF, |previous| (previous.delay * 2).min(max));
         let message = message.to_owned();
         let failure = FailedAttempt {
             version,
@@ -68,7 +76,20 @@ impl CommandBackoff {
         }
     }
 
-    /// Removes commands that are backing off and returns the first one's failure message.
+    /// Clears all backoff when the spec changes, because that may have corrected the cause.
+    pub(crate) fn reset_on_new_spec(&mut self, generation: Option<i64>) {
+        if std::mem::replace(&mut self.generation, generation) != generation {
+            self.failures.clear();
+        }
+    }
+
+    /// The time until the next backoff ends.
+    pub(crate) fn next_expiry(&self, now: Instant) -> Option<Duration> {
+        let ends = self.failures.values().map(|it| it.at + it.delay);
+        ends.filter(|end| *end > now).min().map(|end| end - now)
+    }
+
+    /// Removes actions that are backing off and returns the first one's failure message.
     pub(crate) fn remove_delayed_commands(
         &self,
         observed: &Observed,
@@ -79,12 +100,10 @@ impl CommandBackoff {
         let may_back_off = matches!(
             situation,
             Situation::Healthy | Situation::Degraded | Situation::Offline
-        );
-        if !may_back_off || observed.record.transition.is_some() {
-            return None;
-        }
+        ) && observed.record.transition.is_none();
         let delayed = |action: &Action| {
-            let failure = self.failures.get(&backoff_key(action)?)?;
+            let key = backoff_key(action).filter(|key| may_back_off || key.1 == CREATE_INSTANCE)?;
+            let failure = self.failures.get(&key)?;
             let delayed = failure.version == observed.record.version
                 && now.saturating_duration_since(failure.at) < failure.delay;
             delayed.then_some(&failure.message)
@@ -104,10 +123,10 @@ fn backoff_key(action: &Action) -> Option<(Ordinal, &'static str)> {
             );
             (!is_urgent).then(|| (*to, command.name()))
         }
+        Action::CreateInstance { ordinal, .. } => Some((*ordinal, CREATE_INSTANCE)),
         Action::WriteRecord(_)
         | Action::SetRoleLabel { .. }
         | Action::SetFallbackEndpoint { .. }
-        | Action::CreateInstance { .. }
         | Action::DeletePod { .. }
         | Action::RetainPvc { .. }
         | Action::ReusePvc { .. }

@@ -97,6 +97,9 @@ impl HaReconciler {
                     self.role_labels
                         .record_write(observed, *ordinal, *role, version.as_deref());
                 }
+                (Action::CreateInstance { .. }, Ok(_)) => {
+                    self.command_backoff.record_success(executed.action);
+                }
                 (_, Err(error)) => {
                     if let ActionError::RecordMutated(cluster) = error {
                         results.base = Arc::new((**cluster).clone());
@@ -110,7 +113,6 @@ impl HaReconciler {
                     Action::WriteRecord(_)
                     | Action::SetRoleLabel { .. }
                     | Action::SetFallbackEndpoint { .. }
-                    | Action::CreateInstance { .. }
                     | Action::DeletePod { .. }
                     | Action::RetainPvc { .. }
                     | Action::ReusePvc { .. }
@@ -137,7 +139,8 @@ impl HaReconciler {
             executed.result,
             Ok(ActionOutcome::Refused { .. } | ActionOutcome::Failed(_))
         );
-        if command_failed {
+        let error = executed.result.as_ref().err();
+        if command_failed || error.is_some_and(ActionError::is_creation_rejected) {
             self.command_backoff.record_failure(
                 observed,
                 executed.action,
@@ -150,9 +153,7 @@ impl HaReconciler {
                 .failure_message
                 .get_or_insert_with(|| message.clone());
         }
-        let namespace_terminating = executed.result.as_ref().err();
-        let namespace_terminating =
-            namespace_terminating.is_some_and(ActionError::is_namespace_terminating);
+        let namespace_terminating = error.is_some_and(ActionError::is_namespace_terminating);
         if !namespace_terminating
             || self
                 .terminating_namespace

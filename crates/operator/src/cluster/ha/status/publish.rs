@@ -22,7 +22,7 @@ use crate::context::{ResourceReport, object_reference};
 use crate::events::{ClusterEvent, EventReason};
 
 /// The longest that a status write is deferred, for message-only changes or a change of primary.
-const MAX_STATUS_DELAY: Duration = Duration::from_secs(2);
+pub(in crate::cluster::ha) const MAX_STATUS_DELAY: Duration = Duration::from_secs(2);
 
 impl HaReconciler {
     pub(crate) async fn publish_status_and_events(
@@ -80,7 +80,7 @@ impl HaReconciler {
         if recently_written && status::only_messages_differ(&previous, &desired) {
             return Ok(());
         }
-        if let Some(written) = status::patch_status(&self.context.client, &base, &desired).await? {
+        if let Some(written) = status::patch_status(&self.client, &base, &desired).await? {
             self.last_written = Some(Arc::new(written));
             self.status_written_at = Some(Instant::now());
         }
@@ -189,7 +189,7 @@ impl HaReconciler {
                 .events
                 .publish(&object_reference(&*base), event);
         }
-        match status::patch_status(&self.context.client, &base, &desired).await {
+        match status::patch_status(&self.client, &base, &desired).await {
             Ok(Some(written)) => self.last_written = Some(Arc::new(written)),
             Ok(None) => {}
             Err(error) => tracing::warn!(%error, "failed to report the invalid HA record"),

@@ -1,0 +1,108 @@
+//! Computes when the passage of time alone can next change a decision, so that a waiting cluster
+//! needs no polling. Every timer is compared with every timeout: an early pass is harmless.
+
+use super::{
+    APPLIER_RETRY_END_MILLISECONDS, APPLIER_RETRY_MILLISECONDS, CATCH_UP_TIMEOUT_MILLISECONDS,
+    CONTINUE_AFTER_MILLISECONDS, DISK_FULL_FAILOVER_MILLISECONDS, ENDPOINT_DRAIN_MILLISECONDS,
+    LAG_REPORT_DELAY_MILLISECONDS, READS_AFTER_MILLISECONDS, SLOW_REPORT_DELAY_MILLISECONDS,
+    SWITCHOVER_RETRY_MILLISECONDS, TimedConditions, timed_conditions,
+};
+use crate::observed::{Observed, Seen};
+use crate::replication::membership::REMOVAL_TIMEOUT_MILLISECONDS;
+use crate::replication::replica_state::{
+    COMPARISON_DELAY_MILLISECONDS, RESTART_AFTER_MILLISECONDS,
+};
+use crate::replication::routing::{FALLBACK_DELAY_MILLISECONDS, MISROUTED_AFTER_MILLISECONDS};
+use crate::replication::slow_failover::RECONNECT_TIMEOUT_MILLISECONDS;
+
+/// Shorter silences of a mysqld or its source are normal. The caller must run a pass when a
+/// silence reaches this length.
+pub const UNRESPONSIVE_THRESHOLD_MILLISECONDS: u64 = 1_000;
+
+/// The interval while a timer records the last pass at which its condition held.
+const SAMPLE_INTERVAL_MILLISECONDS: u64 = 250;
+
+/// Every fixed timeout that a decision compares a timer with.
+const TIMEOUTS: [u64; 16] = [
+    APPLIER_RETRY_END_MILLISECONDS,
+    APPLIER_RETRY_MILLISECONDS,
+    CATCH_UP_TIMEOUT_MILLISECONDS,
+    COMPARISON_DELAY_MILLISECONDS,
+    CONTINUE_AFTER_MILLISECONDS,
+    DISK_FULL_FAILOVER_MILLISECONDS,
+    ENDPOINT_DRAIN_MILLISECONDS,
+    FALLBACK_DELAY_MILLISECONDS,
+    LAG_REPORT_DELAY_MILLISECONDS,
+    MISROUTED_AFTER_MILLISECONDS,
+    READS_AFTER_MILLISECONDS,
+    RECONNECT_TIMEOUT_MILLISECONDS,
+    REMOVAL_TIMEOUT_MILLISECONDS,
+    RESTART_AFTER_MILLISECONDS,
+    SLOW_REPORT_DELAY_MILLISECONDS,
+    SWITCHOVER_RETRY_MILLISECONDS,
+];
+
+/// The time until a running timer reaches a timeout, or `None` if all have passed. Retention
+/// periods are not included.
+pub fn next_timeout_milliseconds(observed: &Observed) -> Option<u64> {
+    let conditions = timed_conditions(observed);
+    let is_sampled = conditions.freeze_failed.is_some() || !conditions.stale_endpoints.is_empty();
+    let silence = observed.spec.silence_milliseconds;
+    let remaining = |elapsed: u64| {
+        let timeouts = TIMEOUTS.into_iter().chain([silence, 2 * silence]);
+        let next = timeouts.filter(|timeout| *timeout > elapsed).min()?;
+        Some(next - elapsed)
+    };
+    wait_timers(observed, &conditions)
+        .into_iter()
+        .chain(agent_timers(observed))
+        .filter_map(remaining)
+        .chain(is_sampled.then_some(SAMPLE_INTERVAL_MILLISECONDS))
+        .min()
+}
+
+/// The elapsed time of each condition that holds, or held recently.
+fn wait_timers(observed: &Observed, conditions: &TimedConditions) -> Vec<u64> {
+    let waits = &observed.waits;
+    let mut timers = Vec::new();
+    for (holds, elapsed) in [
+        (conditions.too_few_ackers, waits.too_few_ackers_milliseconds),
+        (conditions.unwritable, waits.unwritable_milliseconds),
+        (conditions.disk_full, waits.disk_full_milliseconds),
+        (conditions.misrouted.is_some(), waits.misrouted_milliseconds),
+        (conditions.frozen.is_some(), waits.frozen_milliseconds),
+    ] {
+        timers.extend(holds.then_some(elapsed));
+    }
+    for (instances, elapsed) in [
+        (&conditions.lagging, &waits.lagging_milliseconds),
+        (&conditions.slow, &waits.slow_milliseconds),
+        (
+            &conditions.applier_stopped,
+            &waits.applier_stopped_milliseconds,
+        ),
+    ] {
+        let of = |ordinal| elapsed.get(ordinal).copied().unwrap_or(0);
+        timers.extend(instances.iter().map(of));
+    }
+    timers.extend(waits.freeze_failed_milliseconds.values());
+    timers.extend(waits.stale_endpoint_milliseconds.values());
+    timers
+}
+
+fn agent_timers(observed: &Observed) -> Vec<u64> {
+    let mut timers = Vec::new();
+    for instance in observed.instances.values() {
+        match &instance.agent {
+            Seen::Present(agent) => {
+                timers.push(agent.unchanged_milliseconds);
+                let silences = agent.source_silent_milliseconds.into_iter();
+                let silences = silences.chain([agent.unresponsive_milliseconds]);
+                timers.extend(silences.filter(|it| *it >= UNRESPONSIVE_THRESHOLD_MILLISECONDS));
+            }
+            Seen::Unknown(failure) => timers.push(failure.milliseconds),
+            Seen::Absent => {}
+        }
+    }
+    timers
+}

@@ -1,0 +1,54 @@
+//! Chooses the priority of a cluster's requests in the API budget.
+
+use katazuke_core::observed::Role;
+use katazuke_core::{Action, Plan, Situation};
+use tokio::time::Instant;
+
+use super::PassDecision;
+use crate::k8s::budget::Priority;
+
+/// Work that restores writes comes first, and a cluster's first start last.
+pub(super) fn request_priority(decision: &PassDecision, now: Instant) -> Priority {
+    let is_urgent = match decision.judgement.situation {
+        Situation::Bootstrapping => return Priority::Background,
+        Situation::FailingOver
+        | Situation::SwitchingOver
+        | Situation::Promoting
+        | Situation::Resuming
+        | Situation::WritesWaiting => true,
+        // These can last, and have no step that restores writes at once.
+        Situation::PrimaryUnclear
+        | Situation::Blocked
+        | Situation::Diverged
+        | Situation::AckedDataMissing
+        | Situation::AckedDataUncertain
+        | Situation::ApplierBroken
+        | Situation::StatusBehind
+        | Situation::Opening
+        | Situation::DiskFull
+        | Situation::Unprotected
+        | Situation::Degraded
+        | Situation::Healthy
+        | Situation::Paused
+        | Situation::Offline
+        | Situation::Deleting => false,
+    };
+    match is_urgent || routes_writes(&decision.plan) {
+        true => Priority::Failover(now),
+        false => Priority::Repair,
+    }
+}
+
+fn routes_writes(plan: &Plan) -> bool {
+    let routes = |action: &Action| {
+        matches!(
+            action,
+            Action::SetFallbackEndpoint { to: Some(_) }
+                | Action::SetRoleLabel {
+                    role: Some(Role::Promoted),
+                    ..
+                }
+        )
+    };
+    matches!(plan, Plan::Do(actions) if actions.iter().any(routes))
+}

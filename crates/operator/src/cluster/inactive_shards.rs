@@ -1,0 +1,83 @@
+//! Reports clusters whose shard has no leader, as after a mistyped label.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::MySQLCluster;
+use k8s_openapi::api::coordination::v1::Lease;
+use kube::{Api, ResourceExt};
+use manifests::labels;
+use serde_json::Value;
+
+use super::shard::Shard;
+use super::unmanaged_status::UnmanagedReport;
+use crate::context::{Context, object_reference};
+use crate::events::{ClusterEvent, EventReason};
+
+/// A shard is inactive if its Lease has not changed between two checks.
+const CHECK_INTERVAL: Duration = Duration::from_secs(20);
+
+/// Runs until it is dropped. `namespace` holds the Leases.
+pub(super) async fn report_inactive_shards(context: Arc<Context>, namespace: String) {
+    let leases: Api<Lease> = Api::namespaced(context.client.clone(), &namespace);
+    let mut previous: BTreeMap<Shard, Option<String>> = BTreeMap::new();
+    loop {
+        let (mut versions, mut inactive) = (BTreeMap::new(), 0);
+        for (shard, clusters) in clusters_by_named_shard(&context) {
+            let version = match leases.get(&shard.lease_name()).await {
+                Ok(lease) => lease.resource_version(),
+                // The operator may read only the Leases of the installed shards.
+                Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => None,
+                Err(error) => {
+                    tracing::warn!(%error, shard = shard.name(), "failed to read a shard's Lease");
+                    continue;
+                }
+            };
+            if previous.get(&shard) == Some(&version) {
+                inactive += 1;
+                for cluster in clusters {
+                    report(&context, &shard, &cluster).await;
+                }
+            }
+            versions.insert(shard, version);
+        }
+        previous = versions;
+        context.metrics.inactive_shards.set(inactive);
+        tokio::time::sleep(CHECK_INTERVAL).await;
+    }
+}
+
+fn clusters_by_named_shard(context: &Context) -> BTreeMap<Shard, Vec<Arc<MySQLCluster>>> {
+    let (cache, mut shards) = (&context.caches.clusters, BTreeMap::<_, Vec<_>>::new());
+    for cluster in cache.keys().iter().filter_map(|it| cache.get(it, &it.name)) {
+        shards.entry(Shard::of(&cluster)).or_default().push(cluster);
+    }
+    shards.remove(&Shard::default());
+    shards
+}
+
+async fn report(context: &Context, shard: &Shard, cluster: &MySQLCluster) {
+    let (shard, label) = (shard.name(), labels::SHARD);
+    let why = format!(
+        "No operator leads shard {shard}, so automatic failover and spec changes are suspended. \
+         Start the operator of that shard, or correct the label {label}."
+    );
+    if cluster.status.as_ref().and_then(|it| it.why.as_ref()) == Some(&why) {
+        return;
+    }
+    let report = UnmanagedReport {
+        namespace: &cluster.namespace().unwrap_or_default(),
+        name: &cluster.name_any(),
+        reason: EventReason::ShardInactive.name(),
+        why: &why,
+    };
+    // Any later write may come from the shard's new leader.
+    let version = cluster.resource_version().unwrap_or_default();
+    let is_unchanged = |live: &Value| live["metadata"]["resourceVersion"] == version;
+    if let Err(error) = report.write_if(&context.client, is_unchanged).await {
+        tracing::warn!(%error, shard, "failed to report a cluster of an inactive shard");
+    }
+    let event = ClusterEvent::new(EventReason::ShardInactive, why);
+    context.events.publish(&object_reference(cluster), event);
+}

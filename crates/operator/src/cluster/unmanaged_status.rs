@@ -1,0 +1,65 @@
+//! Writes the status of a cluster that no HA task manages. An HA task restores it afterwards.
+
+use api::MySQLCluster;
+use kube::api::{ApiResource, DynamicObject, Patch, PatchParams};
+use kube::{Api, Client};
+use manifests::FieldManager;
+use serde_json::{Value, json};
+
+/// Why a cluster is not managed.
+pub(super) struct UnmanagedReport<'a> {
+    pub namespace: &'a str,
+    pub name: &'a str,
+    /// The reason of the conditions.
+    pub reason: &'a str,
+    pub why: &'a str,
+}
+
+impl UnmanagedReport<'_> {
+    /// Writes the report if it still `applies` to the live object.
+    pub(super) async fn write_if(
+        &self,
+        client: &Client,
+        applies: impl FnOnce(&Value) -> bool,
+    ) -> Result<(), kube::Error> {
+        let resource = ApiResource::erase::<MySQLCluster>(&());
+        let api = Api::<DynamicObject>::namespaced_with(client.clone(), self.namespace, &resource);
+        let Some(live) = api.get_opt(self.name).await? else {
+            return Ok(());
+        };
+        let (live, why) = (json!(live), self.why);
+        if !applies(&live) || live["status"]["why"] == why {
+            return Ok(());
+        }
+        let patch = json!({
+            "metadata": {"resourceVersion": live["metadata"]["resourceVersion"]},
+            "status": {"why": why, "conditions": conditions(&live, self.reason, why)},
+        });
+        let params = PatchParams {
+            field_manager: Some(FieldManager::Status.name().to_owned()),
+            ..PatchParams::default()
+        };
+        let patch = Patch::Merge(patch);
+        api.patch_status(self.name, &params, &patch).await.map(drop)
+    }
+}
+
+/// The cluster's conditions, with `Ready` and `FailoverPossible` set to false.
+fn conditions(cluster: &Value, reason: &str, why: &str) -> Vec<Value> {
+    const OVERRIDDEN: [&str; 2] = ["Ready", "FailoverPossible"];
+    let overrides = OVERRIDDEN.map(|kind| {
+        json!({
+            "type": kind,
+            "status": "False",
+            "reason": reason,
+            "message": why,
+            "observedGeneration": cluster["metadata"]["generation"].as_i64().unwrap_or(0),
+            "lastTransitionTime": jiff::Timestamp::now().strftime("%FT%TZ").to_string(),
+        })
+    });
+    let stored = cluster["status"]["conditions"].as_array().into_iter();
+    let others = stored
+        .flatten()
+        .filter(|condition| !OVERRIDDEN.iter().any(|kind| condition["type"] == *kind));
+    overrides.into_iter().chain(others.cloned()).collect()
+}

@@ -1,0 +1,251 @@
+//! The process-wide budget of concurrent API requests, which puts failovers ahead of other work.
+//!
+//! The budget limits concurrency instead of the request rate, so it adapts to the speed of the API
+//! server. Lease renewals and watches do not count and never wait. Timeouts and the leadership
+//! check apply after the wait.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use http::Request;
+use kube::Client;
+use kube::client::Body;
+use prometheus_client::metrics::gauge::Gauge;
+use tokio::sync::{oneshot, watch};
+use tokio::time::Instant;
+
+/// How long after a failover's request other work is limited to one request at a time. This spans
+/// the agent commands between two of its requests.
+const YIELD_DURATION: Duration = Duration::from_millis(500);
+
+/// The order in which waiting requests start. Equal priorities start in order of arrival.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Priority {
+    /// Restoring writes, since this time. Finishing the oldest failover first halves the median
+    /// downtime when many clusters fail at once.
+    Failover(Instant),
+    /// Other HA work for a cluster that has had a primary.
+    Repair,
+    /// New clusters, owned objects, backups and Events.
+    Background,
+}
+
+impl Priority {
+    /// A request starts only while fewer requests than this, of any priority, are in flight.
+    const fn concurrency_limit(self) -> usize {
+        match self {
+            Self::Failover(_) => 16,
+            Self::Repair => 8,
+            Self::Background => 4,
+        }
+    }
+}
+
+/// The priority of one cluster's HA requests. A change also applies to requests that are waiting.
+#[derive(Debug, Clone)]
+pub struct PriorityHandle(watch::Sender<Priority>);
+
+impl Default for PriorityHandle {
+    fn default() -> Self {
+        Self(watch::Sender::new(Priority::Background))
+    }
+}
+
+impl PriorityHandle {
+    /// Sets the priority. A failover keeps its original start time.
+    pub fn set(&self, priority: Priority) {
+        self.0.send_if_modified(|current| {
+            let continues = matches!(
+                (*current, priority),
+                (Priority::Failover(_), Priority::Failover(_))
+            );
+            !continues && std::mem::replace(current, priority) != priority
+        });
+    }
+}
+
+/// Admits API requests. Cheap to clone.
+#[derive(Clone)]
+pub struct ApiBudget {
+    client: Client,
+    queue: SharedQueue,
+}
+
+impl ApiBudget {
+    /// `waiting` counts the requests that have not started.
+    pub fn new(client: Client, waiting: Gauge) -> Self {
+        let queue = SharedQueue::new(waiting);
+        Self { client, queue }
+    }
+
+    /// Returns a client whose requests wait for the budget.
+    pub fn client(&self, priority: &PriorityHandle) -> Client {
+        let (budget, priority) = (self.clone(), priority.clone());
+        let service = tower::service_fn(move |request: Request<Body>| {
+            let (budget, priority) = (budget.clone(), priority.clone());
+            async move {
+                let _permit = budget.queue.acquire(&priority).await;
+                budget.client.send(request).await
+            }
+        });
+        Client::new(service, self.client.default_namespace())
+    }
+}
+
+/// A request's position in the queue: its priority, then its order of arrival.
+type Ticket = (Priority, u64);
+
+#[derive(Default)]
+struct Queue {
+    in_flight: usize,
+    waiting: BTreeMap<Ticket, oneshot::Sender<()>>,
+    arrivals: u64,
+    yield_until: Option<Instant>,
+    gauge: Gauge,
+}
+
+impl Queue {
+    /// Starts as many waiting requests as the limits allow.
+    fn dispatch(&mut self) {
+        let now = Instant::now();
+        while let Some(first) = self.waiting.first_entry() {
+            let (priority, _) = *first.key();
+            let is_failover = matches!(priority, Priority::Failover(_));
+            let yields = !is_failover && self.yield_until.is_some_and(|until| now < until);
+            let limit = match yields {
+                true => 1,
+                false => priority.concurrency_limit(),
+            };
+            if self.in_flight >= limit {
+                break;
+            }
+            if is_failover {
+                self.yield_until = Some(now + YIELD_DURATION);
+            }
+            self.in_flight += 1;
+            // If the caller is gone, dropping its permit frees the slot.
+            let _ = first.remove().send(());
+        }
+        let waiting = i64::try_from(self.waiting.len()).unwrap_or(i64::MAX);
+        self.gauge.set(waiting);
+    }
+}
+
+#[derive(Clone)]
+struct SharedQueue(Arc<Mutex<Queue>>);
+
+impl SharedQueue {
+    fn new(gauge: Gauge) -> Self {
+        Self(Arc::new(Mutex::new(Queue {
+            gauge,
+            ..Queue::default()
+        })))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Queue> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn acquire(&self, priority: &PriorityHandle) -> Permit {
+        let mut priority = priority.0.subscribe();
+        loop {
+            let (permit, started) = self.enqueue(*priority.borrow_and_update());
+            tokio::select! {
+                biased;
+                _ = started => return permit,
+                _ = priority.changed() => {}
+            }
+        }
+    }
+
+    fn enqueue(&self, priority: Priority) -> (Permit, oneshot::Receiver<()>) {
+        let (start, started) = oneshot::channel();
+        let mut locked = self.lock();
+        locked.arrivals += 1;
+        let ticket = (priority, locked.arrivals);
+        locked.waiting.insert(ticket, start);
+        locked.dispatch();
+        let queue = self.clone();
+        (Permit { queue, ticket }, started)
+    }
+}
+
+/// Gives up its position in the queue, or its slot, on drop.
+struct Permit {
+    queue: SharedQueue,
+    ticket: Ticket,
+}
+
+impl Drop for Permit {
+    fn drop(&mut self) {
+        let mut queue = self.queue.lock();
+        if queue.waiting.remove(&self.ticket).is_none() {
+            queue.in_flight -= 1;
+        }
+        queue.dispatch();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::poll;
+
+    use super::*;
+
+    /// Occupies every slot that `priority` may use.
+    fn fill(queue: &SharedQueue, priority: Priority) -> Vec<Permit> {
+        let free = priority.concurrency_limit() - queue.lock().in_flight;
+        (0..free).map(|_| queue.enqueue(priority).0).collect()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn higher_priorities_have_reserved_slots() {
+        let gauge = Gauge::default();
+        let queue = SharedQueue::new(gauge.clone());
+        let _background = fill(&queue, Priority::Background);
+        let (_blocked, mut background) = queue.enqueue(Priority::Background);
+        let _repair = fill(&queue, Priority::Repair);
+        let _failover = fill(&queue, Priority::Failover(Instant::now()));
+        assert!(background.try_recv().is_err());
+        assert_eq!((queue.lock().in_flight, gauge.get()), (16, 1));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_oldest_failover_starts_first() {
+        let queue = SharedQueue::new(Gauge::default());
+        let earlier = Priority::Failover(Instant::now());
+        let later = Priority::Failover(Instant::now() + Duration::from_secs(1));
+        let mut running = fill(&queue, later);
+        let (_second, mut second) = queue.enqueue(later);
+        let (_first, mut first) = queue.enqueue(earlier);
+        running.pop();
+        assert!(first.try_recv().is_ok());
+        assert!(second.try_recv().is_err());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn other_work_is_serialized_during_a_failover() {
+        let queue = SharedQueue::new(Gauge::default());
+        drop(queue.enqueue(Priority::Failover(Instant::now())));
+        let mut background = fill(&queue, Priority::Background);
+        assert_eq!(queue.lock().in_flight, 1);
+        tokio::time::advance(YIELD_DURATION).await;
+        background.remove(0);
+        assert_eq!(queue.lock().in_flight, 3);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_waiting_request_follows_a_raised_priority() {
+        let queue = SharedQueue::new(Gauge::default());
+        let running = fill(&queue, Priority::Background);
+        let priority = PriorityHandle::default();
+        let mut acquiring = Box::pin(queue.acquire(&priority));
+        assert!(poll!(&mut acquiring).is_pending());
+        priority.set(Priority::Failover(Instant::now()));
+        assert!(poll!(&mut acquiring).is_ready());
+        drop((acquiring, running));
+        let queue = queue.lock();
+        assert_eq!((queue.in_flight, queue.waiting.len()), (0, 0));
+    }
+}

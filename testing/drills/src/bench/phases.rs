@@ -1,0 +1,72 @@
+//! Breaks a write gap down by the actions in the operator's log.
+
+use serde::Deserialize;
+use testbed::harness::{TestHarness, container_logs};
+use testbed::terminal::Table;
+use testbed::workload::DowntimeInterval;
+
+/// The characters of an action that are shown.
+const ACTION_WIDTH: usize = 70;
+
+#[derive(Deserialize)]
+struct LogRecord {
+    timestamp: String,
+    action: String,
+}
+
+/// When each action of the operator finished, in wall-clock microseconds.
+pub(super) fn finished_actions(harness: &TestHarness) -> Vec<(u64, String)> {
+    let mut actions = Vec::new();
+    for node in harness.cluster.nodes() {
+        for log in container_logs(&node.pod_logs(), &["operator"]) {
+            let text = std::fs::read_to_string(log).unwrap_or_default();
+            actions.extend(text.lines().filter_map(parse_action));
+        }
+    }
+    actions.sort();
+    actions
+}
+
+/// Parses `<time> stdout F <JSON>`.
+fn parse_action(line: &str) -> Option<(u64, String)> {
+    let record: LogRecord = serde_json::from_str(line.splitn(4, ' ').nth(3)?).ok()?;
+    let at: jiff::Timestamp = record.timestamp.parse().ok()?;
+    Some((u64::try_from(at.as_microsecond()).ok()?, record.action))
+}
+
+/// Lists the actions within the gap, in milliseconds after the last acknowledged write.
+pub(super) fn breakdown(title: &str, gap: &DowntimeInterval, actions: &[(u64, String)]) -> Table {
+    let mut table = Table::new(&["ms", "took", title]);
+    let end = (gap.until_micros, "first acknowledged write".to_owned());
+    let within = |(at, _): &&(u64, String)| (gap.from_micros..gap.until_micros).contains(at);
+    let mut previous = 0;
+    for (at, action) in actions.iter().filter(within).chain([&end]) {
+        let at = (at - gap.from_micros) / 1000;
+        let action = action.chars().take(ACTION_WIDTH).collect();
+        table.row([at.to_string(), format!("+{}", at - previous), action]);
+        previous = at;
+    }
+    table
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lists_only_the_actions_within_the_gap() {
+        let line = |time: &str, action: &str| {
+            let timestamp = format!("1970-01-01T00:00:{time}Z");
+            let record = serde_json::json!({"timestamp": timestamp, "action": action});
+            parse_action(&format!("t stdout F {record}")).unwrap()
+        };
+        let gap = DowntimeInterval {
+            from_micros: 1_000_000,
+            until_micros: 1_300_000,
+        };
+        let actions = [line("00.900", "earlier"), line("01.120", "fence")];
+        let text = breakdown("kill", &gap, &actions).to_string();
+        assert!(text.contains("+120") && text.contains("+180"), "{text}");
+        assert!(!text.contains("earlier"), "{text}");
+    }
+}
