@@ -146,6 +146,11 @@ impl SimulatedCluster {
         self.world.writing = false;
     }
 
+    /// Reverts `stop_writing`.
+    pub fn resume_writing(&mut self) {
+        self.world.writing = true;
+    }
+
     /// Checks that every instance has every acknowledged write.
     pub fn check_final_state(&mut self) {
         self.world.check_final_state();

@@ -7,16 +7,13 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
+use fake_agent::Certificates;
 use http::{Request, Response};
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt, Full, StreamBody};
 use hyper::body::{Frame as Part, Incoming};
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use rustls::RootCertStore;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::server::WebPkiClientVerifier;
 use serde_json::json;
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
@@ -30,13 +27,6 @@ const UUID: &str = "3e11fa47-71ca-11e1-9e33-c80aa9429562";
 #[derive(Clone)]
 pub(crate) struct FakeAgent {
     state: Arc<Mutex<AgentState>>,
-}
-
-/// The PEM contents of the instance's TLS Secret.
-pub(crate) struct Certificates {
-    pub(crate) ca_bundle: String,
-    pub(crate) certificate: String,
-    pub(crate) key: String,
 }
 
 impl FakeAgent {
@@ -54,7 +44,7 @@ impl FakeAgent {
 
     /// Serves until its runtime ends.
     pub(crate) async fn run(self, address: SocketAddr, certificates: Certificates) {
-        let acceptor = TlsAcceptor::from(Arc::new(tls_config(&certificates)));
+        let acceptor = TlsAcceptor::from(certificates.server_config().unwrap());
         let listener = TcpListener::bind(address).await.unwrap();
         loop {
             let (tcp, _) = listener.accept().await.unwrap();
@@ -192,25 +182,4 @@ fn update_server(state: &mut AgentState, change: impl FnOnce(&mut wire::ServerSt
     if let MysqldState::Running { server } = &mut state.mysqld {
         change(server);
     }
-}
-
-fn tls_config(certificates: &Certificates) -> rustls::ServerConfig {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let mut roots = RootCertStore::empty();
-    for certificate in CertificateDer::pem_slice_iter(certificates.ca_bundle.as_bytes()) {
-        roots.add(certificate.unwrap()).unwrap();
-    }
-    let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider.clone());
-    let chain = CertificateDer::pem_slice_iter(certificates.certificate.as_bytes());
-    let mut config = rustls::ServerConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .unwrap()
-        .with_client_cert_verifier(verifier.build().unwrap())
-        .with_single_cert(
-            chain.map(Result::unwrap).collect(),
-            PrivateKeyDer::from_pem_slice(certificates.key.as_bytes()).unwrap(),
-        )
-        .unwrap();
-    config.alpn_protocols = vec![b"h2".to_vec()];
-    config
 }

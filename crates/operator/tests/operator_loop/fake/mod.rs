@@ -8,14 +8,13 @@ pub(crate) mod log;
 pub(crate) mod operator_process;
 pub(crate) mod test_env;
 pub(crate) mod tls_env;
-pub(crate) mod wire;
 
 /// Simulates config validation, rejecting only the misspelled variable `max_conections`.
 fn validate_config(body: &[u8]) -> bytes::Bytes {
-    let trial: ::wire::ConfigValidationRequest = serde_json::from_slice(body).unwrap();
+    let trial: wire::ConfigValidationRequest = serde_json::from_slice(body).unwrap();
     let typo = trial.my_cnf.contains("max_conections");
     let error = typo.then(|| "unknown variable 'max_conections=50'.".to_owned());
-    serde_json::to_vec(&::wire::ConfigValidationResponse { error })
+    serde_json::to_vec(&wire::ConfigValidationResponse { error })
         .unwrap()
         .into()
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use dial::{DialFuture, Dialer, Transport};
+use fake_agent::convert::{self, StateSource};
 use fake_api::ApiConnection;
 use fake_api::crash::CrashInjector;
 use http::{Request, Response};
@@ -22,7 +23,7 @@ use operator::metrics::Metrics;
 use operator::{Dependencies, Options, run_with};
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
-use sim::{CommandReply, ExternalCommand, SimulatedCluster};
+use sim::{CommandReply, SimulatedCluster};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
@@ -30,7 +31,6 @@ use wire::{AgentState, Command, CommandOutcome, CommandRequest, CommandResponse,
 
 use super::log;
 use super::test_env::{Clock, PodIdentity, SimulationState, TestEnv};
-use super::wire::{self as words, StateSource};
 
 /// The maximum interval between watch frames.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(wire::HEARTBEAT_MILLISECONDS);
@@ -281,7 +281,7 @@ impl SimulatedAgent {
             cluster_uid: self.pod.cluster_uid.clone(),
             sequence,
         };
-        let mut state = words::state(speaker, &agent);
+        let mut state = convert::state(speaker, &agent);
         let notices = self.simulation.lock().unwrap().notices.clone();
         (state.warnings, state.repairs) = notices.get(&state.instance).cloned().unwrap_or_default();
         super::images::adjust_state(&self.pod.image, &mut state);
@@ -315,7 +315,7 @@ impl SimulatedAgent {
     }
 
     async fn execute(&self, order: &CommandRequest) -> Result<CommandResponse, std::io::Error> {
-        let act = format!("{:?}", words::agent_command(&order.command).name());
+        let act = format!("{:?}", convert::agent_command(&order.command).name());
         let what = || format!("ORDER {} {act}", self.instance());
         let passage = self.crash_injector.before_call(what).await;
         let lost = || std::io::Error::from(std::io::ErrorKind::ConnectionReset);
@@ -325,19 +325,7 @@ impl SimulatedAgent {
             let outcome = refused;
             return Ok(CommandResponse { outcome, state });
         }
-        let given = ExternalCommand {
-            version: order.revision.version,
-            epoch: order.revision.epoch,
-            uuid: order.uuid,
-            peers: order
-                .peers
-                .iter()
-                .map(|peer| words::ordinal(wire::instance_of_peer(peer)))
-                .collect(),
-            told: words::command_topology(order),
-            acknowledge: words::durability_level(order.acknowledge),
-            directive: words::agent_command(&order.command),
-        };
+        let given = convert::external_command(order);
         let ticket = self
             .with_model(|stage| stage.send_command(self.process, given))
             .ok_or_else(lost)?;
@@ -357,19 +345,7 @@ impl SimulatedAgent {
             let kept = ground.archives.entry(self.instance()).or_default();
             kept.retain(|archive| archive.name != *name);
         }
-        let outcome = match answer {
-            CommandReply::Done(_) if words::runs_in_background(&order.command) => {
-                CommandOutcome::Started
-            }
-            CommandReply::Done(_) => CommandOutcome::Done,
-            CommandReply::Refused(message) => CommandOutcome::Refused {
-                refusal: words::refusal(&message),
-                message,
-            },
-            CommandReply::Failed => CommandOutcome::Failed {
-                message: "the model could not".to_owned(),
-            },
-        };
+        let outcome = convert::outcome(&order.command, answer);
         let (state, _, _) = self.state().ok_or_else(lost)?;
         Ok(CommandResponse { outcome, state })
     }

@@ -6,6 +6,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use fake_agent::convert::ordinal;
 use fake_api::FakeApi;
 use fake_api::store::{Change, FOREGROUND_FINALIZER, ObjectKey, StoredObject, mounted_pvcs};
 use katazuke_core::observed::Role;
@@ -17,7 +18,6 @@ use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::images;
-use super::wire::ordinal;
 
 /// The sync interval of the simulated kubelets and controllers.
 const SYNC_INTERVAL: Duration = Duration::from_millis(25);

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use dial::TcpTlsDialer;
+use fake_agent::Certificates;
 use fake_api::crash::CrashInjector;
 use fake_api::{ApiConnection, FakeApi};
 use kube::client::ClientBuilder;
@@ -17,7 +18,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::agent::{Certificates, FakeAgent};
+use super::agent::FakeAgent;
 use super::test_env::GROUP;
 
 pub(crate) struct TlsTestEnv {

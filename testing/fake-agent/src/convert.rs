@@ -1,5 +1,11 @@
 //! Converts between the simulator's core types and wire types, preserving every field that the
 //! operator reads.
+#![expect(
+    clippy::unwrap_used,
+    clippy::panic,
+    clippy::missing_panics_doc,
+    reason = "a request that the model cannot represent must fail the test"
+)]
 
 use katazuke_core::AgentCommand;
 use katazuke_core::autonomous::StoredTopology;
@@ -8,16 +14,25 @@ use katazuke_core::observed::{
     RollbackMethod, Server, StoredRecord, Volume,
 };
 use katazuke_core::record::{DurabilityLevel, Member, Ordinal};
-use wire::{AgentState, BinlogPosition, Command, CommandRequest, RecordRevision, RejectionReason};
+use sim::{CommandReply, ExternalCommand};
+use wire::{
+    AgentState, BinlogPosition, Command, CommandOutcome, CommandRequest, RecordRevision,
+    RejectionReason,
+};
 
 /// Identifies the agent that reports a state.
-pub(crate) struct StateSource {
-    pub(crate) instance: String,
-    pub(crate) cluster_uid: String,
-    pub(crate) sequence: u64,
+#[derive(Debug, Clone)]
+pub struct StateSource {
+    /// The Pod name.
+    pub instance: String,
+    /// The UID of the MySQLCluster.
+    pub cluster_uid: String,
+    /// The sequence number of the state.
+    pub sequence: u64,
 }
 
-pub(crate) fn state(speaker: StateSource, agent: &Agent) -> AgentState {
+/// Converts the state of a simulated agent.
+pub fn state(speaker: StateSource, agent: &Agent) -> AgentState {
     let cluster = speaker.instance.rsplit_once('-').unwrap().0.to_owned();
     let last_topology = stored_topology(&agent.stored_record, &cluster, &speaker.cluster_uid);
     AgentState {
@@ -245,8 +260,39 @@ fn position(position: &BinlogCoordinates) -> BinlogPosition {
     }
 }
 
+/// Converts a command for the model.
+pub fn external_command(request: &CommandRequest) -> ExternalCommand {
+    let peers = request.peers.iter();
+    ExternalCommand {
+        version: request.revision.version,
+        epoch: request.revision.epoch,
+        uuid: request.uuid,
+        peers: peers
+            .map(|peer| ordinal(wire::instance_of_peer(peer)))
+            .collect(),
+        told: command_topology(request),
+        acknowledge: durability_level(request.acknowledge),
+        directive: agent_command(&request.command),
+    }
+}
+
+/// Converts the model's reply to a command.
+pub fn outcome(command: &Command, reply: CommandReply) -> CommandOutcome {
+    match reply {
+        CommandReply::Done(_) if runs_in_background(command) => CommandOutcome::Started,
+        CommandReply::Done(_) => CommandOutcome::Done,
+        CommandReply::Refused(message) => CommandOutcome::Refused {
+            refusal: refusal(&message),
+            message,
+        },
+        CommandReply::Failed => CommandOutcome::Failed {
+            message: "the command failed in the model".to_owned(),
+        },
+    }
+}
+
 /// Extracts the topology from a command.
-pub(crate) fn command_topology(order: &CommandRequest) -> StoredTopology {
+fn command_topology(order: &CommandRequest) -> StoredTopology {
     let topology = order.topology.clone().unwrap();
     let member = |member: wire::TopologyMember| Member {
         ordinal: ordinal(&member.instance),
@@ -265,7 +311,7 @@ pub(crate) fn command_topology(order: &CommandRequest) -> StoredTopology {
     }
 }
 
-pub(crate) fn durability_level(level: wire::DurabilityLevel) -> DurabilityLevel {
+fn durability_level(level: wire::DurabilityLevel) -> DurabilityLevel {
     match level {
         wire::DurabilityLevel::Received => DurabilityLevel::Received,
         wire::DurabilityLevel::Fsynced => DurabilityLevel::Fsynced,
@@ -273,11 +319,12 @@ pub(crate) fn durability_level(level: wire::DurabilityLevel) -> DurabilityLevel 
 }
 
 /// `2` in `shop-2`.
-pub(crate) fn ordinal(instance: &str) -> Ordinal {
+pub fn ordinal(instance: &str) -> Ordinal {
     Ordinal(instance.rsplit_once('-').unwrap().1.parse().unwrap())
 }
 
-pub(crate) fn agent_command(act: &Command) -> AgentCommand {
+/// Converts the action of a command.
+pub fn agent_command(act: &Command) -> AgentCommand {
     match act {
         Command::Initialise => AgentCommand::Initialize,
         Command::Clone { donor } => AgentCommand::Clone {
@@ -346,14 +393,14 @@ pub(crate) fn agent_command(act: &Command) -> AgentCommand {
 }
 
 /// Whether the real agent runs this command in the background.
-pub(crate) fn runs_in_background(act: &Command) -> bool {
+fn runs_in_background(act: &Command) -> bool {
     matches!(
         act,
         Command::Initialise | Command::Clone { .. } | Command::CatchUp | Command::Trim { .. }
     )
 }
 
-pub(crate) fn refusal(words: &str) -> RejectionReason {
+fn refusal(words: &str) -> RejectionReason {
     if words.contains("was seen") {
         RejectionReason::Stale
     } else if words.contains("another server") {
