@@ -169,6 +169,16 @@ impl Cluster {
         }
     }
 
+    /// The PID of a running control plane component, such as `etcd`.
+    pub fn control_plane_pid(&self, component: &str) -> Option<i32> {
+        let expected = format!("{component}\0");
+        let processes = process::list_in_cluster_namespaces().into_iter();
+        processes.map(|process| process.pid).find(|pid| {
+            let command = std::fs::read(format!("/proc/{pid}/cmdline"));
+            command.is_ok_and(|command| command.starts_with(expected.as_bytes()))
+        })
+    }
+
     /// Kills the API server; undone by `api_server_start`.
     pub fn api_server_kill(&self) -> Result<(), ClusterError> {
         process::kill_recorded(&self.layout, control_plane::API_SERVER_PROCESS)

@@ -28,6 +28,7 @@ mod node;
 mod ownership;
 mod process;
 mod ready;
+mod simulated_pods;
 mod teardown;
 mod up;
 
@@ -41,5 +42,6 @@ pub(crate) use layout::CLIENT_ADDRESS;
 pub use layout::{CLIENT_NAMESPACE, NODES_MAX, STORAGE_CLASS};
 pub use leftovers::{HostSnapshot, Leftovers, leftovers};
 pub use limits::{limit_memory, limit_write_iops};
+pub use simulated_pods::SIMULATED_POD_NETWORK;
 pub use teardown::down;
 pub use up::{ExistingClusterPolicy, UpOptions, up};

@@ -62,7 +62,7 @@ pub(super) enum NetworkNamespace {
 /// A PID with its start time, which detects PID reuse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct ProcessIdentity {
-    pid: i32,
+    pub(super) pid: i32,
     started: u64,
 }
 

@@ -56,6 +56,11 @@ impl TestHarness {
 }
 
 impl PodProcesses {
+    /// The PID of the Pod's `katazuke` process: an agent or an operator.
+    pub fn katazuke_pid(&self) -> i32 {
+        self.agent
+    }
+
     /// Sends a signal to mysqld.
     pub fn signal_mysqld(&self, signal: Signal) -> Result<(), HarnessError> {
         let lacking = || HarnessError::NoProcess {

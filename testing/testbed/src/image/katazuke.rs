@@ -103,7 +103,8 @@ pub fn load_katazuke(cluster: &Cluster, build: BuildProfile) -> Result<(), Image
     load_program(cluster, &binary_path(build))
 }
 
-pub(super) fn load_program(cluster: &Cluster, binary: &Path) -> Result<(), ImageError> {
+/// Loads a `katazuke` binary into every running node as an image.
+pub fn load_program(cluster: &Cluster, binary: &Path) -> Result<(), ImageError> {
     load_program_as(cluster, binary, KATAZUKE)
 }
 

@@ -11,8 +11,8 @@ mod unpacked;
 pub use error::ImageError;
 pub use injected_bugs::load_with_injected_bugs;
 pub use katazuke::{
-    BuildProfile, binary_dir, binary_dir_for, build_katazuke, host_tuple, load_katazuke, run_build,
-    strip,
+    BuildProfile, binary_dir, binary_dir_for, build_katazuke, host_tuple, load_katazuke,
+    load_program, run_build, strip,
 };
 pub use mysql::{MysqlImage, mysql_root};
 pub use release::{RELEASE, load_release, release_manifests};
