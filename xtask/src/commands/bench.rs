@@ -3,6 +3,7 @@
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use drills::bench::fleet::{FleetOptions, bench_fleet};
 use drills::bench::{BenchScenario, bench, table};
 use xtask::tests::{measure_backup, measure_rejoin};
 
@@ -26,6 +27,8 @@ enum Benchmark {
         #[arg(long, default_value_t = 200)]
         megabytes: u64,
     },
+    /// Measure one operator with many simulated clusters and one real cluster.
+    Fleet(FleetOptions),
     /// Compare binary log truncation and re-cloning for rejoining a former primary. Needs no
     /// Kubernetes.
     Rejoin {
@@ -38,6 +41,7 @@ enum Benchmark {
 pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     match arguments.what {
         Some(Benchmark::Backup { megabytes }) => measure_backup(megabytes)?,
+        Some(Benchmark::Fleet(ref options)) => bench_fleet(options)?,
         Some(Benchmark::Rejoin { megabytes }) => measure_rejoin(megabytes)?,
         None => println!("\n{}", table(&bench(&arguments.parts)?)),
     }

@@ -2,6 +2,8 @@
 //! crashes are measured with the operator leader on another node and on the crashed node, where its
 //! Lease must expire first.
 
+pub mod fleet;
+
 use crate::demo::{
     CleanupPolicy, DemoError, DemoRun, Fault, LeaderLocation, StepMeasurement, finish_demo,
     start_demo, start_test_bed,

@@ -18,19 +18,19 @@ const STABLE_PERIOD: Duration = Duration::from_secs(3);
 const SWITCHOVER_REQUESTS_MAX: u32 = 3;
 
 /// A running workload.
-pub(super) trait Workload {
+pub(crate) trait Workload {
     /// The writes attempted so far.
     fn history(&mut self) -> Result<&WriteHistory, HarnessError>;
 }
 
 /// Measures the steps of one run.
 #[derive(Debug)]
-pub(super) struct StepRunner<'a, C> {
+pub(crate) struct StepRunner<'a, C> {
     harness: &'a TestHarness<C>,
     name: MysqlClusterName,
     goal: Goal,
     first_epoch: Option<u64>,
-    pub(super) report: DemoReport,
+    pub(crate) report: DemoReport,
 }
 
 /// The state in which a step starts.
@@ -48,7 +48,7 @@ struct StepEnd {
 }
 
 impl<'a, C: Environment> StepRunner<'a, C> {
-    pub(super) fn new(
+    pub(crate) fn new(
         harness: &'a TestHarness<C>,
         name: MysqlClusterName,
         ready_seconds: f64,
@@ -66,7 +66,7 @@ impl<'a, C: Environment> StepRunner<'a, C> {
     }
 
     /// Calls `inject` with the name of the primary's Pod and measures the recovery.
-    pub(super) fn measure(
+    pub(crate) fn measure(
         &mut self,
         fault: &Fault,
         workload: &mut impl Workload,
@@ -203,7 +203,7 @@ impl<'a, C: Environment> StepRunner<'a, C> {
     }
 
     /// Checks in the final history that no two servers acknowledged writes at once.
-    pub(super) fn check_single_primary(&mut self, history: &WriteHistory) -> Result<(), DemoError> {
+    pub(crate) fn check_single_primary(&mut self, history: &WriteHistory) -> Result<(), DemoError> {
         self.report.terms = primary_terms(history);
         let Some(first_epoch) = self.first_epoch else {
             return Ok(());

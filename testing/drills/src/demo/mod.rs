@@ -4,8 +4,8 @@
 mod completion;
 mod context;
 mod error;
-mod example;
-mod measure;
+pub(crate) mod example;
+pub(crate) mod measure;
 mod operator_killer;
 mod report;
 mod restore;

@@ -1,0 +1,58 @@
+//! Reads the operator's Lease and the leader's metrics.
+
+use k8s_openapi::api::coordination::v1::Lease;
+use kube::ResourceExt;
+use manifests::{OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT};
+use testbed::harness::TestHarness;
+
+use super::{FleetError, objects};
+
+/// The holder of the operator's Lease and its number of transitions.
+pub(super) fn lease(harness: &TestHarness) -> Result<(Option<String>, i32), FleetError> {
+    let lease: Lease = harness.get(OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT)?;
+    let spec = lease.spec.unwrap_or_default();
+    Ok((
+        spec.holder_identity,
+        spec.lease_transitions.unwrap_or_default(),
+    ))
+}
+
+pub(super) fn scrape_leader(harness: &TestHarness) -> Option<String> {
+    let (pod, port) = (harness.leader().ok()?.name_any(), wire::layout::PROBE_PORT);
+    let path = format!("/api/v1/namespaces/{OPERATOR_NAMESPACE}/pods/{pod}:{port}/proxy/metrics");
+    let request = http::Request::get(path).body(Vec::new()).ok()?;
+    harness
+        .block_on(harness.client().request_text(request))
+        .ok()
+}
+
+/// Counts the simulated clusters that the operator's metrics show as Healthy.
+pub(super) fn count_healthy(metrics: &str) -> usize {
+    let series = metrics
+        .lines()
+        .filter_map(|line| line.strip_prefix("katazuke_cluster_situation{"));
+    let names = series
+        .filter(|labels| labels.contains("situation=\"Healthy\""))
+        .filter_map(|labels| labels.split_once("cluster=\"")?.1.split('"').next());
+    names.filter_map(objects::cluster_index).count()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn counts_only_healthy_simulated_clusters() {
+        let line = |cluster: &str, situation: &str| {
+            format!(
+                "katazuke_cluster_situation{{cluster=\"{cluster}\",situation=\"{situation}\"}} 1\n"
+            )
+        };
+        let lines = [
+            line("sim1", "Healthy"),
+            line("sim2", "Degraded"),
+            line("shop", "Healthy"),
+        ];
+        assert_eq!(count_healthy(&lines.concat()), 1);
+    }
+}

@@ -1,0 +1,142 @@
+//! `cargo xtask bench fleet`: one operator with many simulated or unschedulable clusters, and one
+//! real cluster as the probe. docs/performance.md describes the method.
+
+mod kubelet;
+mod leader;
+mod objects;
+mod phases;
+mod probe;
+mod report;
+mod setup;
+mod usage;
+mod watch;
+
+use std::path::{Path, PathBuf};
+
+use testbed::cluster::{self, ClusterError};
+use testbed::harness::{HarnessError, TestHarness};
+use testbed::host::HostError;
+use testbed::image::{BuildProfile, ImageError, binary_dir, build_katazuke, load_program};
+use testbed::terminal::Terminal;
+use testbed::workload::{DurabilityCheck, WorkloadError};
+
+use crate::demo::DemoError;
+use phases::Benchmark;
+
+/// Options of the fleet benchmark.
+#[derive(Debug, Clone, clap::Args)]
+pub struct FleetOptions {
+    /// Number of simulated clusters, with three instances each.
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(..=5000))]
+    clusters: u32,
+    /// Number of clusters whose Pods cannot be scheduled.
+    #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u32).range(..=5000))]
+    unschedulable: u32,
+    /// Use this katazuke binary instead of building a release.
+    #[arg(long)]
+    binary: Option<PathBuf>,
+    /// Keep the fleet until standard input closes. Each input line is the path of a katazuke
+    /// binary, which replaces the operator and is measured.
+    #[arg(long)]
+    keep: bool,
+}
+
+/// A setup error or a failed check.
+#[derive(Debug, thiserror::Error)]
+pub enum FleetError {
+    /// Creating the probe or measuring its failover failed.
+    #[error(transparent)]
+    Demo(#[from] DemoError),
+    /// A harness operation failed or timed out.
+    #[error(transparent)]
+    Harness(#[from] HarnessError),
+    /// An operation on the local cluster failed.
+    #[error(transparent)]
+    Cluster(#[from] ClusterError),
+    /// Building or loading the image failed.
+    #[error(transparent)]
+    Image(#[from] ImageError),
+    /// A command or file operation failed.
+    #[error(transparent)]
+    Host(#[from] HostError),
+    /// The probe's writer failed.
+    #[error(transparent)]
+    Workload(#[from] WorkloadError),
+    /// The simulated agents did not start.
+    #[error("failed to start the simulated agents")]
+    Agents(#[source] std::io::Error),
+    /// The fleet stopped making progress.
+    #[error("only {done} of {total} {what}, and no progress is being made")]
+    Stalled {
+        /// What was counted.
+        what: &'static str,
+        /// The count that was reached.
+        done: usize,
+        /// The expected count.
+        total: usize,
+    },
+    /// A simulated cluster had two primaries.
+    #[error("simulated cluster {0} had two writable instances")]
+    TwoPrimaries(usize),
+    /// The probe's data does not match its acknowledged writes.
+    #[error("the probe failed verification: {0:?}")]
+    Verification(Box<DurabilityCheck>),
+}
+
+/// Runs the benchmark on a new local cluster, prints the results and removes the cluster.
+pub fn bench_fleet(options: &FleetOptions) -> Result<(), FleetError> {
+    let binary = if let Some(binary) = &options.binary {
+        binary.clone()
+    } else {
+        build_katazuke(BuildProfile::Release)?;
+        binary_dir(BuildProfile::Release).join("katazuke")
+    };
+    if !binary.exists() {
+        return Err(ImageError::NoBinary { path: binary }.into());
+    }
+    let mut terminal = Terminal::new();
+    let harness = setup::start_cluster(&terminal)?;
+    let result = setup::install(&harness, &binary, &mut terminal)
+        .and_then(|memory_limit| run(&harness, options, memory_limit, terminal));
+    cluster::down()?;
+    result
+}
+
+fn run(
+    harness: &TestHarness,
+    options: &FleetOptions,
+    memory_limit: String,
+    terminal: Terminal,
+) -> Result<(), FleetError> {
+    let mut benchmark = Benchmark::start(harness, options, memory_limit, terminal)?;
+    let result = benchmark.create_and_measure();
+    let mut result = benchmark.finish(result);
+    if !options.keep {
+        return result;
+    }
+    let mut input = std::io::stdin().lines().map_while(Result::ok);
+    loop {
+        let terminal = &mut benchmark.terminal;
+        if let Err(error) = &result {
+            terminal.log(&format!("failed: {error}"));
+        }
+        terminal.log("waiting for the path of a binary on standard input");
+        let Some(path) = input.next() else {
+            return result;
+        };
+        let replaced = replace_operator(harness, Path::new(path.trim()), terminal);
+        let measured = replaced.and_then(|()| benchmark.measure_again());
+        result = benchmark.finish(measured);
+    }
+}
+
+fn replace_operator(
+    harness: &TestHarness,
+    binary: &Path,
+    terminal: &mut Terminal,
+) -> Result<(), FleetError> {
+    terminal.log(&format!("replacing the operator with {}", binary.display()));
+    load_program(&harness.cluster, binary)?;
+    harness.scale_operator(0, terminal)?;
+    Ok(harness.scale_operator(setup::OPERATOR_REPLICAS, terminal)?)
+}

@@ -1,0 +1,62 @@
+//! Starts the local cluster and installs the operator for the fleet benchmark.
+
+use std::path::Path;
+use std::process::Command;
+
+use manifests::{OPERATOR_NAMESPACE, OPERATOR_SERVICE_ACCOUNT};
+use testbed::cluster::{ExistingClusterPolicy, UpOptions, up};
+use testbed::harness::TestHarness;
+use testbed::host::{check_prerequisites, project_root, run};
+use testbed::image::load_program;
+use testbed::terminal::Terminal;
+
+use super::{FleetError, usage};
+
+pub(super) const OPERATOR_REPLICAS: i32 = 2;
+const MEMORY_LIMIT: &str = "jsonpath={.spec.template.spec.containers[0].resources.limits.memory}";
+const REMOVE_LIMITS: &str =
+    r#"[{"op": "remove", "path": "/spec/template/spec/containers/0/resources/limits"}]"#;
+
+pub(super) fn start_cluster(terminal: &Terminal) -> Result<TestHarness, FleetError> {
+    check_prerequisites()?;
+    let cluster = up(&UpOptions {
+        nodes: 3,
+        existing: ExistingClusterPolicy::Replace,
+        progress: terminal.progress(),
+    })?;
+    Ok(TestHarness::new(cluster)?)
+}
+
+/// Installs `deploy/` without the memory limit, so that the operator's need can be measured.
+/// Returns the removed limit.
+pub(super) fn install(
+    harness: &TestHarness,
+    binary: &Path,
+    terminal: &mut Terminal,
+) -> Result<String, FleetError> {
+    load_program(&harness.cluster, binary)?;
+    harness.apply(&project_root().join("deploy"))?;
+    let kubectl = |arguments: &[&str]| {
+        let target = [
+            "deployment",
+            OPERATOR_SERVICE_ACCOUNT,
+            "--namespace",
+            OPERATOR_NAMESPACE,
+        ];
+        harness.cluster.kubectl(arguments.iter().chain(&target))
+    };
+    let limit = kubectl(&["get", "--output", MEMORY_LIMIT])?;
+    kubectl(&["patch", "--type=json", "--patch", REMOVE_LIMITS])?;
+    harness.scale_operator(OPERATOR_REPLICAS, terminal)?;
+    terminal.log("installed the operator");
+    Ok(limit)
+}
+
+/// Raises this process's limit. Call it after starting the cluster, whose Pods would inherit it.
+pub(super) fn raise_file_descriptor_limit() -> Result<(), FleetError> {
+    if let Some((_, hard)) = usage::file_descriptor_limits("self") {
+        let pid = format!("--pid={}", std::process::id());
+        run(Command::new("prlimit").args([pid, format!("--nofile={hard}:")]))?;
+    }
+    Ok(())
+}
