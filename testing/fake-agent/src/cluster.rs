@@ -2,12 +2,14 @@
 //!
 //! The model runs in real time while its state changes. At rest it stops, or under write load
 //! advances just enough for each progress frame. Commands take no real time, because the model's
-//! random delays would otherwise dominate a benchmark.
+//! random delays would otherwise dominate a benchmark. Without write load, neither do jobs and
+//! starts of mysqld.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::time::{Duration, Instant};
 
+use katazuke_core::observed::{Agent, Mysqld};
 use katazuke_core::record::Ordinal;
 use sim::SimulatedCluster;
 use wire::{CommandRequest, CommandResponse};
@@ -142,7 +144,14 @@ impl ClusterModel {
         let process = self.instance(ordinal)?.process;
         let command = convert::external_command(request);
         let ticket = self.model.send_command(process, command);
-        let reply = ticket.and_then(|ticket| self.skip_until(|model| model.take_reply(ticket)));
+        let has_load = self.has_load;
+        let reply = ticket.and_then(|ticket| {
+            self.skip_until(|model| {
+                // Provisioning is faster if the operator has no intermediate states to report.
+                let is_pending = !has_load && is_busy(&model.agent_state(process)?);
+                (!is_pending).then(|| model.take_reply(ticket))?
+            })
+        });
         Ok(CommandResponse {
             outcome: convert::outcome(&request.command, reply.ok_or(io::ErrorKind::TimedOut)?),
             state: self.instance(ordinal)?.state(),
@@ -222,4 +231,8 @@ impl ClusterModel {
             self.activate();
         }
     }
+}
+
+fn is_busy(agent: &Agent) -> bool {
+    agent.job.is_some() || agent.mysqld == Mysqld::Starting
 }
