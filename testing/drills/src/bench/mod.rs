@@ -5,6 +5,8 @@
 mod floor;
 mod phases;
 
+pub mod fleet;
+
 use crate::demo::{
     DemoError, DemoRun, Fault, LeaderLocation, StepMeasurement, start_demo, start_test_bed,
     start_writer, stop_test_bed, verify_demo,
