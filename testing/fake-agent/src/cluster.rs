@@ -21,8 +21,9 @@ use crate::instance::Instance;
 /// The number of instances in each cluster.
 pub const INSTANCES: u32 = 3;
 
-/// The real agent's interval between frames.
-const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(wire::HEARTBEAT_MILLISECONDS * 4 / 5);
+/// The real agent's interval between frames, when the operator allows idle heartbeats.
+const HEARTBEAT_INTERVAL: Duration =
+    Duration::from_millis(wire::IDLE_HEARTBEAT_MILLISECONDS_MAX * 4 / 5);
 /// The real agent's interval between states that differ only in replication progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 /// Model time for a few commits and one poll of each mysqld.

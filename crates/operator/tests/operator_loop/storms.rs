@@ -126,7 +126,7 @@ async fn run_storm(seed: u64) -> StormStats {
             .await;
         assert_eq!(env.violation(), None, "seed {seed}");
     }
-    clear_faults_and_verify(&env, seed).await;
+    clear_faults_and_verify(&env, &lives, seed).await;
     tally.calls = lives
         .iter()
         .map(|process| process.crash_injector.calls().len())
@@ -135,12 +135,15 @@ async fn run_storm(seed: u64) -> StormStats {
     tally
 }
 
-async fn clear_faults_and_verify(env: &TestEnv, seed: u64) {
+async fn clear_faults_and_verify(env: &TestEnv, operators: &[OperatorProcess], seed: u64) {
     env.api.set_faults(None);
     for server in 0..2 {
         env.api.set_lag(server, Lag::default());
         env.api.break_watches(server, true);
     }
+    // Without a leader, the status may be left over from before the storm's last faults.
+    let has_leader = |_: &TestEnv| operators.iter().any(|it| it.metrics.leading.get() == 1);
+    env.wait_until("a leader", WAIT_TIMEOUT, has_leader).await;
     let well = |env: &TestEnv| {
         // What was written often in the storm is told for a minute, and then taken back.
         let unstable = env.condition("shop", "ReconcileUnstable");
