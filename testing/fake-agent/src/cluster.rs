@@ -26,6 +26,8 @@ const HEARTBEAT_INTERVAL: Duration =
     Duration::from_millis(wire::IDLE_HEARTBEAT_MILLISECONDS_MAX * 4 / 5);
 /// The real agent's interval between states that differ only in replication progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
+/// The same interval for a primary.
+const PRIMARY_PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
 /// Model time for a few commits and one poll of each mysqld.
 const PROGRESS_STEP_MILLISECONDS: u64 = 200;
 /// How long the model runs after a change or a job. Longer than a start of mysqld.
@@ -45,6 +47,7 @@ pub struct ClusterModel {
     polled_at: Instant,
     next_heartbeat: Instant,
     next_progress: Instant,
+    next_primary_progress: Instant,
     primary: Option<(u32, Instant)>,
     had_two_primaries: bool,
 }
@@ -64,6 +67,7 @@ impl ClusterModel {
             polled_at: now,
             next_heartbeat: first_frame,
             next_progress: first_frame,
+            next_primary_progress: first_frame,
             primary: None,
             had_two_primaries: false,
         }
@@ -168,6 +172,13 @@ impl ClusterModel {
             self.advance(elapsed);
             self.publish();
         }
+        let busy_primary = self.primary.filter(|_| self.has_load).map(|it| it.0);
+        if now >= self.next_primary_progress {
+            self.next_primary_progress = now + PRIMARY_PROGRESS_INTERVAL;
+            if let Some(primary) = busy_primary.and_then(|it| self.instances.get_mut(&it)) {
+                primary.send_progress();
+            }
+        }
         if now < self.next_heartbeat {
             return;
         }
@@ -182,8 +193,10 @@ impl ClusterModel {
         while self.next_heartbeat <= now {
             self.next_heartbeat += HEARTBEAT_INTERVAL;
         }
-        for instance in self.instances.values_mut() {
-            instance.send_heartbeat(with_progress);
+        for (ordinal, instance) in &mut self.instances {
+            if busy_primary != Some(*ordinal) {
+                instance.send_heartbeat(with_progress);
+            }
         }
     }
 

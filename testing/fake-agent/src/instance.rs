@@ -101,10 +101,24 @@ impl Instance {
         }
     }
 
+    /// Sends a state with a different binlog position, without the cost of advancing the model.
+    pub(crate) fn send_progress(&mut self) {
+        self.source.sequence += 1;
+        let mut state = self.state();
+        if let wire::MysqldState::Running { server } = &mut state.mysqld {
+            server.binlog_end.offset = server.binlog_end.offset.saturating_sub(state.sequence % 2);
+        }
+        self.send(state);
+    }
+
     fn send_state(&mut self) {
+        self.send(self.state());
+    }
+
+    fn send(&mut self, state: AgentState) {
         self.has_unsent_progress = false;
         let frame = WatchFrame {
-            state: Some(Box::new(self.state())),
+            state: Some(Box::new(state)),
             ..self.heartbeat
         };
         broadcast(&mut self.watches, &line(&frame));

@@ -225,10 +225,12 @@ impl AgentPool {
 
     /// Returns each agent's current state. A pass must call this before reading the live HA record.
     pub fn snapshot(&self, now: Instant) -> BTreeMap<Ordinal, AgentSnapshot> {
-        self.links
-            .iter()
+        let links = self.links.iter();
+        let mut all = links
             .map(|(ordinal, link)| (*ordinal, link.snapshot(now)))
-            .collect()
+            .collect();
+        state_cache::align_with_oldest_frame(&mut all);
+        all
     }
 
     /// Whether any new link is still waiting for its first frame.

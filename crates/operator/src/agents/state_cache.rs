@@ -2,8 +2,10 @@
 //!
 //! Durations are measured on the operator's monotonic clock.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use katazuke_core::Ordinal;
 use katazuke_core::storage::disk_space::DiskSpace;
 use katazuke_core::waits::UNRESPONSIVE_THRESHOLD_MILLISECONDS;
 use tokio::time::Instant;
@@ -71,6 +73,8 @@ pub struct ReachableAgent {
     pub state: AgentState,
     /// Time since the state last changed.
     pub unchanged_milliseconds: u64,
+    /// Time since the last frame.
+    pub frame_age_milliseconds: u64,
     /// Time since mysqld last responded on the agent's persistent connection.
     pub unanswered_milliseconds: u64,
     /// Time since the replication receiver last had data or a heartbeat from its source.
@@ -188,10 +192,31 @@ impl AgentStateCache {
                 unchanged_milliseconds: saturating_millis(
                     now.saturating_duration_since(self.changed_at),
                 ),
+                frame_age_milliseconds: saturating_millis(since_last_frame),
                 unanswered_milliseconds: self.unanswered_milliseconds,
                 source_silent_milliseconds: self.source_silent_milliseconds,
             })),
         }
+    }
+}
+
+/// Counts the time without change only as far as every reachable agent has confirmed its state. A
+/// replica is compared with the primary once it is unchanged for some time (re-5), which presumes
+/// that the primary has reported since.
+pub(super) fn align_with_oldest_frame(snapshots: &mut BTreeMap<Ordinal, AgentSnapshot>) {
+    let reachable = snapshots
+        .values_mut()
+        .filter_map(|snapshot| match snapshot {
+            AgentSnapshot::Reachable(agent) => Some(agent),
+            AgentSnapshot::Unreachable { .. } => None,
+        });
+    let reachable: Vec<_> = reachable.collect();
+    let oldest = reachable.iter().map(|it| it.frame_age_milliseconds).max();
+    let unconfirmed = oldest
+        .unwrap_or(0)
+        .saturating_sub(wire::HEARTBEAT_MILLISECONDS);
+    for agent in reachable {
+        agent.unchanged_milliseconds = agent.unchanged_milliseconds.saturating_sub(unconfirmed);
     }
 }
 
@@ -371,6 +396,23 @@ mod tests {
             assert_eq!(cache.clone().mark_disconnected(String::new()), expected);
             assert_eq!(cache.apply_frame(frame(state(2, 7)), now), expected);
         }
+    }
+
+    #[test]
+    fn a_silent_primary_stops_the_comparison_timer() {
+        let (start, ms) = (Instant::now(), Duration::from_millis);
+        let mut primary = AgentStateCache::new(start, ms(2000));
+        let mut replica = primary.clone();
+        primary.apply_frame(frame(state(1, 7)), start);
+        replica.apply_frame(replica_frame(1, "", ""), start + ms(100));
+        let mut all = [(0, primary), (1, replica)]
+            .map(|(ordinal, cache)| (Ordinal(ordinal), cache.snapshot(start + ms(1900))))
+            .into();
+        align_with_oldest_frame(&mut all);
+        let AgentSnapshot::Reachable(replica) = &all[&Ordinal(1)] else {
+            panic!("the replica is unreachable");
+        };
+        assert_eq!(replica.unchanged_milliseconds, 150);
     }
 
     fn cached_record_version(cache: &AgentStateCache) -> Option<u64> {

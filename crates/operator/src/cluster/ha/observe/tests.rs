@@ -57,6 +57,7 @@ fn reachable_agent(state: wire::AgentState) -> ReachableAgent {
     ReachableAgent {
         state,
         unchanged_milliseconds: 10,
+        frame_age_milliseconds: 0,
         unanswered_milliseconds: 20,
         source_silent_milliseconds: Some(30),
     }
