@@ -1,10 +1,12 @@
 //! State shared by the agent's tasks. Nothing here waits for mysqld, so the agent can publish its
 //! state and kill mysqld even when mysqld hangs.
 
+mod activity;
 mod jobs;
 mod mysqld_state;
 mod notices;
 mod persistence;
+pub(crate) mod state_change;
 mod volume_state;
 
 use std::{
@@ -15,10 +17,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use tokio::sync::watch;
 use wire::{AgentState, AutonomousStatus, DiskUsage, MysqldState, RecordRevision, VolumeState};
 
+use activity::Activity;
 pub(crate) use mysqld_state::RunningMysqld;
+use state_change::StateChange;
 
 use crate::api::certificate::SubjectPattern;
 use crate::api::presence::OperatorPresence;
@@ -36,7 +39,8 @@ pub(crate) struct Agent {
     pub(crate) options: Options,
     pub(crate) children: ProcessManager,
     subjects: SubjectPattern,
-    state_sender: watch::Sender<AgentState>,
+    state: Mutex<AgentState>,
+    activity: Activity,
     /// `None` until the volume is locked and its record has been read.
     record: Mutex<Option<AgentRecord>>,
     running: Mutex<Option<Arc<RunningMysqld>>>,
@@ -89,7 +93,8 @@ impl Agent {
             options,
             children,
             subjects,
-            state_sender: watch::Sender::new(state),
+            state: Mutex::new(state),
+            activity: Activity::new(),
             record: Mutex::new(None),
             running: Mutex::new(None),
             command_lock: tokio::sync::Mutex::new(()),
@@ -108,24 +113,30 @@ impl Agent {
     }
 
     pub(crate) fn state(&self) -> AgentState {
-        self.state_sender.borrow().clone()
+        lock(&self.state).clone()
     }
 
-    pub(crate) fn subscribe(&self) -> watch::Receiver<AgentState> {
-        self.state_sender.subscribe()
+    /// Reads the state without copying it. `read` must not publish or take other locks.
+    pub(crate) fn read_state<T>(&self, read: impl FnOnce(&AgentState) -> T) -> T {
+        read(&lock(&self.state))
     }
 
-    /// Updates the state and notifies watchers if it changed.
+    /// Updates the state. A significant change activates the agent.
     pub(crate) fn publish(&self, change: impl FnOnce(&mut AgentState)) {
-        self.state_sender.send_if_modified(|state| {
+        let kind = {
+            let state = &mut *lock(&self.state);
             let before = state.clone();
             change(state);
-            let changed = *state != before;
-            if changed {
+            (*state != before).then(|| {
                 state.sequence = before.sequence + 1;
-            }
-            changed
-        });
+                StateChange::between(&before, state)
+            })
+        };
+        match kind {
+            Some(StateChange::Significant) => self.activate(),
+            Some(_) if self.is_active() => self.flush_watch_streams(),
+            Some(_) | None => {}
+        }
     }
 
     /// Publishes why mysqld cannot resume without an operator.

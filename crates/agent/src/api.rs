@@ -6,6 +6,7 @@ pub(crate) mod certificate;
 pub(crate) mod presence;
 pub(crate) mod probes;
 pub(crate) mod tls;
+mod watch;
 
 use std::{
     convert::Infallible,
@@ -17,13 +18,12 @@ use std::{
 
 use axum::{
     Json, Router,
-    body::{Body, Bytes},
+    body::Bytes,
     extract::State,
-    http::{StatusCode, header::CONTENT_TYPE},
+    http::StatusCode,
     response::{IntoResponse, Response},
     routing::{get, post},
 };
-use futures::stream;
 use hyper_util::{
     rt::{TokioExecutor, TokioIo, TokioTimer},
     server::conn::auto,
@@ -32,13 +32,12 @@ use hyper_util::{
 use rustls::pki_types::CertificateDer;
 use tokio::{
     net::{TcpListener, TcpStream},
-    sync::watch,
-    time::{Instant, sleep, timeout, timeout_at},
+    time::{sleep, timeout},
 };
 use tokio_rustls::TlsAcceptor;
 use wire::{
-    AgentState, CommandOutcome, CommandRequest, CommandResponse, ConfigValidationRequest,
-    HostAddresses, RejectionReason, WatchFrame, layout,
+    CommandOutcome, CommandRequest, CommandResponse, ConfigValidationRequest, HostAddresses,
+    RejectionReason, layout,
 };
 
 use crate::agent::Agent;
@@ -52,8 +51,6 @@ use crate::mysqld::config_validation::validate_config;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(2);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(4);
-/// Shorter than the protocol's limit, to allow for network delay.
-const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(wire::HEARTBEAT_MILLISECONDS * 4 / 5);
 
 /// Binds to `address`, or to all interfaces, preferring IPv6.
 pub(crate) async fn bind(address: Option<IpAddr>, port: u16) -> io::Result<TcpListener> {
@@ -75,7 +72,7 @@ pub(crate) async fn serve(
     let routers = Routers {
         operators: Router::new()
             .route(wire::PATH_COMMAND, post(handle_command))
-            .route(wire::PATH_WATCH, get(handle_watch))
+            .route(wire::PATH_WATCH, get(watch::handle_watch))
             .route(wire::PATH_HOSTS, post(handle_hosts))
             .route(wire::PATH_CONFIG_VALIDATION, post(handle_config_validation))
             .with_state(Arc::clone(&agent)),
@@ -243,55 +240,4 @@ async fn handle_command(State(agent): State<Arc<Agent>>, body: Bytes) -> Json<Co
             state: agent.state(),
         }),
     }
-}
-
-struct WatchStream {
-    agent: Arc<Agent>,
-    states: watch::Receiver<AgentState>,
-    next_heartbeat: Instant,
-}
-
-impl Drop for WatchStream {
-    fn drop(&mut self) {
-        if self.agent.operator_presence.stream_closed() == 0 {
-            self.agent.hosts.replace_entries(&HostAddresses::new());
-        }
-    }
-}
-
-async fn handle_watch(State(agent): State<Arc<Agent>>) -> Response {
-    let mut states = agent.subscribe();
-    states.mark_changed();
-    agent.operator_presence.stream_opened();
-    let watch = WatchStream {
-        agent,
-        states,
-        next_heartbeat: Instant::now(),
-    };
-    let lines = stream::unfold(watch, |mut watch| async {
-        let line = next_frame(&mut watch).await?;
-        Some((Ok::<_, Infallible>(line), watch))
-    });
-    (
-        [(CONTENT_TYPE, "application/jsonl")],
-        Body::from_stream(lines),
-    )
-        .into_response()
-}
-
-/// The next change, or a heartbeat.
-async fn next_frame(watch: &mut WatchStream) -> Option<Bytes> {
-    let changed = match timeout_at(watch.next_heartbeat, watch.states.changed()).await {
-        Ok(Ok(())) => true,
-        Ok(Err(_)) => return None,
-        Err(_) => watch.states.has_changed().unwrap_or(false),
-    };
-    watch.next_heartbeat = Instant::now() + HEARTBEAT_INTERVAL;
-    let mut frame: WatchFrame = watch.agent.heartbeat();
-    if changed {
-        frame.state = Some(Box::new(watch.states.borrow_and_update().clone()));
-    }
-    let mut line = serde_json::to_vec(&frame).ok()?;
-    line.push(b'\n');
-    Some(line.into())
 }

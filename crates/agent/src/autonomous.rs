@@ -38,7 +38,8 @@ const RESTART_BACKOFF: Duration = Duration::from_secs(30);
 pub(crate) async fn run_recovery_loop(agent: Arc<Agent>) {
     let mut last_start: Option<Instant> = None;
     loop {
-        sleep(POLL_INTERVAL).await;
+        let remaining = OPERATOR_TIMEOUT.saturating_sub(agent.operator_presence.disconnected_for());
+        sleep(remaining.max(POLL_INTERVAL)).await;
         if agent.operator_presence.disconnected_for() >= OPERATOR_TIMEOUT {
             attempt_recovery(&agent, &mut last_start).await;
         }

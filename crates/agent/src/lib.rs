@@ -17,6 +17,7 @@ mod metrics;
 mod mysqld;
 mod options;
 mod run;
+mod schedule;
 mod semisync;
 mod sql;
 mod terminate;

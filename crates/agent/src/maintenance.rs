@@ -14,6 +14,8 @@ use crate::agent::{Agent, RunningMysqld};
 use crate::lock;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The additional delay between checks while the server is idle.
+const IDLE_DELAY: Duration = Duration::from_secs(14);
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 const STARTUP_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Limit on the objects named in one message.

@@ -24,6 +24,8 @@ use crate::volume::binlog::memory_changes::{MemoryChangeScan, TableNames};
 use crate::volume::on_disk::read_log_index;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// The interval on an idle server with MEMORY tables. It is shorter than `RECOVERY_TIMEOUT`.
+const IDLE_CHECK_INTERVAL: Duration = Duration::from_secs(3);
 const LIST_INTERVAL: Duration = Duration::from_mins(1);
 /// The pause after an error that skipping does not resolve.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -62,8 +64,9 @@ impl ApplierRecovery {
 
 /// Runs for the life of the agent, with one connection per mysqld process.
 pub(crate) async fn monitor_memory_tables(agent: Arc<Agent>) {
+    let mut changes = agent.server_changes();
     loop {
-        sleep(CHECK_INTERVAL).await;
+        changes.wait(RETRY_INTERVAL).await;
         let Some(running) = agent.running() else {
             continue;
         };
@@ -87,13 +90,23 @@ async fn monitor_server(agent: &Agent, running: &RunningMysqld) {
     let Ok(mut session) = Session::open_without_timeout(running.login.clone()).await else {
         return sleep(RETRY_INTERVAL).await;
     };
+    let mut changes = agent.server_changes();
     loop {
         let result = monitor.check(&mut session).await;
         let recovers = matches!(result, Ok(true)) && !monitor.tables.is_empty();
         lock(&running.state).applier_recovery.expected_until =
             recovers.then(|| Instant::now() + RECOVERY_TIMEOUT);
         match result {
-            Ok(true) => sleep(CHECK_INTERVAL).await,
+            Ok(true) if recovers && agent.is_active() => sleep(CHECK_INTERVAL).await,
+            Ok(true) => {
+                // An applier error is logged, which causes a poll and counts as a change.
+                let limit = if recovers {
+                    IDLE_CHECK_INTERVAL
+                } else {
+                    LIST_INTERVAL
+                };
+                changes.wait(limit).await;
+            }
             Ok(false) => sleep(RETRY_INTERVAL).await,
             Err(error) => {
                 tracing::warn!(%error, "failed to check the replication of MEMORY tables");

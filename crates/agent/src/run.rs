@@ -24,10 +24,12 @@ use crate::autonomous;
 use crate::commands::discard::spawn_preinitialization;
 use crate::faults::ballast;
 use crate::hosts;
+use crate::lock;
 use crate::memory_tables::monitor_memory_tables;
 use crate::mysqld::child::ProcessManager;
 use crate::mysqld::{slow_log, tls_reload};
 use crate::options::Options;
+use crate::schedule::sleep_aligned;
 use crate::terminate::terminate;
 use crate::volume::archive::removal;
 use crate::volume::live_binlog::LiveBinlog;
@@ -84,7 +86,7 @@ pub(crate) async fn run(options: Options, level: logs::LogLevelHandle) -> Result
         .map_err(io("bind the probe port"))?;
     tokio::spawn(acquire_volume(Arc::clone(&agent)));
     tokio::spawn(housekeeping(Arc::clone(&agent)));
-    tokio::spawn(monitor_disk_space(Arc::clone(&agent)));
+    spawn_disk_monitor(Arc::clone(&agent));
     tokio::spawn(monitor_log_space(Arc::clone(&agent)));
     tokio::spawn(monitor_memory_tables(Arc::clone(&agent)));
     let serving = serve(&agent, api_listener, probes);
@@ -142,6 +144,7 @@ async fn acquire_volume(agent: Arc<Agent>) {
     agent.set_record(record);
     agent.refresh_volume(&LiveBinlog::default());
     spawn_preinitialization(&agent);
+    tokio::spawn(checkpoint_binlog_scans(Arc::clone(&agent)));
     tokio::spawn(rescan_unreadable_volume(Arc::clone(&agent)));
     autonomous::run_recovery_loop(Arc::clone(&agent)).await;
     // Hold the lock until the process exits.
@@ -170,7 +173,7 @@ async fn read_record(agent: &Agent) -> AgentRecord {
 /// state, so nothing else would trigger a scan.
 async fn rescan_unreadable_volume(agent: Arc<Agent>) {
     loop {
-        sleep(HOUSEKEEPING_INTERVAL).await;
+        sleep_aligned(HOUSEKEEPING_INTERVAL).await;
         let _guard = agent.command_lock.lock().await;
         let is_unreadable = matches!(agent.state().volume, VolumeState::Unreadable { .. });
         if !is_unreadable || agent.running().is_some() || agent.state().job.is_some() {
@@ -206,15 +209,28 @@ fn remove_temporary_files(options: &Options) {
     }
 }
 
-/// Runs as a separate task, because SQL blocks on a full disk and `statvfs` can block on a failing
-/// one.
-async fn monitor_disk_space(agent: Arc<Agent>) {
+/// Uses its own thread, because SQL blocks on a full disk and `statvfs` can block on a failing one.
+fn spawn_disk_monitor(agent: Arc<Agent>) {
+    tokio::task::spawn_blocking(move || {
+        loop {
+            std::thread::sleep(DISK_CHECK_INTERVAL);
+            agent.refresh_disk();
+        }
+    });
+}
+
+/// Limits what the next start must read, even after a node failure. Requires the volume lock.
+async fn checkpoint_binlog_scans(agent: Arc<Agent>) {
+    let mut changes = agent.server_changes();
     loop {
-        sleep(DISK_CHECK_INTERVAL).await;
-        let worker = Arc::clone(&agent);
-        let result = tokio::task::spawn_blocking(move || worker.refresh_disk()).await;
-        if let Err(error) = result {
-            tracing::error!(%error, "failed to check disk space");
+        changes.wait(Duration::from_hours(1)).await;
+        sleep_aligned(HOUSEKEEPING_INTERVAL).await;
+        let Some(running) = agent.running() else {
+            continue;
+        };
+        let binlog = lock(&running.binlog).clone();
+        if let Err(error) = agent.spawn_scan_checkpoint(binlog).await {
+            tracing::error!(%error, "failed to save the binlog scan checkpoint");
         }
     }
 }
@@ -223,7 +239,7 @@ async fn monitor_disk_space(agent: Arc<Agent>) {
 async fn housekeeping(agent: Arc<Agent>) {
     let mut certificates = tls::modification_times(&agent.options);
     loop {
-        sleep(HOUSEKEEPING_INTERVAL).await;
+        sleep_aligned(HOUSEKEEPING_INTERVAL).await;
         if agent.record().is_some() {
             agent.refresh_archives();
         }

@@ -42,8 +42,9 @@ pub use state::{
 
 pub use config_validation::{ConfigValidationRequest, ConfigValidationResponse, ImageCheckResult};
 
-/// `GET` a stream with one JSON [`WatchFrame`] per line: the initial state, every change, and a
-/// heartbeat at least every [`HEARTBEAT_MILLISECONDS`].
+/// `GET` a stream with one JSON [`WatchFrame`] per line: the initial state, its changes, and a
+/// heartbeat at least every [`HEARTBEAT_MILLISECONDS`]. Replication progress and load statistics
+/// may be coalesced.
 pub const PATH_WATCH: &str = "/v1/watch";
 /// `POST` a [`CommandRequest`] to get a [`CommandResponse`].
 pub const PATH_COMMAND: &str = "/v1/order";

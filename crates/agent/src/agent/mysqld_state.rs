@@ -5,7 +5,7 @@ use std::{
         Mutex,
         atomic::{AtomicU64, Ordering},
     },
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use tokio::sync::Notify;
@@ -92,6 +92,8 @@ pub(crate) struct MysqldRuntimeState {
     /// Digests of the password hashes that the agent set for itself and the administrator.
     pub(crate) local_account_digests: Vec<String>,
     pub(crate) connection_reserve: ConnectionReserve,
+    /// The last count of client sessions.
+    pub(crate) clients: u32,
     pub(crate) drift: Vec<wire::SettingDrift>,
     /// Accounts locked because an external replica used them to acknowledge commits.
     pub(crate) locked_external_accounts: Vec<String>,
@@ -108,6 +110,21 @@ impl MysqldRuntimeState {
     /// Whether the agent has enabled writes and not disabled them since.
     pub(crate) fn is_writable_primary(&self) -> bool {
         self.serving.is_some() && !self.read_only
+    }
+
+    /// Time since the receiver last got anything. `None` without a replication source.
+    pub(crate) fn source_silence(&self) -> Option<Duration> {
+        self.last_source_activity.map(|at| at.elapsed())
+    }
+
+    /// Records a probe that confirmed the published state.
+    pub(crate) fn record_probe(&mut self, heartbeats: Option<String>) {
+        let now = Instant::now();
+        self.last_response = Some(now);
+        if let Some(mut heartbeat) = self.source_heartbeat.clone() {
+            heartbeat.progress.0 = heartbeats;
+            self.record_source_heartbeat(Some(heartbeat), now);
+        }
     }
 
     /// Records activity from the source. Changes count only while the receiver is connected,
@@ -141,6 +158,21 @@ impl Agent {
         frame
     }
 
+    /// Whether a background task has changed something that the next observation will publish.
+    pub(crate) fn has_unpublished_changes(&self, running: &RunningMysqld) -> bool {
+        let runtime = lock(&running.state);
+        self.read_state(|state| match &state.mysqld {
+            MysqldState::Running { server } => {
+                server.unlocked_peers != runtime.peers
+                    || server.drift != runtime.drift
+                    || server.external_replica_accounts != runtime.locked_external_accounts
+                    || server.clients != runtime.clients
+                    || (server.app_ready && runtime.app.is_none())
+            }
+            MysqldState::Gated { .. } | MysqldState::Starting => true,
+        })
+    }
+
     /// Numbers a poll before it starts, so that concurrent polls can be ordered.
     pub(crate) fn begin_observation(&self, running: &RunningMysqld) -> PollStart {
         let as_of = *lock(&self.last_executed);
@@ -163,7 +195,8 @@ impl Agent {
             sync_relay_log,
             commits_are_synced,
             refuses_writes: _,
-            ackers: _,
+            sessions: _,
+            connection_limits: _,
             filter,
             source_heartbeat,
         } = observation;
@@ -190,6 +223,7 @@ impl Agent {
             .unlocked_peers
             .filter(|open| runtime.peers.as_ref() == Some(open));
         runtime.applier_recovery.hide_transient_stop(&mut server);
+        server.clients = runtime.clients;
         server.drift.clone_from(&runtime.drift);
         server
             .external_replica_accounts

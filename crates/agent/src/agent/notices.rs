@@ -10,6 +10,12 @@ impl Agent {
     /// Sets or clears the warning with this reason. Every change causes a status update.
     pub(crate) fn set_warning(&self, reason: &str, message: Option<String>) {
         let warning = message.map(|message| AgentWarning::new(reason, &message));
+        let is_current = |warnings: &[AgentWarning]| {
+            warnings.iter().find(|existing| existing.reason == reason) == warning.as_ref()
+        };
+        if self.read_state(|state| is_current(&state.warnings)) {
+            return;
+        }
         let mut added = None;
         self.publish(|state| {
             added = warning.clone().filter(|new| !state.warnings.contains(new));

@@ -1,6 +1,8 @@
 //! Publishes the contents and disk usage of the data volume.
 
-use wire::{RollbackMarker, VolumeState};
+use katazuke_core::storage::disk_space::DiskSpace;
+use tokio::task::JoinHandle;
+use wire::{DiskUsage, RollbackMarker, VolumeState};
 
 use super::Agent;
 use crate::options::Options;
@@ -17,7 +19,8 @@ impl Agent {
             .record()
             .map(|record| record.unlogged)
             .unwrap_or_default();
-        let found = on_disk::scan_volume(datadir, agent_dir, known, &unlogged);
+        let known = known.clone().with_checkpoint(datadir, agent_dir);
+        let found = on_disk::scan_volume(datadir, agent_dir, &known, &unlogged);
         let volume = self.check_scan_for_loss(found);
         let archives = self.list_archives();
         let disk = disk_space::read_disk_space(&self.options.agent_dir);
@@ -53,8 +56,29 @@ impl Agent {
             .ok()
     }
 
+    /// Publishes the free space, unless it changed by less than 0.1% within the same level.
     pub(crate) fn refresh_disk(&self) {
         let disk = disk_space::read_disk_space(&self.options.agent_dir);
+        let published = self.read_state(|state| state.disk);
+        let level = |disk: DiskUsage| DiskSpace::classify(disk.total_bytes, disk.free_bytes);
+        let difference = disk.free_bytes.abs_diff(published.free_bytes);
+        if difference < published.free_bytes / 1000 && level(disk) == level(published) {
+            return;
+        }
         self.publish(|state| state.disk = disk);
+        // Temporary files and unlogged writes also take the space that binlogs must give up.
+        if disk.free_bytes < published.free_bytes / 100 * 99 {
+            self.notify_server_change();
+        }
+    }
+
+    /// Saves the progress of the binlog scans in the background.
+    pub(crate) fn spawn_scan_checkpoint(&self, binlog: LiveBinlog) -> JoinHandle<()> {
+        let agent_dir = self.options.agent_dir.clone();
+        tokio::task::spawn_blocking(move || {
+            if let Err(error) = binlog.save_checkpoint(&agent_dir) {
+                tracing::debug!(%error, "failed to save the binlog scan checkpoint");
+            }
+        })
     }
 }

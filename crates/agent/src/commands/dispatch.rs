@@ -30,6 +30,7 @@ const REFRESH_TIMEOUT: Duration = Duration::from_secs(1);
 /// Executes a command and returns its outcome with the resulting state.
 pub(crate) async fn handle_request(agent: &Arc<Agent>, request: CommandRequest) -> CommandResponse {
     let stamp = request.revision;
+    agent.activate();
     let outcome = match validate_and_execute(agent, &request).await {
         Ok(outcome) => outcome,
         Err(error) => CommandOutcome::from(error),
@@ -39,6 +40,10 @@ pub(crate) async fn handle_request(agent: &Arc<Agent>, request: CommandRequest) 
         agent.record_executed_command(stamp);
         agent.publish_resume_blocker(None);
         refresh_server_state(agent).await;
+    }
+    agent.activate();
+    if let Some(running) = agent.running() {
+        running.poll_trigger.notify_one();
     }
     CommandResponse {
         outcome,
@@ -75,7 +80,6 @@ async fn refresh_server_state(agent: &Arc<Agent>) {
         Ok(Err(error)) => tracing::debug!(%error, "failed to query mysqld after the command"),
         Err(_) => tracing::warn!("timed out querying mysqld after the command"),
     }
-    running.poll_trigger.notify_one();
 }
 
 /// Runs commands one at a time. Fencing and killing bypass the queue, because the current command

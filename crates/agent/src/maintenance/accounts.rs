@@ -8,12 +8,13 @@ use mysql_async::Row;
 use tokio::time::sleep;
 use wire::ServerState;
 
-use super::{CHECK_INTERVAL, RETRY_INTERVAL, is_serving_writes, last_server_state};
+use super::{CHECK_INTERVAL, IDLE_DELAY, RETRY_INTERVAL, is_serving_writes, last_server_state};
 use crate::agent::{Agent, RunningMysqld};
 use crate::commands::{CommandError, CommandSession, app_account, peer_accounts};
 use crate::lock;
 use crate::mysqld::init_file;
 use crate::options::ADMIN_PASSWORD_FILE;
+use crate::schedule::sleep_aligned;
 use crate::sql::accounts::{ADMIN_USER, AGENT_USER, ReplicationAccount, is_replication_account};
 use crate::sql::quote;
 use crate::sql::session::{Session, SqlError, column_text};
@@ -68,6 +69,7 @@ pub(super) async fn run(agent: &Arc<Agent>, running: &RunningMysqld) {
         app_digests: Vec::new(),
     };
     let mut failures = 0_u32;
+    let mut changes = agent.server_changes();
     loop {
         match monitor.check().await {
             Ok(()) => {
@@ -92,7 +94,10 @@ pub(super) async fn run(agent: &Arc<Agent>, running: &RunningMysqld) {
                 }
             }
         }
-        sleep(CHECK_INTERVAL).await;
+        sleep_aligned(CHECK_INTERVAL).await;
+        if failures == 0 {
+            changes.wait(IDLE_DELAY).await;
+        }
     }
 }
 

@@ -10,9 +10,10 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use mysql_async::Row;
 use tokio::time::{sleep, timeout};
 
-use super::{CHECK_INTERVAL, RETRY_INTERVAL, is_serving_writes, list_names};
+use super::{CHECK_INTERVAL, IDLE_DELAY, RETRY_INTERVAL, is_serving_writes, list_names};
 use crate::agent::{Agent, RunningMysqld};
 use crate::commands::{CommandError, app_account::Credentials};
+use crate::schedule::sleep_aligned;
 use crate::sql::quote;
 use crate::sql::session::{SESSION_SETTINGS, Session, SqlError, column_text};
 
@@ -90,8 +91,10 @@ fn parse_status(row: &Row) -> Option<(EventName, Status)> {
 }
 
 pub(super) async fn run(agent: &Agent, running: &RunningMysqld) {
+    let mut changes = agent.server_changes();
     loop {
-        sleep(CHECK_INTERVAL).await;
+        sleep_aligned(CHECK_INTERVAL).await;
+        changes.wait(IDLE_DELAY).await;
         if !crate::lock(&running.state).is_writable_primary() {
             agent.set_warning(WARNING, None);
         } else if let Err(error) = reconcile(agent, running).await

@@ -2,16 +2,19 @@
 
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::{NAMES_MAX, list_names};
 use crate::agent::{Agent, RunningMysqld};
+use crate::schedule::sleep_aligned;
 use crate::sql::session::{Session, SqlError, column_text};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// With many tables, the interval grows so that scans take at most 1% of the time.
 const INTERVAL_PER_SCAN_DURATION: u32 = 100;
 const SCAN_INTERVAL_MAX: Duration = Duration::from_hours(1);
+/// An idle server is scanned only to find unlogged changes.
+const IDLE_SCAN_DELAY: Duration = Duration::from_mins(5);
 const LIMIT_EXECUTION_TIME: &str = "SET SESSION max_execution_time=30000";
 
 /// These columns come from the data dictionary. Statistics such as `table_rows` would open each
@@ -30,14 +33,15 @@ const EXTRA_CHANNELS_QUERY: &str = "SELECT channel_name AS name \
 pub(super) async fn run(agent: &Agent, running: &RunningMysqld) {
     let mut session = Session::lazy(running.login.clone());
     let mut next_scan = Instant::now();
+    let mut changes = agent.server_changes();
     loop {
         // Log in at startup, because a waiting account statement can block later logins (fact 7).
         if let Err(error) = check_channels(agent, &mut session).await {
             tracing::warn!(%error, "failed to check replication channels");
         }
-        sleep(CHECK_INTERVAL).await;
+        sleep_aligned(CHECK_INTERVAL).await;
         let started = Instant::now();
-        if started < next_scan {
+        if started < next_scan || !(changes.take() || started >= next_scan + IDLE_SCAN_DELAY) {
             continue;
         }
         if let Err(error) = scan_tables(agent, &mut session).await {

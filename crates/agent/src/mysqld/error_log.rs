@@ -8,7 +8,10 @@ use std::{
     time::Duration,
 };
 
-use tokio::{sync::watch, time::timeout};
+use tokio::{
+    sync::{Notify, watch},
+    time::timeout,
+};
 
 use crate::lock;
 
@@ -62,6 +65,7 @@ macro_rules! forward_line {
 pub(crate) struct ErrorLog {
     last_error: Arc<Mutex<Option<String>>>,
     shutdown: Arc<watch::Sender<bool>>,
+    events: Arc<Notify>,
     at_eof: watch::Receiver<bool>,
 }
 
@@ -72,6 +76,7 @@ impl ErrorLog {
         let log = Self {
             last_error: Arc::default(),
             shutdown: Arc::new(watch::Sender::new(false)),
+            events: Arc::default(),
             at_eof,
         };
         let Some(stderr) = stderr else { return log };
@@ -121,6 +126,12 @@ impl ErrorLog {
         let _begun = started.wait_for(|started| *started).await;
     }
 
+    /// Returns once an error or a replication message was logged since the previous call. Supports
+    /// only one caller.
+    pub(crate) async fn wait_for_event(&self) {
+        self.events.notified().await;
+    }
+
     fn process_line(&self, text: &str) {
         let Some(line) = parse(text) else {
             if !text.is_empty() {
@@ -130,6 +141,9 @@ impl ErrorLog {
         };
         if SHUTDOWN_CODES.contains(&line.code) {
             self.shutdown.send_replace(true);
+        }
+        if line.severity == "ERROR" || line.subsystem == "Repl" {
+            self.events.notify_one();
         }
         match line.severity {
             "ERROR" => {

@@ -8,6 +8,7 @@ pub(crate) mod init_file;
 pub(crate) mod my_cnf;
 pub(crate) mod option_file;
 mod out_of_memory;
+mod poller;
 pub(crate) mod server_config;
 pub(crate) mod settings;
 pub(crate) mod slow_log;

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use tokio::{sync::Mutex, time::sleep};
+use tokio::sync::Mutex;
 use wire::{
     MysqldState,
     variables::{CONFIG_ROLLED_BACK, parse_size},
@@ -18,10 +18,11 @@ use super::option_file::{OptionFile, Setting, TIME_ZONE};
 use super::{defaults, supervisor::reserve_connections, system_tables::SystemTables};
 use crate::agent::{Agent, RunningMysqld};
 use crate::options::Options;
+use crate::schedule::sleep_aligned;
 use crate::sql::quote;
 use crate::sql::session::{Session, SqlError};
 
-const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
+const RELOAD_INTERVAL: Duration = Duration::from_secs(2);
 const ER_WRONG_TYPE_FOR_VAR: u16 = 1232;
 
 /// What mysqld started with, and what has been applied since.
@@ -92,10 +93,12 @@ impl ServerConfig {
     /// Applies changes of the mounted file on a separate connection. Never returns.
     pub(crate) async fn follow_mounted_file(&self, agent: &Agent, running: &RunningMysqld) {
         loop {
-            sleep(RELOAD_INTERVAL).await;
+            sleep_aligned(RELOAD_INTERVAL).await;
             // A SET that waits for a blocked commit holds a lock that polling needs.
-            if !matches!(agent.state().mysqld, MysqldState::Running { server } if !server.semi_sync.stalled)
-            {
+            let is_running = agent.read_state(|state| {
+                matches!(&state.mysqld, MysqldState::Running { server } if !server.semi_sync.stalled)
+            });
+            if !is_running {
                 continue;
             }
             let mut session = Session::lazy(running.login.clone());

@@ -19,6 +19,8 @@ use rate_limit::RateLimiter;
 use tail::FileTailer;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// The interval once no entry is pending.
+const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Idle polls after which an incomplete entry is flushed, assuming that mysqld crashed.
 const MAX_IDLE_POLLS: u32 = 4;
 
@@ -78,7 +80,10 @@ impl SlowLogReader {
                 tracing::warn!(target: "mysqld.slow", lines = unparsed, "skipped unparsable slow log lines");
             }
             if is_idle {
-                thread::sleep(POLL_INTERVAL);
+                thread::sleep(match self.idle_polls > MAX_IDLE_POLLS {
+                    true => IDLE_POLL_INTERVAL,
+                    false => POLL_INTERVAL,
+                });
             }
         }
     }

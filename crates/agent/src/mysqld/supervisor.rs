@@ -7,34 +7,25 @@ use std::{
 };
 
 use nix::sys::signal::Signal;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use wire::{MysqldExit, MysqldState};
 
 use crate::agent::{Agent, RunningMysqld};
-use crate::commands::variables::desired_variables;
 use crate::commands::{CommandError, truncate_binlog};
 use crate::lock;
 use crate::maintenance;
 use crate::mysqld::child::ChildExitStatus;
 use crate::mysqld::out_of_memory::{self, OomKillCount};
+use crate::mysqld::poller::{self, Poller};
 use crate::mysqld::server_config::ServerConfig;
 use crate::mysqld::{init_file, settings};
 use crate::options::ADMIN_PASSWORD_FILE;
-use crate::semisync::stall::CommitStallDetector;
-use crate::semisync::unblock::{
-    FormerSourceTimer, MissingAckDetector, spawn_disable_semi_sync, unblock_waiting_commits,
-};
 use crate::semisync::{external_replicas, loss_detection};
 use crate::sql::accounts::{self, AGENT_USER, generate_password};
-use crate::sql::connection_reserve;
-use crate::sql::observe::{self, QueryTimeout, observe};
 use crate::sql::session::{Login, Session, SqlError, column_text};
 use crate::volume::live_binlog::LiveBinlog;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(150);
 const CONNECT_RETRY_INTERVAL: Duration = Duration::from_millis(20);
-/// Number of polls between checks of the forced variables.
-const POLLS_PER_DRIFT_CHECK: u64 = 32;
 
 /// Starts mysqld. The caller must have checked the preconditions under `version`.
 pub(crate) fn start_mysqld(agent: &Arc<Agent>, version: u64) -> Result<(), CommandError> {
@@ -81,7 +72,8 @@ pub(crate) fn start_mysqld(agent: &Arc<Agent>, version: u64) -> Result<(), Comma
         })?;
     tracing::info!(pid = child.pid(), version, "mysqld started");
     let running = Arc::new(RunningMysqld::new(child, login, record.peers));
-    *lock(&running.binlog) = LiveBinlog::from_volume(&agent.state().volume);
+    *lock(&running.binlog) = LiveBinlog::from_volume(&agent.state().volume)
+        .with_checkpoint(&agent.options.datadir, &agent.options.agent_dir);
     agent.set_running(Some(Arc::clone(&running)));
     agent.publish(|state| state.mysqld = MysqldState::Starting);
     tokio::spawn(supervise(Arc::clone(agent), running, config, oom_kills));
@@ -97,6 +89,7 @@ async fn supervise(
     let exit_status = tokio::select! {
         exit_status = running.child.wait() => exit_status,
         () = poll_with_reconnect(&agent, &running, &config) => running.child.wait().await,
+        () = poller::follow_error_log(&agent, &running) => running.child.wait().await,
         () = config.follow_mounted_file(&agent, &running) => running.child.wait().await,
         () = out_of_memory::expire_warning(&agent) => running.child.wait().await,
         () = maintenance::run(&agent, &running) => running.child.wait().await,
@@ -165,7 +158,8 @@ async fn handle_exit(
         "mysqld exited"
     );
     let reader = Arc::clone(agent);
-    let known = std::mem::take(&mut *lock(&running.binlog));
+    let scanned = std::mem::take(&mut *lock(&running.binlog));
+    let known = scanned.clone();
     if let Err(error) = tokio::task::spawn_blocking(move || reader.refresh_volume(&known)).await {
         tracing::error!(%error, "failed to scan the volume after mysqld exited");
     }
@@ -175,6 +169,7 @@ async fn handle_exit(
             last_exit: Some(exit),
         }
     });
+    drop(agent.spawn_scan_checkpoint(scanned));
 }
 
 /// Polls mysqld indefinitely, reconnecting as needed.
@@ -184,15 +179,14 @@ async fn poll_with_reconnect(
     config: &ServerConfig,
 ) {
     loop {
-        let mut session = connect_with_retry(running).await;
+        let session = connect_with_retry(running).await;
         if let Err(error) = complete_startup(agent, running, config).await {
             tracing::warn!(%error, "mysqld startup checks failed; retrying");
             sleep(CONNECT_RETRY_INTERVAL).await;
             continue;
         }
-        if let Err(error) = poll_until_error(agent, running, &mut session).await {
-            tracing::warn!(%error, "failed to poll mysqld; reconnecting");
-        }
+        let error = Poller::new(agent, running, session).run().await;
+        tracing::warn!(%error, "failed to poll mysqld; reconnecting");
     }
 }
 
@@ -317,85 +311,6 @@ async fn persist_purged_gtids(agent: &Agent, session: &mut Session) -> Result<()
             statement: statement.to_owned(),
             detail: error.to_string(),
         })
-}
-
-async fn poll_until_error(
-    agent: &Agent,
-    running: &Arc<RunningMysqld>,
-    session: &mut Session,
-) -> Result<(), SqlError> {
-    let mut wait = MissingAckDetector::default();
-    let mut stall = CommitStallDetector::default();
-    let mut former_source = FormerSourceTimer::default();
-    for round in 0_u64.. {
-        let poll_start = agent.begin_observation(running);
-        let datadir = &agent.options.datadir;
-        let observed = observe(
-            session,
-            QueryTimeout::Unlimited,
-            poll_start,
-            datadir,
-            &running.binlog,
-        )
-        .await;
-        let mut observation = match observed {
-            Ok(observation) => observation,
-            Err(error @ SqlError::Binlog(_)) => {
-                // Keep the connection. The published state is stale until a read succeeds.
-                tracing::warn!(%error, "failed to read the current binlog");
-                sleep(POLL_INTERVAL).await;
-                continue;
-            }
-            Err(error) => return Err(error),
-        };
-        observation.server.semi_sync.stalled = stall.is_stalled(&observation.server);
-        let (serving, is_writable) = {
-            let runtime = lock(&running.state);
-            // The variable reads as ON before the SET has taken effect (fact 9).
-            observation.server.read_only &= runtime.read_only;
-            (runtime.serving, runtime.is_writable_primary())
-        };
-        let check_now =
-            !observation.commits_are_synced || (is_writable && observation.refuses_writes);
-        if wait.is_stuck(&observation.server, serving, observation.ackers) {
-            unblock_waiting_commits(running, session).await?;
-        }
-        if former_source.is_due(&observation.server) {
-            spawn_disable_semi_sync(running);
-        }
-        let (query_timeout, server) = (QueryTimeout::Unlimited, &observation.server);
-        loss_detection::check_loss_since_last_poll(agent, session, query_timeout, server).await?;
-        agent.publish_observation(running, observation);
-        if let Some(serving) = serving.filter(|serving| serving.k > 0) {
-            external_replicas::disconnect_semi_sync_replicas(agent, running, session, serving)
-                .await?;
-        }
-        connection_reserve::maintain(agent, running, session).await?;
-        if check_now || round % POLLS_PER_DRIFT_CHECK == 0 {
-            check_drift(agent, running).await;
-        }
-        // Poll again after the interval or a notification, whichever is first.
-        let _triggered = timeout(POLL_INTERVAL, running.poll_trigger.notified()).await;
-    }
-    Ok(())
-}
-
-/// Checks the forced variables on the command connection, unless it is in use.
-async fn check_drift(agent: &Agent, running: &Arc<RunningMysqld>) {
-    let Ok(mut session) = running.command_session.try_lock() else {
-        return;
-    };
-    let Some(level) = agent.record().map(|record| record.acknowledge) else {
-        return;
-    };
-    match observe::find_drift(&mut session, &desired_variables(running, level)).await {
-        Ok(drift) => lock(&running.state).drift = drift,
-        Err(error) => tracing::warn!(%error, "failed to check MySQL variables for drift"),
-    }
-    drop(session);
-    if !lock(&running.state).locked_external_accounts.is_empty() {
-        external_replicas::spawn_account_lock(agent, running, Vec::new());
-    }
 }
 
 #[cfg(test)]

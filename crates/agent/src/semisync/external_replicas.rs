@@ -70,8 +70,8 @@ fn application_user(agent: &Agent) -> String {
     Credentials::read(&agent.options.app_dir).map_or_else(|_| String::new(), |app| app.user)
 }
 
-/// Runs in every poll of a writable primary. Uses only KILL on the polling connection, because
-/// account statements can block behind waiting commits (fact 7).
+/// Runs when the sessions of a writable primary change. Uses only KILL on the polling connection,
+/// because account statements can block behind waiting commits (fact 7).
 pub(crate) async fn disconnect_semi_sync_replicas(
     agent: &Agent,
     running: &Arc<RunningMysqld>,

@@ -7,7 +7,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::session::{Session, SqlError, column_text};
+use super::session::{Session, SqlError};
 use crate::agent::{Agent, RunningMysqld};
 use crate::lock;
 
@@ -15,18 +15,20 @@ const WARNING: &str = "ConnectionsExhausted";
 /// Keeps a load near the limit from toggling the warning.
 const WARNING_DURATION: Duration = Duration::from_mins(1);
 const EXTRA_CONNECTIONS: u64 = 16;
-const USAGE_QUERY: &str = "SELECT @@global.max_connections AS total, \
-     @@global.max_user_connections AS per_account, COUNT(*) AS connected \
-     FROM performance_schema.threads \
-     WHERE name='thread/sql/one_connection' AND processlist_id IS NOT NULL";
 
+/// `max_connections` and `max_user_connections`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Limits {
-    total: u64,
-    per_account: u64,
+pub(crate) struct Limits {
+    pub(super) total: u64,
+    pub(super) per_account: u64,
 }
 
 impl Limits {
+    /// Whether the reserve is open or may be needed soon.
+    pub(crate) const fn is_nearly_reached(self, connected: u64) -> bool {
+        connected + 2 * EXTRA_CONNECTIONS >= self.total
+    }
+
     const fn with_reserve(self) -> Self {
         Self {
             total: self.total + EXTRA_CONNECTIONS,
@@ -68,20 +70,14 @@ impl ConnectionReserve {
     }
 }
 
-/// Opens or closes the reserve. Runs in every poll, on a connection that is already established.
+/// Opens or closes the reserve. Runs after every observation, on an established connection.
 pub(crate) async fn maintain(
     agent: &Agent,
     running: &RunningMysqld,
     session: &mut Session,
+    live: Limits,
+    connected: u64,
 ) -> Result<(), SqlError> {
-    let rows = session.query_without_timeout(USAGE_QUERY).await?;
-    let number = |column| column_text(rows.first()?, column)?.parse().ok();
-    let (Some(total), Some(per_account), Some(connected)) =
-        (number("total"), number("per_account"), number("connected"))
-    else {
-        return Ok(());
-    };
-    let live = Limits { total, per_account };
     let (desired, last_exhausted) = {
         let reserve = &mut lock(&running.state).connection_reserve;
         (

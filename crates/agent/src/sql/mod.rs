@@ -3,6 +3,7 @@
 pub(crate) mod accounts;
 pub(crate) mod connection_reserve;
 pub(crate) mod observe;
+pub(crate) mod probe;
 pub(crate) mod session;
 
 pub(crate) use wire::quote;

@@ -12,7 +12,8 @@ use wire::{
 
 use super::{
     accounts::from_client_sessions,
-    session::{Session, SqlError, column_text},
+    connection_reserve::Limits,
+    session::{NO_TIMEOUT, STATEMENT_TIMEOUT, Session, SqlError, column_text},
 };
 use crate::{mysqld::settings::is_dynamic, volume::live_binlog::LiveBinlog};
 
@@ -23,8 +24,12 @@ const VARIABLES_QUERY: &str = "SELECT @@global.server_uuid AS server_uuid, @@glo
      @@global.rpl_semi_sync_source_wait_for_replica_count AS k, \
      @@global.rpl_semi_sync_replica_enabled AS replica_enabled, \
      @@global.sync_relay_log AS sync_relay_log, @@global.sync_binlog AS sync_binlog, \
-     @@global.innodb_flush_log_at_trx_commit AS flush_log";
-const STATUS_QUERY: &str = "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync%'";
+     @@global.innodb_flush_log_at_trx_commit AS flush_log, \
+     @@global.max_connections AS max_connections, \
+     @@global.max_user_connections AS max_user_connections";
+const STATUS_QUERY: &str = "SHOW GLOBAL STATUS WHERE Variable_name IN ('Connections', \
+     'Threads_connected', 'Rpl_semi_sync_source_clients', 'Rpl_semi_sync_source_wait_sessions', \
+     'Rpl_semi_sync_source_no_tx', 'Rpl_semi_sync_replica_status')";
 /// Rows are sorted by channel name, so the default channel is first if it is configured.
 const REPLICA_QUERY: &str = "SHOW REPLICA STATUS";
 const HEARTBEATS_QUERY: &str = "SELECT count_received_heartbeats AS heartbeats \
@@ -52,16 +57,26 @@ pub(crate) struct ServerObservation {
     pub(crate) commits_are_synced: bool,
     /// `read_only` or `super_read_only` is set.
     pub(crate) refuses_writes: bool,
-    /// Connected semi-sync replicas, according to this source.
-    pub(crate) ackers: u32,
+    pub(crate) sessions: SessionCounters,
+    pub(crate) connection_limits: Limits,
     /// The first replication filter found, as `name=value`.
     pub(crate) filter: Option<String>,
     /// Changes when the receiver gets an event or heartbeat.
     pub(crate) source_heartbeat: Option<SourceHeartbeat>,
 }
 
+/// Status counters. While they are unchanged, no session has started or ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct SessionCounters {
+    /// Connection attempts since startup.
+    attempts: u64,
+    pub(crate) connected: u64,
+    /// Connected semi-sync replicas, according to this source.
+    pub(crate) ackers: u32,
+}
+
 /// Counters that show whether the replication source is alive.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SourceHeartbeat {
     /// The receiver is connected.
     pub(crate) connected: bool,
@@ -89,15 +104,33 @@ pub(crate) enum QueryTimeout {
     Standard,
 }
 
+impl QueryTimeout {
+    const fn duration(self) -> Duration {
+        match self {
+            Self::Unlimited => NO_TIMEOUT,
+            Self::Standard => STATEMENT_TIMEOUT,
+        }
+    }
+}
+
 pub(crate) async fn query_rows(
     session: &mut Session,
     statement: &str,
     query_timeout: QueryTimeout,
 ) -> Result<Vec<Row>, SqlError> {
-    match query_timeout {
-        QueryTimeout::Unlimited => session.query_without_timeout(statement).await,
-        QueryTimeout::Standard => session.query(statement).await,
-    }
+    session
+        .query_with_timeout(statement, query_timeout.duration())
+        .await
+}
+
+/// Returns the first column of the first row.
+async fn query_text(
+    session: &mut Session,
+    statement: &str,
+    query_timeout: QueryTimeout,
+) -> Result<Option<String>, SqlError> {
+    let rows = query_rows(session, statement, query_timeout).await?;
+    Ok(rows.first().and_then(|row| row.get_opt(0)?.ok()?))
 }
 
 /// Returns the union of retrieved and executed GTIDs. The executed set is read last, because a
@@ -149,13 +182,14 @@ pub(crate) async fn observe(
     datadir: &Path,
     binlog: &std::sync::Mutex<LiveBinlog>,
 ) -> Result<ServerObservation, SqlError> {
-    let variables = query_rows(session, VARIABLES_QUERY, query_timeout).await?;
+    let batch = [VARIABLES_QUERY, STATUS_QUERY, REPLICA_QUERY].join("; ");
+    let [variables, status, replica] = session
+        .query_batch(&batch, query_timeout.duration())
+        .await?;
     let variables = ResultRow::first(VARIABLES_QUERY, &variables)?;
-    let status = parse_status(&query_rows(session, STATUS_QUERY, query_timeout).await?);
-    let replica = query_rows(session, REPLICA_QUERY, query_timeout).await?;
+    let status = parse_status(&status);
     // Read after `gtid_executed`, so that a waiting commit is in at least one of the sets.
     let (binlog_end, last_binlog_gtids) = binlog_end(datadir, binlog).await?;
-    let clients = count_clients(session, query_timeout).await?;
     let (mut heartbeat, mut filter, mut replication) = (None, None, None);
     if let Some(row) = replica.first() {
         let result_row = ResultRow {
@@ -168,15 +202,10 @@ pub(crate) async fn observe(
             .lag_seconds
             .is_some_and(|lag| lag > LAG_THRESHOLD_SECONDS)
         {
-            let waits = query_rows(session, APPLIER_WAITS_QUERY, query_timeout).await?;
-            replica_status.applier_waits = waits
-                .first()
-                .and_then(|row| column_text(row, "lock_waited_for"));
+            replica_status.applier_waits =
+                query_text(session, APPLIER_WAITS_QUERY, query_timeout).await?;
         }
-        let heartbeats = query_rows(session, HEARTBEATS_QUERY, query_timeout).await?;
-        let count = heartbeats
-            .first()
-            .and_then(|row| column_text(row, "heartbeats"));
+        let count = query_text(session, HEARTBEATS_QUERY, query_timeout).await?;
         heartbeat = Some(SourceHeartbeat {
             connected: replica_status.receiver == ReceiverState::Yes,
             progress: (count, replica_status.position.clone()),
@@ -201,13 +230,17 @@ pub(crate) async fn observe(
         drift: Vec::new(),
         filtered: None,
         external_replica_accounts: Vec::new(),
-        clients,
+        clients: 0,
         app_ready: false,
         unlocked_peers: poll_start.unlocked_peers,
     };
     Ok(ServerObservation {
         number: poll_start.number,
-        ackers: status_number(&status, "Rpl_semi_sync_source_clients"),
+        sessions: parse_session_counters(&status),
+        connection_limits: Limits {
+            total: variables.parse_column("max_connections")?,
+            per_account: variables.parse_column("max_user_connections")?,
+        },
         sync_relay_log: variables.parse_column("sync_relay_log")?,
         commits_are_synced: variables.bool_column("sync_binlog")?
             && variables.bool_column("flush_log")?,
@@ -219,12 +252,10 @@ pub(crate) async fn observe(
     })
 }
 
-async fn count_clients(
-    session: &mut Session,
-    query_timeout: QueryTimeout,
-) -> Result<u32, SqlError> {
+/// Scans all sessions.
+pub(crate) async fn count_clients(session: &mut Session) -> Result<u32, SqlError> {
     let query = format!("SELECT COUNT(*) AS clients {}", from_client_sessions());
-    let rows = query_rows(session, &query, query_timeout).await?;
+    let rows = session.query_without_timeout(&query).await?;
     Ok(rows
         .first()
         .and_then(|row| column_text(row, "clients"))
@@ -250,6 +281,14 @@ fn status_number<T: std::str::FromStr + Default>(status: &StatusVariables, name:
         .get(name)
         .and_then(|value| value.parse().ok())
         .unwrap_or_default()
+}
+
+fn parse_session_counters(status: &StatusVariables) -> SessionCounters {
+    SessionCounters {
+        attempts: status_number(status, "Connections"),
+        connected: status_number(status, "Threads_connected"),
+        ackers: status_number(status, "Rpl_semi_sync_source_clients"),
+    }
 }
 
 fn parse_semi_sync_source(

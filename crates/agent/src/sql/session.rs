@@ -29,7 +29,7 @@ pub(crate) const SESSION_SETTINGS: &str = "SET SESSION \
      SESSION show_gipk_in_create_table_and_information_schema=1, \
      NAMES utf8mb4 COLLATE utf8mb4_general_ci";
 /// Effectively unlimited.
-const NO_TIMEOUT: Duration = Duration::from_hours(8760);
+pub(super) const NO_TIMEOUT: Duration = Duration::from_hours(8760);
 
 /// A login or query failed.
 #[derive(Debug, thiserror::Error)]
@@ -138,11 +138,21 @@ impl Session {
         statement: &str,
         bound: Duration,
     ) -> Result<Vec<Row>, SqlError> {
+        let [rows] = self.query_batch(statement, bound).await?;
+        Ok(rows)
+    }
+
+    /// Runs `N` semicolon-separated statements in one round trip, and returns the rows of each.
+    pub(crate) async fn query_batch<const N: usize>(
+        &mut self,
+        statement: &str,
+        bound: Duration,
+    ) -> Result<[Vec<Row>; N], SqlError> {
         let mut conn = match self.conn.take() {
             Some(conn) => conn,
             None => self.connect(LOGIN_TIMEOUT).await?,
         };
-        match timeout(bound, conn.query::<Row, _>(statement)).await {
+        match timeout(bound, read_results(&mut conn, statement)).await {
             Ok(Ok(rows)) => {
                 self.conn = Some(conn);
                 Ok(rows)
@@ -206,6 +216,19 @@ impl Session {
     ) -> Result<(), SqlError> {
         self.query_with_timeout(statement, bound).await.map(drop)
     }
+}
+
+async fn read_results<const N: usize>(
+    conn: &mut Conn,
+    statement: &str,
+) -> Result<[Vec<Row>; N], mysql_async::Error> {
+    let mut results = conn.query_iter(statement).await?;
+    let mut sets = [const { Vec::new() }; N];
+    for rows in &mut sets {
+        *rows = results.collect().await?;
+    }
+    results.drop_result().await?;
+    Ok(sets)
 }
 
 /// Removes the password from a statement for use in error messages.

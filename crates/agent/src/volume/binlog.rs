@@ -7,6 +7,7 @@
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
 
 use gtid::{Gtid, GtidSet, Interval, Uuid};
+use serde::{Deserialize, Serialize};
 
 use no_op::NoOpGtids;
 
@@ -58,8 +59,8 @@ pub(crate) enum BinlogError {
     Io(#[from] io::Error),
 }
 
-/// The resumable state of a scan of one file.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+/// The resumable state of a scan of one file. Changing it changes the format of `scan_checkpoint`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct BinlogScan {
     /// The Previous_gtids event: transactions in earlier files.
     pub(crate) previous: GtidSet,
@@ -77,6 +78,7 @@ pub(crate) struct BinlogScan {
     pub(crate) complete: u64,
     /// Offset of the next event.
     next: u64,
+    #[serde(skip)]
     open: Option<OpenTransaction>,
 }
 
@@ -90,7 +92,7 @@ struct OpenTransaction {
 }
 
 /// GTID intervals in file order.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GtidSequence {
     intervals: Vec<GtidSet>,
     last: Option<Gtid>,
@@ -140,6 +142,11 @@ impl BinlogScan {
     /// Scans newly appended events. A partial event at the end is left for the next call.
     pub(crate) fn resume(&mut self, file: impl Read + Seek) -> Result<(), BinlogError> {
         self.resume_with_callback(file, |_, _| {})
+    }
+
+    /// Whether the scan ended inside a transaction.
+    pub(crate) const fn is_in_transaction(&self) -> bool {
+        self.open.is_some()
     }
 
     /// Adds this file's no-op transactions to `earlier` ones. This file takes precedence, because

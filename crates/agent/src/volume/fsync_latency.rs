@@ -17,7 +17,7 @@ use std::{
 use tokio::{task::spawn_blocking, time::sleep};
 use wire::FsyncLatency;
 
-use crate::{agent::Agent, lock};
+use crate::{agent::Agent, lock, schedule::sleep_aligned};
 
 /// Interval between writes, and between samples of an unfinished write.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
@@ -67,7 +67,7 @@ pub(crate) async fn monitor_latency(agent: Arc<Agent>) {
     loop {
         let result = monitor.probe().await;
         monitor.record_result(result);
-        sleep(SAMPLE_INTERVAL).await;
+        sleep_aligned(SAMPLE_INTERVAL).await;
     }
 }
 

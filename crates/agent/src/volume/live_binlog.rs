@@ -3,9 +3,10 @@
 //! a stalled rotation (fact 8).
 
 use std::{
-    collections::BTreeMap,
-    fs::File,
+    fs::{self, File},
+    io,
     path::{Path, PathBuf},
+    time::SystemTime,
 };
 
 use gtid::{GtidSet, Uuid};
@@ -14,6 +15,7 @@ use wire::{BinlogPosition, VolumeState, layout};
 use super::{
     binlog::{BinlogError, BinlogScan, no_op::NoOpGtids},
     on_disk::{VolumeScanError, read_log_index},
+    scan_checkpoint::{self, Scans},
 };
 
 /// The current binlog could not be read.
@@ -29,11 +31,23 @@ pub(crate) enum LiveBinlogError {
 
 /// Scan state of the last two binlogs. Reusing it lets the agent report an exit of mysqld quickly,
 /// regardless of file size.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct LiveBinlog {
-    scans: BTreeMap<PathBuf, BinlogScan>,
+    scans: Scans,
     /// Includes files that are no longer scanned.
     no_ops: NoOpGtids,
+    /// The index and the last binlog, as they were just before they were last read.
+    read_files: Vec<(PathBuf, Option<FileVersion>)>,
+    /// The last binlog at the previous check for growth.
+    checked: Option<FileVersion>,
+}
+
+/// A file's length and modification time.
+type FileVersion = (u64, SystemTime);
+
+fn file_version(path: &Path) -> Option<FileVersion> {
+    let metadata = fs::metadata(path).ok()?;
+    Some((metadata.len(), metadata.modified().ok()?))
 }
 
 impl LiveBinlog {
@@ -44,6 +58,32 @@ impl LiveBinlog {
             binlog.no_ops = NoOpGtids::from_set(&on_disk.no_op_gtids);
         }
         binlog
+    }
+
+    /// Starts from the saved scans, unless there are newer ones.
+    pub(crate) fn with_checkpoint(mut self, datadir: &Path, agent_dir: &Path) -> Self {
+        if self.scans.is_empty() {
+            self.scans = scan_checkpoint::load(datadir, agent_dir);
+        }
+        self
+    }
+
+    /// Saves the scans for [`Self::with_checkpoint`]. Performs blocking I/O.
+    pub(crate) fn save_checkpoint(self, agent_dir: &Path) -> io::Result<()> {
+        scan_checkpoint::save(agent_dir, self.scans)
+    }
+
+    /// Whether mysqld has written or rotated a binlog since the last read.
+    pub(crate) fn has_unread_changes(&self) -> bool {
+        let mut files = self.read_files.iter();
+        files.any(|(path, version)| file_version(path) != *version)
+    }
+
+    /// Whether the last binlog has changed since the previous call.
+    pub(crate) fn has_grown_since_last_check(&mut self) -> bool {
+        let last = self.read_files.last();
+        let version = last.and_then(|(path, _)| file_version(path));
+        std::mem::replace(&mut self.checked, version) != version
     }
 
     /// Returns the newest transactions of server `uuid` that change no data.
@@ -61,7 +101,13 @@ impl LiveBinlog {
         &mut self,
         datadir: &Path,
     ) -> Result<(BinlogPosition, GtidSet), LiveBinlogError> {
+        let with_version = |path: &PathBuf| (path.clone(), file_version(path));
+        let index = with_version(&datadir.join(format!("{}.index", layout::BINLOG_BASENAME)));
         let files = read_log_index(datadir, layout::BINLOG_BASENAME)?;
+        let read_files = [index]
+            .into_iter()
+            .chain(files.last().map(with_version))
+            .collect();
         let last_two = &files[files.len().saturating_sub(2)..];
         // Include the files that several rotations since the last call have left behind.
         let known = files.iter().rposition(|path| self.scans.contains_key(path));
@@ -88,6 +134,7 @@ impl LiveBinlog {
             found = Some((position, scan.gtids.clone()));
         }
         self.scans.retain(|path, _| last_two.contains(path));
+        self.read_files = read_files;
         found.ok_or(LiveBinlogError::NoFile)
     }
 }

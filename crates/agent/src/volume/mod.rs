@@ -11,4 +11,5 @@ pub(crate) mod lock;
 pub(crate) mod on_disk;
 pub(crate) mod purge;
 pub(crate) mod record;
+mod scan_checkpoint;
 pub(crate) mod truncation;

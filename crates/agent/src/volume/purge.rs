@@ -34,6 +34,8 @@ use plan::{AppliedGtids, Hold, Pressure, excess_files, plan_purge};
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// How often the free space is read between checks.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The interval while the server is idle and no binlog is due to be purged.
+const IDLE_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Limits the headers read and the duration of one `PURGE`.
 const BATCH_FILES_MAX: usize = 64;
 /// `PURGE` rewrites the binlog index, which needs space itself.
@@ -54,10 +56,14 @@ pub(crate) async fn monitor_log_space(agent: Arc<Agent>) {
     let mut purger = BinlogPurger {
         agent,
         warning_expiry: BTreeMap::new(),
+        has_excess: false,
     };
     let mut free_bytes = 0;
+    let mut changes = purger.agent.server_changes();
     loop {
-        free_bytes = wait_for_check(&purger.agent.options, free_bytes).await;
+        if purger.has_excess || changes.wait(IDLE_CHECK_INTERVAL).await {
+            free_bytes = wait_for_check(&purger.agent.options, free_bytes).await;
+        }
         purger.expire_warnings();
         let (Some(running), MysqldState::Running { server }) =
             (purger.agent.running(), purger.agent.state().mysqld)
@@ -100,6 +106,8 @@ async fn wait_for_check(options: &Options, previous_free_bytes: u64) -> u64 {
 struct BinlogPurger {
     agent: Arc<Agent>,
     warning_expiry: BTreeMap<&'static str, Instant>,
+    /// The last check found binlogs to purge.
+    has_excess: bool,
 }
 
 impl BinlogPurger {
@@ -116,7 +124,8 @@ impl BinlogPurger {
                 operation: "read the binlogs",
                 source,
             })?;
-        if excess.gtids.is_empty() {
+        self.has_excess = !excess.gtids.is_empty();
+        if !self.has_excess {
             return Ok(());
         }
         // `PURGE` can hang behind stalled commits (fact 8).

@@ -28,6 +28,7 @@ mod no_op_transactions;
 mod replica;
 mod settings;
 mod startup;
+mod steady_mode;
 mod strictness;
 mod switchover;
 mod tier;

@@ -69,7 +69,11 @@ impl FileTailer {
     }
 
     fn read_chunk(&mut self) -> io::Result<Vec<u8>> {
-        if self.file.metadata()?.size() < self.read {
+        let size = self.file.metadata()?.size();
+        if size == self.read {
+            return Ok(Vec::new());
+        }
+        if size < self.read {
             // The file was truncated externally.
             (self.read, self.freed) = (0, 0);
         }

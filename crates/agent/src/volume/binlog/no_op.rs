@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use gtid::{Gtid, GtidSet, Interval, Uuid};
+use serde::{Deserialize, Serialize};
 
 use super::{ByteReader, matches_keyword, query_text};
 
@@ -15,8 +16,21 @@ const CHECKSUM_BYTES: usize = 4;
 
 /// The newest consecutive no-op transactions of each server. Older ones are dropped to bound the
 /// size: the data change that follows them is errant if they are.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "GtidSet", into = "GtidSet")]
 pub(crate) struct NoOpGtids(BTreeMap<Uuid, Interval>);
+
+impl From<GtidSet> for NoOpGtids {
+    fn from(set: GtidSet) -> Self {
+        Self::from_set(&set)
+    }
+}
+
+impl From<NoOpGtids> for GtidSet {
+    fn from(no_ops: NoOpGtids) -> Self {
+        no_ops.to_set()
+    }
+}
 
 impl NoOpGtids {
     pub(super) fn push(&mut self, gtid: &Gtid) {
