@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use drills::bench::{BenchScenario, bench, table};
-use xtask::tests::{measure_backup, measure_rejoin};
+use xtask::tests::{measure_backup, measure_idle, measure_rejoin};
 
 use super::TaskResult;
 
@@ -26,6 +26,12 @@ enum Benchmark {
         #[arg(long, default_value_t = 200)]
         megabytes: u64,
     },
+    /// Measure the CPU time of idle agents and their mysqld, and start-up. Needs no Kubernetes.
+    Idle {
+        /// The `katazuke` binary to measure, such as a release build. Defaults to a debug build.
+        #[arg(long)]
+        binary: Option<std::path::PathBuf>,
+    },
     /// Compare binary log truncation and re-cloning for rejoining a former primary. Needs no
     /// Kubernetes.
     Rejoin {
@@ -38,6 +44,7 @@ enum Benchmark {
 pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     match arguments.what {
         Some(Benchmark::Backup { megabytes }) => measure_backup(megabytes)?,
+        Some(Benchmark::Idle { ref binary }) => measure_idle(binary.as_deref())?,
         Some(Benchmark::Rejoin { megabytes }) => measure_rejoin(megabytes)?,
         None => println!("\n{}", table(&bench(&arguments.parts)?)),
     }

@@ -183,6 +183,16 @@ pub fn measure_backup(megabytes: u64) -> Result<(), StepError> {
     run_with_timeout(with_mysqld(&mut command, MysqlImage::default())?, 120)
 }
 
+/// `cargo xtask bench idle`: measures the CPU time of idle agents and their start-up.
+pub fn measure_idle(binary: Option<&std::path::Path>) -> Result<(), StepError> {
+    let mut command = cargo("bench --profile dev --workspace --bench idle --");
+    if let Some(binary) = binary {
+        // Cargo runs benchmarks in the directory of their package.
+        command.arg("--binary").arg(project_root().join(binary));
+    }
+    run_with_timeout(with_mysqld(&mut command, MysqlImage::default())?, 30)
+}
+
 /// `cargo xtask bench rejoin`: compares binary log truncation with a new clone.
 pub fn measure_rejoin(megabytes: u64) -> Result<(), StepError> {
     let mut command = cargo("bench --profile dev --workspace --bench rejoin -- --megabytes");

@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
     process::{Child, Command, ExitStatus, Stdio},
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicU16, Ordering},
     },
     time::{Duration, Instant},
@@ -31,6 +31,9 @@ use wire::{AgentState, CommandRequest, CommandResponse, WatchFrame, layout};
 
 use super::wrappers::{User, write_mysqld_wrapper};
 use super::{CLUSTER_UID, WAIT_TIMEOUT, pki::TestCa};
+
+/// A `katazuke` binary to run instead of the agent that was built with the tests.
+pub static KATAZUKE_BINARY: OnceLock<String> = OnceLock::new();
 
 pub struct Instance {
     pub ordinal: usize,
@@ -136,7 +139,8 @@ impl Instance {
             .append(true)
             .open(self.path("log"))
             .unwrap();
-        let program = env!("CARGO_BIN_EXE_katazuke-agent");
+        let katazuke = KATAZUKE_BINARY.get().map(String::as_str);
+        let program = katazuke.unwrap_or(env!("CARGO_BIN_EXE_katazuke-agent"));
         let user = self.uid.map_or(User::Root, |_| User::Other);
         let mysqld = write_mysqld_wrapper(&self.directory, user);
         let mut command = match self.uid {
@@ -156,6 +160,7 @@ impl Instance {
             }
         };
         command
+            .args(katazuke.map(|_| "agent"))
             .args([
                 "run",
                 "--instance",

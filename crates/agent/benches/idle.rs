@@ -1,0 +1,177 @@
+//! `cargo xtask bench idle`: measures the CPU time of an idle primary and replica, and compares it
+//! with an identical pair whose agents were killed. Then measures start-up with a small and a large
+//! binlog. Uses temporary mysqld processes on loopback.
+
+#![allow(
+    clippy::unwrap_used,
+    clippy::panic,
+    reason = "a failed step ends the measurement"
+)]
+
+#[path = "../tests/mysqld/tier/mod.rs"]
+mod tier;
+
+use std::{
+    collections::BTreeMap,
+    ffi::OsString,
+    fs,
+    time::{Duration, Instant},
+};
+
+use mysql_async::prelude::Queryable;
+use nix::sys::signal::Signal;
+use tier::{Cluster, instance::Instance};
+use tokio::time::sleep;
+use wire::{Command, VolumeState};
+
+const IDLE_CLIENTS: usize = 500;
+/// Longer than active mode and the checks that follow it.
+const SETTLING_TIME: Duration = Duration::from_secs(20);
+const MEASURING_TIME: Duration = Duration::from_secs(30);
+const LARGE_BINLOG_MEGABYTES: u32 = 256;
+
+fn main() {
+    if let Some(binary) = std::env::args().skip_while(|it| it != "--binary").nth(1) {
+        tier::instance::KATAZUKE_BINARY.set(binary).unwrap();
+    }
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .enable_all()
+        .build()
+        .unwrap();
+    runtime.block_on(measure_idle());
+    runtime.block_on(measure_startup());
+}
+
+async fn measure_idle() {
+    let start = || Cluster::start_writable_with(2, &["max_connections=1000"]);
+    let (managed, mut unmanaged) = tokio::join!(start(), start());
+    for cluster in [&managed, &unmanaged] {
+        cluster.execute(1, Command::ServeReads).await;
+    }
+    for instance in &mut unmanaged.instances {
+        instance.kill_agent();
+    }
+    for instance in &managed.instances {
+        let mut stream = instance.watch().await.unwrap();
+        tokio::spawn(async move { while stream.next().await.is_ok() {} });
+    }
+    println!("CPU time in percent of one core, over {MEASURING_TIME:?}");
+    println!("clients  instance   agent  mysqld  unmanaged  difference");
+    let mut clients = Vec::new();
+    for count in [0, IDLE_CLIENTS] {
+        for instance in managed.instances.iter().chain(&unmanaged.instances) {
+            for _ in 0..count {
+                clients.push(instance.auditor_client().await.unwrap());
+            }
+        }
+        sleep(SETTLING_TIME).await;
+        let meters = [0, 1].map(|ordinal| {
+            let instance = &managed.instances[ordinal];
+            [
+                agent_pid(instance),
+                instance.mysqld_pid().to_string(),
+                unmanaged.instances[ordinal].mysqld_pid().to_string(),
+            ]
+            .map(CpuMeter::start)
+        });
+        sleep(MEASURING_TIME).await;
+        for (role, meters) in ["primary", "replica"].into_iter().zip(meters) {
+            let [agent, mysqld, alone] = meters.map(|meter| meter.percent());
+            let extra = mysqld - alone;
+            println!("{count:7}  {role:8} {agent:7.2} {mysqld:7.2} {alone:10.2} {extra:11.2}");
+        }
+    }
+}
+
+fn agent_pid(instance: &Instance) -> String {
+    instance.process.as_ref().unwrap().id().to_string()
+}
+
+/// Measures the CPU time of a process.
+struct CpuMeter {
+    pid: String,
+    started: Instant,
+    before: BTreeMap<OsString, Duration>,
+}
+
+impl CpuMeter {
+    fn start(pid: String) -> Self {
+        Self {
+            before: thread_times(&pid),
+            started: Instant::now(),
+            pid,
+        }
+    }
+
+    fn percent(&self) -> f64 {
+        let since_start = |(thread, time): (OsString, Duration)| {
+            time.saturating_sub(self.before.get(&thread).copied().unwrap_or_default())
+        };
+        let used: Duration = thread_times(&self.pid).into_iter().map(since_start).sum();
+        100.0 * used.div_duration_f64(self.started.elapsed())
+    }
+}
+
+fn thread_times(pid: &str) -> BTreeMap<OsString, Duration> {
+    let threads = fs::read_dir(format!("/proc/{pid}/task")).unwrap().flatten();
+    let read = |thread: fs::DirEntry| {
+        let text = fs::read_to_string(thread.path().join("schedstat")).ok()?;
+        let nanoseconds = text.split(' ').next()?.parse().ok()?;
+        Some((thread.file_name(), Duration::from_nanos(nanoseconds)))
+    };
+    threads.filter_map(read).collect()
+}
+
+/// The bytes that a process has read, from any source.
+fn bytes_read(pid: &str) -> u64 {
+    let text = fs::read_to_string(format!("/proc/{pid}/io")).unwrap();
+    let mut lines = text.lines();
+    let bytes = lines.find_map(|line| line.strip_prefix("rchar: "));
+    bytes.unwrap().parse().unwrap()
+}
+
+async fn measure_startup() {
+    let mut cluster = Cluster::start_writable(1).await;
+    println!("\nStart-up after both processes were killed");
+    println!("binlog  volume reported  agent CPU until mysqld runs  bytes read");
+    for megabytes in [0, LARGE_BINLOG_MEGABYTES] {
+        write_binlog(&cluster.instances[0], megabytes).await;
+        sleep(SETTLING_TIME).await;
+        let instance = &mut cluster.instances[0];
+        instance.kill_agent();
+        instance.signal_mysqld(Signal::SIGKILL);
+        // The volume stays locked until mysqld has exited.
+        sleep(Duration::from_secs(1)).await;
+        let started = Instant::now();
+        instance.start();
+        let has_data = |state: &wire::AgentState| matches!(state.volume, VolumeState::Data { .. });
+        instance.wait_for_state("data", has_data).await;
+        let (reported, pid) = (started.elapsed(), agent_pid(instance));
+        let mut stream = instance.watch().await.unwrap();
+        cluster.execute(0, Command::Boot).await;
+        while !stream
+            .next()
+            .await
+            .unwrap()
+            .state
+            .is_some_and(|state| matches!(state.mysqld, wire::MysqldState::Running { .. }))
+        {
+        }
+        let cpu: Duration = thread_times(&pid).into_values().sum();
+        let bytes = bytes_read(&pid);
+        println!("{megabytes:3} MB {reported:16.0?} {cpu:28.0?} {bytes:11}");
+        cluster.execute(0, Command::Open { k: 0 }).await;
+    }
+}
+
+/// Writes about one megabyte per statement, without growing the table.
+async fn write_binlog(instance: &Instance, megabytes: u32) {
+    let mut client = instance.client().await.unwrap();
+    let create = "CREATE TABLE IF NOT EXISTS t (id INT PRIMARY KEY, n INT, filler TEXT)";
+    let fill = "REPLACE INTO t WITH RECURSIVE ids AS (SELECT 1 AS id UNION ALL SELECT id+1 \
+                FROM ids WHERE id<100) SELECT id, 0, REPEAT('x', 5000) FROM ids";
+    let updates = (0..megabytes).map(|_| "UPDATE t SET n=n+1");
+    for statement in [create, fill].into_iter().chain(updates) {
+        client.query_drop(statement).await.unwrap();
+    }
+}
