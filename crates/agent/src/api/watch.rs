@@ -1,12 +1,13 @@
 //! The watch stream. Significant changes, and all changes in active mode, are sent immediately.
-//! Otherwise replication progress and load statistics are coalesced and sent with a heartbeat.
+//! Otherwise replication progress and load statistics are coalesced and sent with a heartbeat, and
+//! heartbeats without news are sent as rarely as the operator allows.
 
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use axum::{
     body::{Body, Bytes},
     extract::State,
-    http::header::CONTENT_TYPE,
+    http::{Uri, header::CONTENT_TYPE},
     response::{IntoResponse, Response},
 };
 use futures::stream;
@@ -15,10 +16,10 @@ use tokio::{
     sync::watch,
     time::{Instant, timeout_at},
 };
-use wire::{AgentState, HostAddresses, MysqldState};
+use wire::{AgentState, HostAddresses, MysqldState, WatchFrame};
 
 use crate::agent::{Agent, state_change::StateChange};
-use crate::schedule::next_tick;
+use crate::schedule::{TICK, next_tick};
 
 /// How long after the tick a heartbeat waits for that tick's poll.
 const HEARTBEAT_DELAY_MAX: Duration = Duration::from_millis(8);
@@ -26,12 +27,17 @@ const COALESCING_INTERVAL: Duration = Duration::from_secs(2);
 /// The operator assumes that a responsive primary's GTIDs are newer than the comparison delay
 /// (re-5). This limit leaves room for one more heartbeat interval and for network delay.
 const PROGRESS_AGE_MAX: Duration = Duration::from_millis(COMPARISON_DELAY_MILLISECONDS * 3 / 5);
+/// A longer silence of mysqld or its source is reported with every heartbeat.
+const NORMAL_SILENCE_MILLISECONDS: u64 = 750;
 
 struct WatchStream {
     agent: Arc<Agent>,
     flushes: watch::Receiver<u64>,
     flushes_seen: u64,
     next_heartbeat: Instant,
+    /// The longest interval between frames that the operator allows.
+    idle_interval: Duration,
+    last_frame_at: Instant,
     sent: Option<SentState>,
 }
 
@@ -51,7 +57,7 @@ impl Drop for WatchStream {
     }
 }
 
-pub(super) async fn handle_watch(State(agent): State<Arc<Agent>>) -> Response {
+pub(super) async fn handle_watch(State(agent): State<Arc<Agent>>, uri: Uri) -> Response {
     let flushes = agent.subscribe_to_flushes();
     agent.operator_presence.stream_opened();
     let watch = WatchStream {
@@ -59,10 +65,12 @@ pub(super) async fn handle_watch(State(agent): State<Arc<Agent>>) -> Response {
         flushes,
         flushes_seen: 0,
         next_heartbeat: Instant::now(),
+        idle_interval: idle_interval(uri.query().unwrap_or_default()),
+        last_frame_at: Instant::now(),
         sent: None,
     };
     let lines = stream::unfold(watch, |mut watch| async {
-        let line = watch.next_frame().await?;
+        let line = watch.next_line().await?;
         Some((Ok::<_, Infallible>(line), watch))
     });
     (
@@ -72,9 +80,44 @@ pub(super) async fn handle_watch(State(agent): State<Arc<Agent>>) -> Response {
         .into_response()
 }
 
+/// Reads the interval from the request's query, and leaves a fifth of it for network delay.
+fn idle_interval(query: &str) -> Duration {
+    let mut pairs = query.split('&').filter_map(|pair| pair.split_once('='));
+    let value = pairs.find(|(name, _)| *name == wire::IDLE_HEARTBEAT_PARAMETER);
+    let milliseconds: u64 = value.and_then(|(_, it)| it.parse().ok()).unwrap_or(0);
+    Duration::from_millis(milliseconds.min(wire::IDLE_HEARTBEAT_MILLISECONDS_MAX) * 4 / 5)
+}
+
+fn has_news(frame: &WatchFrame) -> bool {
+    let silence = frame.source_silent_milliseconds.unwrap_or(0);
+    frame.state.is_some()
+        || silence.max(frame.unanswered_milliseconds) > NORMAL_SILENCE_MILLISECONDS
+}
+
 impl WatchStream {
-    /// The next urgent change, or a heartbeat.
-    async fn next_frame(&mut self) -> Option<Bytes> {
+    async fn next_line(&mut self) -> Option<Bytes> {
+        let frame = loop {
+            let frame = self.next_frame().await?;
+            let can_wait = self.last_frame_at.elapsed() + TICK <= self.idle_interval;
+            if !can_wait || has_news(&frame) || self.agent.is_active() {
+                break frame;
+            }
+        };
+        self.last_frame_at = Instant::now();
+        let mut line = serde_json::to_vec(&frame).ok()?;
+        line.push(b'\n');
+        if let Some(state) = frame.state {
+            self.sent = Some(SentState {
+                state: *state,
+                at: self.last_frame_at,
+                unanswered: Duration::from_millis(frame.unanswered_milliseconds),
+            });
+        }
+        Some(line.into())
+    }
+
+    /// The next urgent change, or the heartbeat of the next tick.
+    async fn next_frame(&mut self) -> Option<WatchFrame> {
         let is_flush = loop {
             if let Ok(changed) = timeout_at(self.next_heartbeat, self.flushes.changed()).await {
                 changed.ok()?;
@@ -99,16 +142,7 @@ impl WatchStream {
             let send = !self.is_sent(state) && (is_flush || self.sent.as_ref().is_none_or(is_due));
             send.then(|| Box::new(state.clone()))
         });
-        let mut line = serde_json::to_vec(&frame).ok()?;
-        line.push(b'\n');
-        if let Some(state) = frame.state {
-            self.sent = Some(SentState {
-                state: *state,
-                at: now,
-                unanswered: Duration::from_millis(frame.unanswered_milliseconds),
-            });
-        }
-        Some(line.into())
+        Some(frame)
     }
 
     fn is_sent(&self, state: &AgentState) -> bool {
@@ -135,11 +169,22 @@ mod tests {
 
     use super::*;
     use crate::agent::state_change::tests::replica_with;
-    use crate::schedule::TICK;
 
     #[test]
     fn heartbeats_stay_within_the_limit_of_the_protocol() {
         assert!(TICK + HEARTBEAT_DELAY_MAX < Duration::from_millis(wire::HEARTBEAT_MILLISECONDS));
+    }
+
+    #[test]
+    fn only_the_operator_can_lengthen_the_heartbeat_interval() {
+        for (query, milliseconds) in [
+            ("", 0),
+            ("idleHeartbeat=x", 0),
+            ("a=1&idleHeartbeat=500", 400),
+            ("idleHeartbeat=60000", 1000),
+        ] {
+            assert_eq!(idle_interval(query).as_millis(), milliseconds, "{query}");
+        }
     }
 
     #[test]
