@@ -74,6 +74,7 @@ pub(crate) async fn serve(
             .route(wire::PATH_COMMAND, post(handle_command))
             .route(wire::PATH_WATCH, get(watch::handle_watch))
             .route(wire::PATH_HOSTS, post(handle_hosts))
+            .route(wire::PATH_EXPEDITE, post(handle_expedite))
             .route(wire::PATH_CONFIG_VALIDATION, post(handle_config_validation))
             .with_state(Arc::clone(&agent)),
         peers: Router::new()
@@ -211,6 +212,11 @@ async fn handle_hosts(
     Json(addresses): Json<HostAddresses>,
 ) -> Json<()> {
     agent.hosts.replace_entries(&addresses);
+    Json(())
+}
+
+async fn handle_expedite(State(agent): State<Arc<Agent>>) -> Json<()> {
+    agent.expedite();
     Json(())
 }
 

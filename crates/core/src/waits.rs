@@ -56,6 +56,9 @@ pub const CATCH_UP_TIMEOUT_MILLISECONDS: u64 = 5_000;
 /// by a second (`minSyncPeriod`), and a client that connected then would fail every write.
 pub const ENDPOINT_DRAIN_MILLISECONDS: u64 = 2_000;
 
+/// How long a promotion relies on the members alone before other instances may rejoin.
+pub const REJOIN_DELAY_MILLISECONDS: u64 = 1_000;
+
 /// The timed conditions that currently hold.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TimedConditions {

@@ -56,6 +56,9 @@ pub const PATH_CONFIG_VALIDATION: &str = "/v1/trial";
 /// `POST` the current [`HostAddresses`], which apply until no operator is connected. Old agents
 /// lack this route.
 pub const PATH_HOSTS: &str = "/v1/hosts";
+/// `POST` `null` to have progress reported as fast as possible for a second, or until the next
+/// command. Old agents lack this route.
+pub const PATH_EXPEDITE: &str = "/v1/expedite";
 
 /// The IP address of each instance's Pod, by DNS name.
 pub type HostAddresses = std::collections::BTreeMap<String, std::net::IpAddr>;

@@ -117,7 +117,7 @@ fn respond(
         cluster.instance(ordinal)?.watch(connection, *stream);
         return Ok(());
     }
-    let response = if serde_json::from_slice::<HostAddresses>(body).is_ok() {
+    let response = if serde_json::from_slice::<Option<HostAddresses>>(body).is_ok() {
         serde_json::to_vec(&())?
     } else if let Ok(command) = serde_json::from_slice(body) {
         serde_json::to_vec(&cluster.execute(ordinal, &command)?)?

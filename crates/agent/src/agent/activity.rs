@@ -11,10 +11,12 @@ use crate::schedule::sleep_aligned;
 
 /// How long the agent stays active after a command or a significant change.
 const ACTIVE_DURATION: Duration = Duration::from_secs(5);
+const EXPEDITED_DURATION: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(super) struct Activity {
     active_until: Mutex<Instant>,
+    expedited_until: Mutex<Option<Instant>>,
     /// Wakes the watch streams. Counts the requests to flush them.
     flushes: watch::Sender<u64>,
     changes: watch::Sender<()>,
@@ -24,6 +26,7 @@ impl Activity {
     pub(super) fn new() -> Self {
         Self {
             active_until: Mutex::new(Instant::now() + ACTIVE_DURATION),
+            expedited_until: Mutex::default(),
             flushes: watch::Sender::new(0),
             changes: watch::Sender::new(()),
         }
@@ -62,6 +65,23 @@ impl Agent {
         let active_until = *lock(&self.activity.active_until);
         Instant::now() < active_until
             || self.read_state(|state| state.job.is_some() || state.terminating)
+    }
+
+    /// Polls at the highest rate, because writes are blocked until this replica has caught up.
+    pub(crate) fn expedite(&self) {
+        *lock(&self.activity.expedited_until) = Some(Instant::now() + EXPEDITED_DURATION);
+        self.activate();
+        if let Some(running) = self.running() {
+            running.poll_trigger.notify_one();
+        }
+    }
+
+    pub(crate) fn stop_expediting(&self) {
+        *lock(&self.activity.expedited_until) = None;
+    }
+
+    pub(crate) fn is_expedited(&self) -> bool {
+        lock(&self.activity.expedited_until).is_some_and(|until| Instant::now() < until)
     }
 
     /// Makes the watch streams send any change that they have deferred.

@@ -275,7 +275,8 @@ pub(crate) async fn enable_primary_reads(
     Ok(CommandOutcome::Done)
 }
 
-/// Sets `offline_mode` and waits briefly for clients to disconnect.
+/// Sets `offline_mode` and waits briefly for clients to disconnect, except during a change of
+/// primary, when the wait would prolong the write downtime.
 pub(crate) async fn disable_client_access(
     context: &mut CommandSession<'_>,
 ) -> Result<CommandOutcome, CommandError> {
@@ -283,6 +284,10 @@ pub(crate) async fn disable_client_access(
         .session
         .execute("SET GLOBAL offline_mode=ON")
         .await?;
+    let topology = context.agent.state().last_topology;
+    if topology.is_some_and(|stored| stored.topology.transition.is_some()) {
+        return Ok(CommandOutcome::Done);
+    }
     let deadline = Instant::now() + GRACE_PERIOD;
     loop {
         let rows = context

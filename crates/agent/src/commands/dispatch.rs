@@ -30,6 +30,7 @@ const REFRESH_TIMEOUT: Duration = Duration::from_secs(1);
 /// Executes a command and returns its outcome with the resulting state.
 pub(crate) async fn handle_request(agent: &Arc<Agent>, request: CommandRequest) -> CommandResponse {
     let stamp = request.revision;
+    agent.stop_expediting();
     agent.activate();
     let outcome = match validate_and_execute(agent, &request).await {
         Ok(outcome) => outcome,

@@ -25,7 +25,7 @@ use crate::sql::{quote, session::column_text};
 /// How long to wait for the receiver to connect. A timeout is not an error: the published state
 /// shows the result.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(4);
 
 /// Replicates from `source` with semi-sync disabled.
 pub(crate) async fn start_replication(

@@ -25,6 +25,7 @@ use crate::sql::session::{Session, SqlError};
 use plan::{AUDIT_INTERVAL, PAUSE_CHECK_INTERVAL, Pace, PauseDetector, PollInputs, PollStep};
 
 const ACTIVE_POLL_INTERVAL: Duration = Duration::from_millis(150);
+const EXPEDITED_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Polls at once when mysqld logs an error or a replication event in steady mode. Never returns.
 pub(super) async fn follow_error_log(agent: &Agent, running: &RunningMysqld) {
@@ -135,8 +136,11 @@ impl<'a> Poller<'a> {
     async fn wait_for_next_poll(&mut self) -> Result<(), SqlError> {
         if self.agent.is_active() {
             self.pause = PauseDetector::default();
-            self.is_triggered_before(Instant::now() + ACTIVE_POLL_INTERVAL)
-                .await;
+            let interval = match self.agent.is_expedited() {
+                true => EXPEDITED_POLL_INTERVAL,
+                false => ACTIVE_POLL_INTERVAL,
+            };
+            self.is_triggered_before(Instant::now() + interval).await;
             return Ok(());
         }
         let tick = next_tick(Instant::now());

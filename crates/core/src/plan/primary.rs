@@ -15,7 +15,7 @@ use crate::replication::semisync::{
 use crate::replication::unlogged_gtids::missing_unlogged_gtids;
 use crate::replication::uuid_renewal::{UuidRenewalStep, uuid_renewal_step};
 use crate::situation::degraded_reasons::is_acker_lagging;
-use crate::waits::{may_serve_reads_early, should_fall_back_to_async};
+use crate::waits::{REJOIN_DELAY_MILLISECONDS, may_serve_reads_early, should_fall_back_to_async};
 
 /// Restarts the recorded primary in place (re-1).
 pub(super) fn resume(observed: &Classified<'_>) -> PlanBuilder {
@@ -107,22 +107,35 @@ pub(super) fn promote(observed: &Classified<'_>) -> PlanBuilder {
     steps.set_record(super::scale_down::lower_required_acks(observed));
     let is_source =
         server.replication.is_none() && server.semi_sync == (record.k > 0).then_some(record.k);
+    let members_suffice = can_members_enable_writes(observed);
+    let mut replica_steps = join::plan_replicas(observed);
+    if members_suffice {
+        replica_steps
+            .actions
+            .retain(|it| !is_rejoin_step(record, it));
+    }
     if !(is_source && server.as_of_version >= since) {
         let promote = AgentCommand::Promote {
             until: record.watermark.clone(),
             k: record.k,
         };
         steps.send(observed, primary.ordinal, promote);
+        if members_suffice && server.access == ClientAccess::Reads {
+            // A primary that rejects logins can be labeled before it accepts writes.
+            steps.send(observed, primary.ordinal, AgentCommand::CloseReads);
+        }
         // Replicas may attach meanwhile, because promotion does not change the binlog. Their ACKs
         // must wait for source semi-sync. A writable former primary is killed immediately.
-        let others = join::plan_replicas(observed).actions.into_iter();
+        let others = replica_steps.actions.into_iter();
         steps
             .actions
             .extend(others.filter(is_allowed_during_promotion));
         return steps;
     }
-    steps.set_record(join::admit_replica(observed));
-    steps.extend(join::plan_replicas(observed));
+    if !members_suffice {
+        steps.set_record(join::admit_replica(observed));
+    }
+    steps.extend(replica_steps);
     if attached_ackers(observed).len() >= record.k as usize && is_fully_replicated(observed, server)
     {
         steps.send(
@@ -140,6 +153,25 @@ pub(super) fn promote(observed: &Classified<'_>) -> PlanBuilder {
         apply_read_policy(observed, server, &mut steps);
     }
     steps
+}
+
+/// Whether the members are expected to acknowledge shortly. Other instances then rejoin after the
+/// promotion, because each pass waits for its slowest command.
+fn can_members_enable_writes(observed: &Observed) -> bool {
+    let record = &observed.record;
+    let members = record
+        .ackers
+        .iter()
+        .filter_map(|it| observed.server(it.ordinal));
+    let complete = members.filter(|server| server.received().contains(&record.watermark));
+    record.k > 0
+        && complete.count() >= record.k as usize
+        && observed.waits.unwritable_milliseconds < REJOIN_DELAY_MILLISECONDS
+}
+
+fn is_rejoin_step(record: &Record, action: &Action) -> bool {
+    matches!(action, Action::SendCommand { to, command, .. }
+        if record.acker(*to).is_none() && *command != AgentCommand::FenceSelf)
 }
 
 /// Applies `spec.reads` to a primary that cannot accept writes yet (section 9).

@@ -5,11 +5,14 @@
 //!
 //! - A primary with a reachable agent keeps its label while it rejects logins, until it serves
 //!   again or its successor is labeled.
+//! - A replica keeps its label for `silenceSeconds` after losing its source.
 //! - The successor is labeled before it accepts writes.
 //! - It stops receiving read traffic one pass later, so that the primary Service changes first.
 
+use gtid::Uuid;
+
 use crate::action::Action;
-use crate::observed::{ClientAccess, Instance, Observed, Role, Seen, Server};
+use crate::observed::{ClientAccess, Instance, Observed, ReceiverState, Role, Seen, Server};
 use crate::record::{Ordinal, Transition, TransitionPhase};
 use crate::replication::read_lag::is_excluded_for_lag;
 use crate::requests::manual_fence;
@@ -174,5 +177,25 @@ fn serves_reads(observed: &Observed, ordinal: Ordinal, server: &Server) -> bool 
         && !observed.is_unresponsive(ordinal)
         && replication.applier_error.is_none()
         && server.filtered.is_none()
-        && (attached || in_transition)
+        && (attached || in_transition || has_just_lost_source(observed, ordinal, primary.uuid))
+}
+
+/// Whether a labeled replica is reconnecting to a primary that it reached within `silenceSeconds`.
+/// A replica can report a crash before the primary's own agent does.
+fn has_just_lost_source(observed: &Observed, ordinal: Ordinal, primary: Uuid) -> bool {
+    let pod = observed
+        .instances
+        .get(&ordinal)
+        .and_then(|it| it.pod.present());
+    let replication = observed
+        .server(ordinal)
+        .and_then(|it| it.replication.as_ref());
+    let silence = observed
+        .agent(ordinal)
+        .and_then(|it| it.source_silent_milliseconds);
+    pod.is_some_and(|pod| pod.role == Some(Role::Replica))
+        && replication.is_some_and(|replication| {
+            replication.source == Some(primary) && replication.receiver == ReceiverState::Connecting
+        })
+        && silence.is_some_and(|silence| silence < observed.spec.silence_milliseconds)
 }

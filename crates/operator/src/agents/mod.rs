@@ -30,6 +30,8 @@ pub use link::AgentAddress;
 use link::{AgentConnector, AgentLink, LinkState};
 pub use state_cache::{AgentSnapshot, ReachableAgent};
 
+const EXPEDITE_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// The heartbeat interval to request from agents. It must be well below `silenceSeconds`.
 pub(crate) fn heartbeat_interval(silence_seconds: i32) -> Duration {
     Duration::from_millis(match silence_seconds {
@@ -288,6 +290,16 @@ impl AgentClient {
             Ok(reply) => Ok(reply?),
             Err(_) => Err(AgentRequestError::Timeout(timeout.as_millis())),
         }
+    }
+
+    /// Asks for faster progress reports, without waiting. An agent that misses this reports later.
+    pub(crate) fn expedite(self) {
+        tokio::spawn(async move {
+            let request = self.shared.query::<(), ()>(wire::PATH_EXPEDITE, &());
+            if let Ok(Err(error)) = tokio::time::timeout(EXPEDITE_TIMEOUT, request).await {
+                tracing::debug!(%error, "failed to request faster progress reports");
+            }
+        });
     }
 
     /// Asks the agent to validate a MySQL configuration without applying it.

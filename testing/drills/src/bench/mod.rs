@@ -84,7 +84,7 @@ pub fn bench(parts: &[BenchScenario]) -> Result<Vec<FaultTimings>, DemoError> {
     let mut writer = start_writer(&harness, &name, "katazuke_floor")?;
     let mut script = FloorScript::take_over(&harness, &name, &account)?;
     for (part, fault) in parts.iter().filter_map(|it| Some((*it, it.fault()?))) {
-        print_median_run(fault.title(), &report.steps, &history, &actions);
+        print_breakdowns(fault.title(), &report.steps, &history, &actions);
         if let Some(row) = rows.iter_mut().find(|row| row.title == fault.title()) {
             row.floor = script.measure(part, &mut writer)?;
         }
@@ -95,7 +95,7 @@ pub fn bench(parts: &[BenchScenario]) -> Result<Vec<FaultTimings>, DemoError> {
     Ok(rows)
 }
 
-fn print_median_run(
+fn print_breakdowns(
     title: &str,
     steps: &[StepMeasurement],
     history: &WriteHistory,
@@ -103,9 +103,14 @@ fn print_median_run(
 ) {
     let mut runs: Vec<_> = steps.iter().filter(|step| step.title == title).collect();
     runs.sort_by_key(|step| step.gap_milliseconds);
-    let median = runs.get(runs.len() / 2);
-    if let Some(gap) = median.and_then(|it| write_gap(history, it.since_micros, it.until_micros)) {
-        println!("\n{}", phases::breakdown(title, &gap, actions));
+    for (label, run) in [
+        ("median", runs.get(runs.len() / 2)),
+        ("slowest", runs.last()),
+    ] {
+        if let Some(gap) = run.and_then(|it| write_gap(history, it.since_micros, it.until_micros)) {
+            let title = format!("{title}, {label} run");
+            println!("\n{}", phases::breakdown(&title, &gap, actions));
+        }
     }
 }
 

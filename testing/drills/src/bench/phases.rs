@@ -6,7 +6,7 @@ use testbed::terminal::Table;
 use testbed::workload::DowntimeInterval;
 
 /// The characters of an action that are shown.
-const ACTION_WIDTH: usize = 70;
+const ACTION_WIDTH: usize = 40;
 
 #[derive(Deserialize)]
 struct LogRecord {
@@ -36,14 +36,14 @@ fn parse_action(line: &str) -> Option<(u64, String)> {
 
 /// Lists the actions within the gap, in milliseconds after the last acknowledged write.
 pub(super) fn breakdown(title: &str, gap: &DowntimeInterval, actions: &[(u64, String)]) -> Table {
-    let mut table = Table::new(&["ms", "took", title]);
+    let mut table = Table::new(&[title, "ms", "took"]);
     let end = (gap.until_micros, "first acknowledged write".to_owned());
     let within = |(at, _): &&(u64, String)| (gap.from_micros..gap.until_micros).contains(at);
     let mut previous = 0;
     for (at, action) in actions.iter().filter(within).chain([&end]) {
         let at = (at - gap.from_micros) / 1000;
         let action = action.chars().take(ACTION_WIDTH).collect();
-        table.row([at.to_string(), format!("+{}", at - previous), action]);
+        table.row([action, at.to_string(), format!("+{}", at - previous)]);
         previous = at;
     }
     table

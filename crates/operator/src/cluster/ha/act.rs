@@ -23,7 +23,7 @@ use wire::CommandOutcome;
 
 use super::error::ActionError;
 use super::observe::labels_for_role;
-use crate::agents::{AgentPool, AgentRequestError};
+use crate::agents::{AgentClient, AgentPool, AgentRequestError};
 use crate::cluster::adoption::is_adoption_requested;
 use crate::cluster::crd_check::MissingCrdFields;
 use crate::cluster::endpoints::FallbackEndpointSlice;
@@ -204,6 +204,11 @@ async fn send_command(
         .agents
         .client(to)
         .ok_or(AgentRequestError::NotConnected(to))?;
+    if matches!(agent_command, AgentCommand::Freeze { .. }) {
+        let members = ctx.observed.record.ackers.iter();
+        let members = members.filter_map(|member| ctx.agents.client(member.ordinal));
+        members.for_each(AgentClient::expedite);
+    }
     let sent_at = Instant::now();
     let reply = client
         .send_command(&request, commands::command_timeout(agent_command))

@@ -222,7 +222,7 @@ impl SimulatedAgent {
             });
             return Ok(Response::new(StreamBody::new(frames).boxed_unsync()));
         }
-        if request.uri().path() == wire::PATH_HOSTS {
+        if [wire::PATH_HOSTS, wire::PATH_EXPEDITE].contains(&request.uri().path()) {
             let body = Full::new(Bytes::from("null")).map_err(|never| match never {});
             return Ok(Response::new(body.boxed_unsync()));
         }
