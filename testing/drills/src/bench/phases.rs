@@ -5,16 +5,17 @@ use testbed::harness::{TestHarness, container_logs};
 use testbed::terminal::Table;
 use testbed::workload::DowntimeInterval;
 
-/// The characters of an action that are shown.
-const ACTION_WIDTH: usize = 40;
+/// The words of an action that are shown.
+const ACTION_WORDS: usize = 3;
 
 #[derive(Deserialize)]
 struct LogRecord {
     timestamp: String,
     action: String,
+    milliseconds: u64,
 }
 
-/// When each action of the operator finished, in wall-clock microseconds.
+/// When the pass of each operator action finished, in wall-clock microseconds.
 pub(super) fn finished_actions(harness: &TestHarness) -> Vec<(u64, String)> {
     let mut actions = Vec::new();
     for node in harness.cluster.nodes() {
@@ -31,7 +32,9 @@ pub(super) fn finished_actions(harness: &TestHarness) -> Vec<(u64, String)> {
 fn parse_action(line: &str) -> Option<(u64, String)> {
     let record: LogRecord = serde_json::from_str(line.splitn(4, ' ').nth(3)?).ok()?;
     let at: jiff::Timestamp = record.timestamp.parse().ok()?;
-    Some((u64::try_from(at.as_microsecond()).ok()?, record.action))
+    let name: Vec<_> = record.action.split(' ').take(ACTION_WORDS).collect();
+    let action = format!("{} ({} ms)", name.join(" "), record.milliseconds);
+    Some((u64::try_from(at.as_microsecond()).ok()?, action))
 }
 
 /// Lists the actions within the gap, in milliseconds after the last acknowledged write.
@@ -42,8 +45,11 @@ pub(super) fn breakdown(title: &str, gap: &DowntimeInterval, actions: &[(u64, St
     let mut previous = 0;
     for (at, action) in actions.iter().filter(within).chain([&end]) {
         let at = (at - gap.from_micros) / 1000;
-        let action = action.chars().take(ACTION_WIDTH).collect();
-        table.row([action, at.to_string(), format!("+{}", at - previous)]);
+        table.row([
+            action.clone(),
+            at.to_string(),
+            format!("+{}", at - previous),
+        ]);
         previous = at;
     }
     table
@@ -57,7 +63,8 @@ mod tests {
     fn lists_only_the_actions_within_the_gap() {
         let line = |time: &str, action: &str| {
             let timestamp = format!("1970-01-01T00:00:{time}Z");
-            let record = serde_json::json!({"timestamp": timestamp, "action": action});
+            let record =
+                serde_json::json!({"timestamp": timestamp, "action": action, "milliseconds": 9});
             parse_action(&format!("t stdout F {record}")).unwrap()
         };
         let gap = DowntimeInterval {

@@ -60,7 +60,7 @@ pub(super) struct ActionContext<'a> {
 pub(super) struct ExecutedAction<'a> {
     pub action: &'a Action,
     pub result: Result<ActionOutcome, ActionError>,
-    /// When the action finished.
+    pub started_at: Instant,
     pub finished_at: Instant,
 }
 
@@ -81,10 +81,12 @@ pub(super) async fn execute_actions<'a>(
     actions: &'a [Action],
 ) -> Vec<ExecutedAction<'a>> {
     join_all(actions.iter().map(|action| async move {
+        let started_at = Instant::now();
         let result = execute_action(ctx, action).await;
         ExecutedAction {
             action,
             result,
+            started_at,
             finished_at: Instant::now(),
         }
     }))

@@ -285,9 +285,11 @@ impl HaReconciler {
 fn log_result(cluster: &str, executed: &ExecutedAction<'_>) {
     let action = notation::format_plan(cluster, &Plan::Do(vec![executed.action.clone()]));
     let action = action.trim_end();
+    let duration = executed.finished_at - executed.started_at;
+    let milliseconds = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     match &executed.result {
-        Ok(result) => tracing::info!(action, %result, "action finished"),
-        Err(error) => tracing::info!(action, %error, "action failed"),
+        Ok(result) => tracing::info!(action, milliseconds, %result, "action finished"),
+        Err(error) => tracing::info!(action, milliseconds, %error, "action failed"),
     }
 }
 

@@ -21,6 +21,7 @@ shop-1: running=b executed=a:1-10,b:1 no-op=b:1 reads from=a acks pos=2:500 role
     let done = ExecutedAction {
         action: &actions[0],
         result: Ok(ActionOutcome::Done),
+        started_at: Instant::now(),
         finished_at: Instant::now(),
     };
     let gtids = &observed.agent(Ordinal(1)).unwrap().no_op_gtids;
@@ -45,6 +46,7 @@ shop-1: running=b executed=a:1-10 reads from=a acks pos=2:500 role=replica drift
     let done = ExecutedAction {
         action: &actions[0],
         result: Ok(ActionOutcome::Done),
+        started_at: Instant::now(),
         finished_at: Instant::now(),
     };
     let emitted = action_event(&observed, &done).unwrap();

@@ -22,6 +22,7 @@ fn first_action_event(shop_0: &str) -> Option<(EventReason, String)> {
     let done = ExecutedAction {
         action: &actions[0],
         result: Ok(ActionOutcome::Started),
+        started_at: Instant::now(),
         finished_at: Instant::now(),
     };
     let emitted = action_event(&observed, &done)?;
