@@ -35,7 +35,7 @@ operator:
   shards: []
   resources:
     requests: {cpu: 100m, memory: 64Mi}
-    limits: {memory: 512Mi}
+    limits: {memory: 1Gi}
   nodeSelector: {}
   tolerations: []
   # The architecture requirement is added to nodeAffinity. podAntiAffinity replaces the default,

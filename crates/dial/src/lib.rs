@@ -203,6 +203,8 @@ pub fn tls_client_config(credentials: TlsCredentials<'_>) -> Result<Arc<ClientCo
         .with_client_auth_cert(chain, key)
         .map_err(|e| config_error(&e))?;
     config.alpn_protocols = vec![b"h2".to_vec()];
+    // Connections are long-lived, and a session cache for every cluster would waste memory.
+    config.resumption = rustls::client::Resumption::disabled();
     Ok(Arc::new(config))
 }
 

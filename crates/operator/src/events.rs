@@ -32,6 +32,9 @@ const MIN_REPEAT_INTERVAL: Duration = Duration::from_secs(5);
 /// Holds the events of several hundred simultaneous failovers, which are published afterwards. When
 /// the queue is full, new events are dropped with a warning.
 const QUEUE_CAPACITY: usize = 16_384;
+/// A `Recorder` keeps every recent event and scans them all for each new one. Replacing it only
+/// starts new event series.
+const EVENTS_PER_RECORDER: usize = 1_000;
 /// The API server's limit on `action`, less room for the suffix that identifies a series.
 const REASON_BYTES_MAX: usize = 100;
 
@@ -85,10 +88,8 @@ impl EventPublisher {
             controller: "katazuke".to_owned(),
             instance: Some(instance),
         };
-        (
-            Self(sender),
-            run_publisher(Recorder::new(client, reporter), receiver),
-        )
+        let new_recorder = move || Recorder::new(client.clone(), reporter.clone());
+        (Self(sender), run_publisher(new_recorder, receiver))
     }
 
     /// Queues an event about an object without blocking.
@@ -104,13 +105,21 @@ impl EventPublisher {
     }
 }
 
-async fn run_publisher(recorder: Recorder, mut queue: mpsc::Receiver<QueuedEvent>) {
+async fn run_publisher(
+    new_recorder: impl Fn() -> Recorder,
+    mut queue: mpsc::Receiver<QueuedEvent>,
+) {
     let mut limiter = EventRateLimiter::default();
+    let (mut recorder, mut published) = (new_recorder(), 0);
     while let Some(queued) = queue.recv().await {
         let object_uid = queued.regarding.uid.clone().unwrap_or_default();
         if limiter.allows(&object_uid, &queued.cluster_event, Instant::now()) {
             let span = queued.span.clone();
             send_event(&recorder, queued).instrument(span).await;
+            published += 1;
+        }
+        if published == EVENTS_PER_RECORDER {
+            (recorder, published) = (new_recorder(), 0);
         }
     }
 }

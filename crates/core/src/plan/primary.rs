@@ -4,7 +4,7 @@
 use super::{PlanBuilder, join};
 use crate::action::{Action, AgentCommand};
 use crate::observed::{ClientAccess, Mysqld, Observed, ReadPolicy, Server};
-use crate::record::{Record, Transition, TransitionPhase, TransitionType};
+use crate::record::{Member, Record, Transition, TransitionPhase, TransitionType};
 use crate::replication::classified::Classified;
 use crate::replication::primary_health::{has_login_deadlock, unreplicated_commits_reason};
 use crate::replication::replica_state::{RESTART_AFTER_MILLISECONDS, ReplicaState};
@@ -92,9 +92,8 @@ pub(super) fn promote(observed: &Classified<'_>) -> PlanBuilder {
     let opened = server.access == ClientAccess::Writes;
     let promoted = server.replication.is_none() && server.semi_sync.is_some();
     // A member with a new incarnation needs its own transition (R5), so this one must end.
-    let has_restarted = |member: &crate::record::Member| {
-        *observed.replica_state(member.ordinal) == ReplicaState::Reincarnated
-    };
+    let has_restarted =
+        |member: &Member| *observed.replica_state(member.ordinal) == ReplicaState::Reincarnated;
     let others_wait = promoted && record.ackers.iter().any(has_restarted);
     if server.as_of_version >= since && (opened || others_wait) {
         steps.set_record(Some(Record {
@@ -105,6 +104,19 @@ pub(super) fn promote(observed: &Classified<'_>) -> PlanBuilder {
     }
     steps.set_record(fall_back_to_async(observed));
     steps.set_record(super::scale_down::lower_required_acks(observed));
+    steps.extend(prepare_for_writes(observed, primary, server, since));
+    steps
+}
+
+/// Makes the new primary a source, attaches its replicas and then enables writes. `since` is the
+/// version at which it was recorded.
+fn prepare_for_writes(
+    observed: &Classified<'_>,
+    primary: &Member,
+    server: &Server,
+    since: u64,
+) -> PlanBuilder {
+    let (mut steps, record) = (PlanBuilder::default(), &observed.record);
     let is_source =
         server.replication.is_none() && server.semi_sync == (record.k > 0).then_some(record.k);
     let members_suffice = can_members_enable_writes(observed);

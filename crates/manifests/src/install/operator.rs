@@ -99,7 +99,7 @@ fn container(image: &str, architectures: &[&str]) -> Container {
         ports: Some(vec![port(PORT_PROBES, layout::PROBE_PORT)]),
         resources: Some(ResourceRequirements {
             requests: Some(quantities([("cpu", "100m"), ("memory", "64Mi")])),
-            limits: Some(quantities([("memory", "512Mi")])),
+            limits: Some(quantities([("memory", "1Gi")])),
             claims: None,
         }),
         security_context: Some(restricted_security_context()),

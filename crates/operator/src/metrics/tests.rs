@@ -120,15 +120,11 @@ fn populate_all_families(metrics: &Metrics) {
     situations.record_situation(shop, Situation::Healthy, now);
     condition.get_or_create(shop, condition_labels()).set(1);
     role.get_or_create(shop, role_labels()).set(1);
-    errant_transactions
-        .get_or_create(shop, instance_labels())
-        .set(0);
-    certificate_expiry
-        .get_or_create(shop, instance_labels())
-        .set(1);
-    step_duration
-        .get_or_create(shop, step_labels())
-        .observe(0.1);
+    for family in [errant_transactions, certificate_expiry] {
+        family.get_or_create(shop, instance_labels()).set(1);
+    }
+    let step = step_duration.get_or_create(shop, step_labels());
+    step.observe(0.1);
     refusals.get_or_create(shop, REFUSAL).inc();
     write_gap.get_or_create(shop).observe(0.1);
     write_gap_last.get_or_create(shop).set(0.1);

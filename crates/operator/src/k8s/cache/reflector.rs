@@ -90,6 +90,8 @@ pub async fn run_reflector<K>(
                 let event = event.modify(|object| {
                     object.managed_fields_mut().clear();
                     strip(object);
+                    // A clone has no spare capacity, which would be most of a Pod's size.
+                    *object = object.clone();
                 });
                 reflector
                     .handle_event(event)
