@@ -400,7 +400,7 @@ spec:
         description: MySQL keeps running, but without a leader there is no automatic failover or alerting on write outages. Check the operator Pods and the API server.
         runbook: docs/runbooks/KatazukeOperatorNotLeading.md
         summary: The Katazuke operator has no leader, or Prometheus cannot reach it
-      expr: absent(katazuke_leading == 1)
+      expr: absent(katazuke_leading == 1) or max(katazuke_inactive_shards) > 0
       for: 3m
       labels:
         severity: critical
