@@ -18,7 +18,7 @@ use manifests::Platform;
 use prometheus_client::metrics::gauge::Gauge;
 use tokio::sync::{Notify, Semaphore};
 
-use crate::agents::PassTrigger;
+use crate::agents::{ConnectionPacer, PassTrigger};
 use crate::backup::{SharedBackupState, key_by_pod_label, key_by_spec};
 use crate::cluster::config_validation::ConfigValidations;
 use crate::cluster::crd_check::CrdSchemaCheck;
@@ -158,6 +158,8 @@ pub struct Context {
     pub dialer: Arc<dyn Dialer>,
     /// Publishes Kubernetes Events.
     pub events: EventPublisher,
+    /// Limits concurrent connection attempts.
+    pub pacer: ConnectionPacer,
     /// The last pass of each cluster, for `katazuke explain`.
     pub explanations: PassExplanations,
     /// Whether the installed CRD has every field of the HA record.
@@ -224,6 +226,7 @@ impl Context {
             term,
             dialer,
             events,
+            pacer: ConnectionPacer::default(),
             explanations: PassExplanations::default(),
             crd_check: CrdSchemaCheck::default(),
             reconcile_permits,

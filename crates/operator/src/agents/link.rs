@@ -18,8 +18,8 @@ use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 use wire::{CommandRequest, CommandResponse, HostAddresses, WatchFrame};
 
-use super::PassTrigger;
 use super::state_cache::{AgentSnapshot, AgentStateCache, StateChange};
+use super::{ConnectionPacer, PassTrigger};
 use crate::k8s::budget::Priority;
 
 /// The initial reconnect delay, which doubles after each failure.
@@ -47,6 +47,7 @@ pub struct AgentAddress {
 pub(super) struct AgentConnector {
     pub(super) dialer: Arc<dyn Dialer>,
     pub(super) tls: Arc<ClientConfig>,
+    pub(super) pacer: ConnectionPacer,
     /// The longest interval between frames that the agent may use.
     pub(super) heartbeat: Duration,
     /// Sent after each connection and change.
@@ -174,8 +175,19 @@ async fn watch_with_reconnect(
 ) {
     let trigger = &shared.trigger;
     let mut backoff = MIN_RECONNECT_BACKOFF;
+    let mut has_timed_out = false;
     loop {
-        let result = connect_and_watch(&address, &connector, &shared, &mut backoff).await;
+        let (dialer, tls) = (&*connector.dialer, connector.tls.clone());
+        let connecting = dial::connect(dialer, address.socket, &address.server_name, tls);
+        let connected = connector
+            .pacer
+            .run(has_timed_out, Box::pin(connecting))
+            .await;
+        has_timed_out = matches!(connected, Err(DialError::Timeout(_)));
+        let result = match connected {
+            Ok(connection) => watch(connection, &connector, &shared, &mut backoff).await,
+            Err(error) => Err(error),
+        };
         *lock(&shared.connection) = None;
         let why = match result {
             Ok(()) => "watch stream ended".to_owned(),
@@ -196,15 +208,13 @@ async fn watch_with_reconnect(
     }
 }
 
-async fn connect_and_watch(
-    address: &AgentAddress,
+async fn watch(
+    connection: Connection,
     connector: &AgentConnector,
     shared: &LinkState,
     backoff: &mut Duration,
 ) -> Result<(), DialError> {
     let trigger = &shared.trigger;
-    let (dialer, tls) = (&*connector.dialer, connector.tls.clone());
-    let connection = dial::connect(dialer, address.socket, &address.server_name, tls).await?;
     let (parameter, timeout) = (wire::IDLE_HEARTBEAT_PARAMETER, connector.stream_timeout());
     let heartbeat = connector.heartbeat.as_millis();
     let path = format!("{}?{parameter}={heartbeat}", wire::PATH_WATCH);

@@ -3,6 +3,7 @@
 //! The operator initiates every connection and checks that it is the leader before each command.
 
 mod link;
+mod pacing;
 mod state_cache;
 
 use std::collections::BTreeMap;
@@ -28,6 +29,7 @@ use crate::pki::{self, CertificateAndKey, PkiError};
 
 pub use link::AgentAddress;
 use link::{AgentConnector, AgentLink, LinkState};
+pub use pacing::ConnectionPacer;
 pub use state_cache::{AgentSnapshot, ReachableAgent};
 
 const EXPEDITE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -126,6 +128,7 @@ pub struct AgentPool {
     trigger: PassTrigger,
     term: CurrentTerm,
     dialer: Arc<dyn Dialer>,
+    pacer: ConnectionPacer,
     hosts: watch::Sender<HostAddresses>,
     /// Instances without a link count as unreachable since this time.
     created_at: Instant,
@@ -133,13 +136,19 @@ pub struct AgentPool {
 
 impl AgentPool {
     /// Creates a pool with no links.
-    pub fn new(trigger: PassTrigger, term: CurrentTerm, dialer: Arc<dyn Dialer>) -> Self {
+    pub fn new(
+        trigger: PassTrigger,
+        term: CurrentTerm,
+        dialer: Arc<dyn Dialer>,
+        pacer: ConnectionPacer,
+    ) -> Self {
         Self {
             links: BTreeMap::new(),
             identity: None,
             trigger,
             term,
             dialer,
+            pacer,
             hosts: watch::Sender::default(),
             created_at: Instant::now(),
         }
@@ -182,6 +191,7 @@ impl AgentPool {
                         dialer,
                         tls,
                         heartbeat,
+                        pacer: self.pacer.clone(),
                         hosts: self.hosts.subscribe(),
                     },
                     self.trigger.clone(),

@@ -22,8 +22,8 @@ use crate::cluster::ha::clusters_needing_cleanup;
 use crate::context::{Context, SharedClusterState};
 use crate::k8s::cache::ClusterKey;
 
-/// A new leader starts one cluster per interval, so that thousands of TLS handshakes do not delay
-/// each other past their timeout. A cluster whose objects change starts at once.
+/// A new leader starts one cluster per interval while connection slots are free, so that waiting for
+/// a slot does not count as an agent's silence. A cluster whose objects change starts at once.
 const STARTUP_INTERVAL: Duration = Duration::from_millis(5);
 const INITIAL_PANIC_BACKOFF: Duration = Duration::from_secs(1);
 const MAX_PANIC_BACKOFF: Duration = Duration::from_mins(1);
@@ -85,7 +85,10 @@ pub async fn run(
         let key = tokio::select! {
             biased;
             () = ended.cancelled() => break,
-            _ = pace.tick(), if not_started.len() > 0 => not_started.next(),
+            _ = pace.tick(), if not_started.len() > 0 => match clusters.context.pacer.is_busy() {
+                true => continue,
+                false => not_started.next(),
+            },
             key = changed.recv() => key,
         };
         let Some(key) = key else { break };

@@ -77,7 +77,8 @@ impl HaReconciler {
     pub(super) fn prepare_cleanup(&mut self) -> PostDeletionCleanup {
         let context = self.context.clone();
         let (trigger, term) = (self.shared.wake.clone(), context.term.clone());
-        let empty_pool = AgentPool::new(trigger, term, context.dialer.clone());
+        let empty_pool =
+            AgentPool::new(trigger, term, context.dialer.clone(), context.pacer.clone());
         PostDeletionCleanup {
             context,
             key: self.key.clone(),

@@ -146,6 +146,7 @@ impl HaReconciler {
                 shared.wake.clone(),
                 context.term.clone(),
                 context.dialer.clone(),
+                context.pacer.clone(),
             ),
             context,
             key,

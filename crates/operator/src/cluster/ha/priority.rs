@@ -1,6 +1,7 @@
 //! Chooses the priority of a cluster's requests in the API budget.
 
 use katazuke_core::observed::Role;
+use katazuke_core::replication::semisync::serves_writes;
 use katazuke_core::{Action, Plan, Situation};
 use tokio::time::Instant;
 
@@ -11,11 +12,13 @@ use crate::k8s::budget::Priority;
 pub(super) fn request_priority(decision: &PassDecision, now: Instant) -> Priority {
     let is_urgent = match decision.judgement.situation {
         Situation::Bootstrapping => return Priority::Background,
-        Situation::FailingOver
-        | Situation::SwitchingOver
-        | Situation::Promoting
-        | Situation::Resuming
-        | Situation::WritesWaiting => true,
+        Situation::FailingOver | Situation::SwitchingOver | Situation::Resuming => true,
+        // Recording the end of a promotion can wait for other clusters' failovers.
+        Situation::Promoting => !decision
+            .observed
+            .primary_server()
+            .is_some_and(serves_writes),
+        Situation::WritesWaiting => matches!(decision.plan, Plan::Do(_)),
         // These can last, and have no step that restores writes at once.
         Situation::PrimaryUnclear
         | Situation::Blocked
