@@ -32,6 +32,9 @@ pub enum ProcessError {
     /// The Kubernetes client could not be created.
     #[error("failed to create the Kubernetes client: {0}")]
     Client(#[source] kube::Error),
+    /// A thread or its runtime could not be started.
+    #[error("failed to start a thread: {0}")]
+    Thread(#[source] std::io::Error),
     /// The listen address could not be bound.
     #[error("failed to listen on {address}: {source}")]
     Listen {
@@ -72,6 +75,17 @@ where
             ExitCode::FAILURE
         }
     }
+}
+
+/// Starts a runtime on its own thread, which runs until the process exits.
+pub fn spawn_runtime(name: &str) -> Result<tokio::runtime::Handle, ProcessError> {
+    let mut builder = tokio::runtime::Builder::new_current_thread();
+    let runtime = builder.enable_all().build().map_err(ProcessError::Thread)?;
+    let handle = runtime.handle().clone();
+    let thread = std::thread::Builder::new().name(name.to_owned());
+    let spawned = thread.spawn(move || runtime.block_on(std::future::pending::<()>()));
+    spawned.map_err(ProcessError::Thread)?;
+    Ok(handle)
 }
 
 /// Raises the soft limit, often 1,024, to the hard limit.

@@ -14,8 +14,10 @@ use dial::{Dialer, TcpTlsDialer};
 use kube::Client;
 use kube::client::ClientBuilder;
 use leader::{CurrentTerm, LeaderElector, LeaderOnlyLayer, LeaderTerm, ProcessError, process};
+use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 use wire::operator_fault;
 
 use crate::cluster::resources::GameDayMode;
@@ -96,13 +98,31 @@ pub async fn run(
     let term = CurrentTerm::new(LeaderTerm::inactive());
     let fault_injector =
         FaultInjector::if_enabled(&options.operator_faults, || std::process::abort());
+    let lease_runtime = process::spawn_runtime("lease")?;
+    let lease_client = {
+        let (term, metrics, injector) = (term.clone(), metrics.clone(), fault_injector.clone());
+        let building = async move { build_client(&term, metrics, injector.as_ref()).await };
+        run_on(&lease_runtime, building).await?
+    };
     let dependencies = Dependencies {
         client: build_client(&term, metrics.clone(), fault_injector.as_ref()).await?,
+        lease: Some((lease_client, lease_runtime)),
         fault_injector,
         dialer: Arc::new(TcpTlsDialer),
         level,
     };
     run_with(dependencies, options, stop, metrics, term).await
+}
+
+/// Runs `task` on another runtime, and aborts it if the returned future is dropped.
+async fn run_on<T: Send + 'static>(
+    runtime: &Handle,
+    task: impl Future<Output = T> + Send + 'static,
+) -> T {
+    match AbortOnDropHandle::new(runtime.spawn(task)).await {
+        Ok(result) => result,
+        Err(error) => std::panic::resume_unwind(error.into_panic()),
+    }
 }
 
 /// Creates a client that writes only during `term`, with fault injection if it is enabled.
@@ -130,6 +150,9 @@ async fn build_client(
 pub struct Dependencies {
     /// The Kubernetes client, which writes only while this process is the leader.
     pub client: Client,
+    /// A separate client and runtime for leader election, so that an overloaded operator keeps its
+    /// Lease. Losing it would close every agent connection and add to the load.
+    pub lease: Option<(Client, Handle)>,
     /// The client's fault injector. `None` unless operator faults are enabled.
     pub fault_injector: Option<FaultInjector>,
     /// Opens connections to agents.
@@ -148,6 +171,7 @@ pub async fn run_with(
 ) -> Result<(), ProcessError> {
     let Dependencies {
         client,
+        lease,
         fault_injector,
         dialer,
         level,
@@ -190,9 +214,8 @@ pub async fn run_with(
     while !wait_for_cache_sync(&context, &stop).await {
         tracing::warn!("still waiting for the watch caches to sync");
     }
-    let (lease, identity) = (options.shard.lease_name(), options.identity.clone());
-    let elector = LeaderElector::new(client, &options.namespace, &lease, identity);
-    run_leader_terms(&context, &options, &trigger, elector, &stop).await;
+    let lease = lease.unwrap_or((client, Handle::current()));
+    run_leader_terms(&context, &options, &trigger, lease, &stop).await;
     tracing::info!("operator stopped");
     Ok(())
 }
@@ -202,28 +225,38 @@ async fn run_leader_terms(
     context: &Arc<Context>,
     options: &Options,
     trigger: &ReconcileTrigger,
-    mut elector: LeaderElector,
+    (client, runtime): (Client, Handle),
     stop: &CancellationToken,
 ) {
+    let (name, identity) = (options.shard.lease_name(), options.identity.clone());
+    let mut elector = LeaderElector::new(client, &options.namespace, &name, identity);
     let (metrics, is_default) = (&context.metrics, options.shard.is_default());
     let leading = match is_default {
         true => &metrics.leading,
         false => &metrics.shard_leading,
     };
-    while crd_check::wait_for_current_crd(context, stop).await
-        && let Some(term) = elector.acquire(stop).await
-    {
+    while crd_check::wait_for_current_crd(context, stop).await {
+        let stopped = stop.clone();
+        let acquiring = async move { (elector.acquire(&stopped).await, elector) };
+        let (Some(term), mut leader) = run_on(&runtime, acquiring).await else {
+            break;
+        };
         let _task = (options.protect_crd && is_default).then(|| crd_protection::spawn(context));
         context.term.set(term.clone());
         leading.set(1);
         let (namespace, trigger) = (&options.namespace, trigger.clone());
         let clusters = supervisor::run(context.clone(), namespace, trigger, term.ended());
-        tokio::join!(clusters, elector.keep_renewing(&term, stop));
+        let stopped = stop.clone();
+        let renewing = async move {
+            leader.keep_renewing(&term, &stopped).await;
+            leader
+        };
+        ((), elector) = tokio::join!(clusters, run_on(&runtime, renewing));
         context.term.set(LeaderTerm::inactive());
         leading.set(0);
         metrics.inactive_shards.set(0);
         if stop.is_cancelled() {
-            elector.release().await;
+            run_on(&runtime, async move { elector.release().await }).await;
             break;
         }
     }

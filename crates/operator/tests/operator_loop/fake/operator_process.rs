@@ -69,6 +69,7 @@ impl OperatorProcess {
         let fault_injector = FaultInjector::if_enabled(&operator_faults, move || end.terminate());
         let builder = ClientBuilder::new(door, "default");
         let way = Dependencies {
+            lease: None,
             client: match &fault_injector {
                 Some(fault_injector) => {
                     builder.with_layer(fault_injector).with_layer(&gate).build()

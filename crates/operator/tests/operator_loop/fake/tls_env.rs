@@ -45,6 +45,7 @@ impl TlsTestEnv {
             crash_injector: CrashInjector::default(),
         };
         let way = Dependencies {
+            lease: None,
             client: ClientBuilder::new(door, "default")
                 .with_layer(&gate)
                 .build(),
