@@ -26,12 +26,10 @@ use crate::sql::{quote, session::column_text};
 /// shows the result.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
 const POLL_INTERVAL: Duration = Duration::from_millis(4);
-/// The source unlocks this instance's account while it is promoted, which can finish after the first
-/// login. MySQL would retry only after a second.
-const LOCKED_ACCOUNT_RETRY_INTERVAL: Duration = Duration::from_millis(40);
-const LOCKED_ACCOUNT_RETRIES_MAX: u32 = 5;
-/// `ER_ACCOUNT_HAS_BEEN_LOCKED`, and `ER_ACCESS_DENIED_ERROR` for an account that does not exist yet.
-const LOCKED_ACCOUNT_ERRORS: [&str; 2] = ["3118 ", "1045 "];
+/// A replica connects while its source is being promoted. The account may still be locked then, and
+/// `offline_mode` ends logins in progress. MySQL would retry only after a second.
+const CONNECT_RETRY_INTERVAL: Duration = Duration::from_millis(40);
+const CONNECT_RETRIES_MAX: u32 = 5;
 
 /// Replicates from `source` with semi-sync disabled.
 pub(crate) async fn start_replication(
@@ -262,7 +260,7 @@ async fn wait_for_receiver(
     source: &MysqlEndpoint,
 ) -> Result<CommandOutcome, CommandError> {
     let deadline = Instant::now() + CONNECT_TIMEOUT;
-    let mut retries = 0..LOCKED_ACCOUNT_RETRIES_MAX;
+    let mut retries = 0..CONNECT_RETRIES_MAX;
     loop {
         let server = context.observe().await?;
         let Some(replication) = server.replication else {
@@ -280,10 +278,10 @@ async fn wait_for_receiver(
             }
             (ReceiverState::Yes, Some(_)) => return Ok(CommandOutcome::Done),
             (ReceiverState::Connecting, _)
-                if is_account_locked(&replication) && retries.next().is_some() =>
+                if replication.receiver_error.is_some() && retries.next().is_some() =>
             {
                 stop_receiver(context).await?;
-                sleep(LOCKED_ACCOUNT_RETRY_INTERVAL).await;
+                sleep(CONNECT_RETRY_INTERVAL).await;
                 start_thread(context, "IO_THREAD").await?;
             }
             (ReceiverState::Yes | ReceiverState::Connecting | ReceiverState::No, _) => {}
@@ -294,11 +292,6 @@ async fn wait_for_receiver(
         }
         sleep(POLL_INTERVAL).await;
     }
-}
-
-fn is_account_locked(replication: &ReplicationStatus) -> bool {
-    let error = replication.receiver_error.as_deref().unwrap_or_default();
-    LOCKED_ACCOUNT_ERRORS.iter().any(|it| error.starts_with(it))
 }
 
 /// Enables semi-sync acknowledgements to `source`.
