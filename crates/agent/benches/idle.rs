@@ -51,8 +51,11 @@ async fn measure_idle() {
     for instance in &mut unmanaged.instances {
         instance.kill_agent();
     }
+    // As the operator requests it with the default `silenceSeconds`.
+    let heartbeat = wire::IDLE_HEARTBEAT_MILLISECONDS_MAX;
+    let query = format!("?{}={heartbeat}", wire::IDLE_HEARTBEAT_PARAMETER);
     for instance in &managed.instances {
-        let mut stream = instance.watch().await.unwrap();
+        let mut stream = instance.watch_with_query(&query).await.unwrap();
         tokio::spawn(async move { while stream.next().await.is_ok() {} });
     }
     println!("CPU time in percent of one core, over {MEASURING_TIME:?}");

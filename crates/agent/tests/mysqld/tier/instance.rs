@@ -320,7 +320,11 @@ impl Instance {
     }
 
     pub async fn watch(&self) -> Result<WatchStream, String> {
-        let uri = format!("https://{}{}", self.name, wire::PATH_WATCH);
+        self.watch_with_query("").await
+    }
+
+    pub async fn watch_with_query(&self, query: &str) -> Result<WatchStream, String> {
+        let uri = format!("https://{}{}{query}", self.name, wire::PATH_WATCH);
         let body = self
             .request(
                 &self.operator,

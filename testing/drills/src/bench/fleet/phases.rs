@@ -29,7 +29,8 @@ const CONCURRENT_CREATES: usize = 4;
 const SAMPLE_PERIOD: Duration = Duration::from_secs(20);
 /// The operator has settled after this long without a write.
 const QUIET_PERIOD: Duration = Duration::from_secs(5);
-const SETTLE_TIMEOUT: Duration = Duration::from_mins(2);
+/// Publishing the Events of 1,000 new clusters takes about five minutes.
+const SETTLE_TIMEOUT: Duration = Duration::from_mins(8);
 /// A wait fails after this long without progress.
 const STALL_TIMEOUT: Duration = Duration::from_mins(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);

@@ -14,8 +14,11 @@ use super::{FleetError, usage};
 
 pub(super) const OPERATOR_REPLICAS: i32 = 2;
 const MEMORY_LIMIT: &str = "jsonpath={.spec.template.spec.containers[0].resources.limits.memory}";
-const REMOVE_LIMITS: &str =
-    r#"[{"op": "remove", "path": "/spec/template/spec/containers/0/resources/limits"}]"#;
+/// Removes the limits, and requests the CPU that docs/guide/fleet.md recommends for a large fleet.
+const FLEET_RESOURCES: &str = r#"[
+    {"op": "remove", "path": "/spec/template/spec/containers/0/resources/limits"},
+    {"op": "replace", "path": "/spec/template/spec/containers/0/resources/requests/cpu", "value": "1"}
+]"#;
 
 pub(super) fn start_cluster(terminal: &Terminal) -> Result<TestHarness, FleetError> {
     check_prerequisites()?;
@@ -46,7 +49,7 @@ pub(super) fn install(
         harness.cluster.kubectl(arguments.iter().chain(&target))
     };
     let limit = kubectl(&["get", "--output", MEMORY_LIMIT])?;
-    kubectl(&["patch", "--type=json", "--patch", REMOVE_LIMITS])?;
+    kubectl(&["patch", "--type=json", "--patch", FLEET_RESOURCES])?;
     harness.scale_operator(OPERATOR_REPLICAS, terminal)?;
     terminal.log("installed the operator");
     Ok(limit)
