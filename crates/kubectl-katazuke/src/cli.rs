@@ -133,6 +133,11 @@ pub enum Command {
         /// Name of the instance
         instance: String,
     },
+    /// Restart all instances, one at a time
+    Restart {
+        /// Name of the MySQLCluster
+        cluster: String,
+    },
     /// Pause reconciliation of a cluster, including automatic failover
     Pause {
         /// Name of the MySQLCluster

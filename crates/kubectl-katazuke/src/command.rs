@@ -13,7 +13,7 @@ use crate::fence::FenceState::{Fenced, Unfenced};
 use crate::text::ColorMode;
 use crate::{
     backup, credential, delete, explain, fence, game_day, import, logs, mysql, pause, rebuild,
-    report, restore, rolled_back, status, switchover, timeline, topology,
+    report, restart, restore, rolled_back, status, switchover, timeline, topology,
 };
 
 /// A parsed command line with the settings resolved from the environment.
@@ -93,6 +93,7 @@ pub async fn run(
         Command::Unfence { cluster, instance } => {
             fence::run(invocation, backend, out, (cluster, instance), Unfenced).await
         }
+        Command::Restart { cluster } => restart::run(invocation, backend, out, cluster).await,
         Command::Pause { cluster } => {
             pause::run(invocation, backend, out, cluster, pause::PauseState::Paused).await
         }

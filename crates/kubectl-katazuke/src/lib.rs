@@ -29,6 +29,7 @@ mod pause;
 mod progress;
 mod rebuild;
 mod report;
+mod restart;
 mod restore;
 mod rolled_back;
 mod snapshot;

@@ -1,0 +1,47 @@
+//! `restart`: changes a Pod annotation in the spec, as `kubectl rollout restart` does. The operator
+//! then replaces the Pods in a rolling update.
+
+use serde_json::json;
+use tokio::io::AsyncWrite;
+
+use crate::PluginError;
+use crate::backend::Backend;
+use crate::command::{Invocation, print_text};
+use crate::exit::ExitStatus;
+
+const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
+
+pub(crate) async fn run(
+    invocation: &Invocation<'_>,
+    backend: &impl Backend,
+    out: &mut (dyn AsyncWrite + Unpin),
+    cluster: &str,
+) -> Result<ExitStatus, PluginError> {
+    let target = invocation.object_ref(cluster);
+    let namespace = target.namespace;
+    let spec = backend.get_cluster(target).await?.spec;
+    if spec.paused {
+        return Err(PluginError::refused(format!(
+            "{cluster} is paused; first run: kubectl katazuke resume {cluster} --namespace \
+             {namespace}"
+        )));
+    }
+    if spec.offline {
+        let why = format!("{cluster} is offline; to start it, set spec.offline to false");
+        return Err(PluginError::refused(why));
+    }
+    let annotations = json!({RESTARTED_AT: backend.now().to_string()});
+    let patch = json!({"spec": {"podTemplate": {"annotations": annotations}}});
+    backend.patch_cluster(target, &patch).await?;
+    let impact = match spec.replicas {
+        1 => "It is unavailable until its only instance has restarted.",
+        2 => "Writes may wait while its only replica restarts.",
+        _ => "The replicas restart one at a time, and the primary after a switchover.",
+    };
+    let message = format!(
+        "Restart of {cluster} requested. {impact} Check progress: kubectl katazuke status \
+         {cluster} --namespace {namespace}\n"
+    );
+    print_text(out, &message).await?;
+    Ok(ExitStatus::Success)
+}
