@@ -4523,23 +4523,26 @@ spec:
                       rule: self.all(key, !format.qualifiedName().validate(key).hasValue() && !format.labelValue().validate(self[key]).hasValue())
                     - message: must not use the reserved prefixes mysql.katazuke.dev/ and app.kubernetes.io/
                       rule: self.all(key, !key.startsWith('mysql.katazuke.dev/') && !key.startsWith('app.kubernetes.io/'))
+                  replaceVolumes:
+                    description: Re-clone instances, one at a time, whose PVC has another storageClassName or is larger than size. Requires at least 3 instances. The old PVCs are retained as spec.rebuild specifies.
+                    type: boolean
                   size:
-                    description: Volume size, such as 20Gi. Expansion requires StorageClass support and skips unused PVCs. Larger PVCs do not shrink and are reported in the condition Reconciled.
+                    description: Volume size, such as 20Gi. Expansion requires StorageClass support and skips unused PVCs. Larger PVCs shrink only with replaceVolumes.
                     maxLength: 32
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
                     - message: must be a positive size, such as 20Gi
                       rule: isQuantity(string(self)) && quantity(string(self)).isGreaterThan(quantity('0'))
                   storageClassName:
-                    description: StorageClass, which must honor fsync. Immutable. If unset, each new PVC uses the current default class.
+                    description: StorageClass, which must honor fsync. Changing it requires replaceVolumes. If unset, each new PVC uses the current default class.
                     maxLength: 253
                     type: string
                 required:
                 - size
                 type: object
                 x-kubernetes-validations:
-                - message: storageClassName cannot be changed; to use another class, migrate the data to a new cluster
-                  rule: has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)
+                - message: 'storageClassName cannot be changed without replaceVolumes: true, which re-clones each instance onto a new PVC'
+                  rule: (has(self.replaceVolumes) && self.replaceVolumes) || has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)
               tls:
                 description: The certificate that mysqld presents to clients. Changes need no restart.
                 properties:

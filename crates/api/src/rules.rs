@@ -145,7 +145,7 @@ fn name_rule() -> CelRule {
 }
 
 /// The size may decrease, so that a user can revert an expansion that Kubernetes rejected. Existing
-/// volumes do not shrink.
+/// volumes shrink only with `replaceVolumes`.
 fn storage_rules() -> [CelRule; 2] {
     [
         rule(
@@ -155,9 +155,9 @@ fn storage_rules() -> [CelRule; 2] {
         ),
         rule(
             "spec.storage",
-            "has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)",
-            "storageClassName cannot be changed; to use another class, migrate the data to a \
-             new cluster",
+            "(has(self.replaceVolumes) && self.replaceVolumes) || has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)",
+            "storageClassName cannot be changed without replaceVolumes: true, which re-clones \
+             each instance onto a new PVC",
         ),
     ]
 }

@@ -172,11 +172,14 @@ fn default_option_file_key() -> String {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct StorageSpec {
-    /// Volume size, such as 20Gi. Expansion requires StorageClass support and skips unused PVCs. Larger PVCs do not shrink and are reported in the condition Reconciled.
+    /// Volume size, such as 20Gi. Expansion requires StorageClass support and skips unused PVCs. Larger PVCs shrink only with replaceVolumes.
     pub size: Quantity,
-    /// StorageClass, which must honor fsync. Immutable. If unset, each new PVC uses the current default class.
+    /// StorageClass, which must honor fsync. Changing it requires replaceVolumes. If unset, each new PVC uses the current default class.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub storage_class_name: Option<String>,
+    /// Re-clone instances, one at a time, whose PVC has another storageClassName or is larger than size. Requires at least 3 instances. The old PVCs are retained as spec.rebuild specifies.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub replace_volumes: bool,
     /// Additional PVC labels, also applied to existing PVCs.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,

@@ -160,6 +160,7 @@ fn ready_condition(observed: &Observed, judgement: &Judgement) -> Condition {
         return condition("Ready", false, "InstancesJoining", reason);
     }
     let is_deferred = observed.deferred != DeferredChanges::default();
+    let outdated = outdated || crate::storage::replacement::is_pending(observed);
     match outdated || is_deferred || is_rollout_restart_pending(observed) {
         true => condition("Ready", false, ROLLING_OUT, judgement.why.clone()),
         false => condition(

@@ -23,6 +23,7 @@ use crate::replication::routing::PrimaryEndpoints;
 use crate::requests::approval::Approval;
 use crate::storage::disk_space::DiskSpace;
 use crate::storage::fsync_latency::FsyncLatency;
+use crate::storage::replacement::Replacement;
 
 pub use adoption::{AdoptionFacts, IgnoredAdoption};
 pub use desired::{
@@ -168,6 +169,8 @@ pub struct Pvc {
     pub marked: bool,
     /// The PVC is terminating and disappears with the last Pod that uses it.
     pub deleting: bool,
+    /// Whether `spec.storage.replaceVolumes` asks for a new PVC.
+    pub replacement: Replacement,
 }
 
 /// The state reported by an agent.

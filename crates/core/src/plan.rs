@@ -175,7 +175,8 @@ fn plan_running_primary(observed: &Classified<'_>) -> PlanBuilder {
             .or_else(|| volumes::prune_pending_deletions(observed))
             .or_else(|| join::clear_former_primaries(observed))
             .or_else(|| join::record_approved_rebuild(observed))
-            .or_else(|| approval::record_completed_discard(observed)),
+            .or_else(|| approval::record_completed_discard(observed))
+            .or_else(|| volumes::replace_next(observed)),
     );
     steps.extend(scale_down::plan(observed));
     steps.extend(scale_down::stop_fenced_instances(observed));

@@ -39,7 +39,8 @@ pub use primary::{ContactFailure, PrimaryFailure, PrimaryReason, ResumeBlocker};
 pub use removal::{RemovalReason, RemovalWait, ScaleDownStep};
 pub use rollback::{RollbackBlocker, TruncationBlocker};
 pub use storage::{
-    PvcDeletionBlocker, PvcReleaseBlocker, PvcRetentionCause, StorageReason, TerminatingPvcStep,
+    PvcDeletionBlocker, PvcReleaseBlocker, PvcRetentionCause, ReplacementBlocker, StorageReason,
+    TerminatingPvcStep,
 };
 pub use switchover::{
     CandidateDefect, SwitchoverBlocker, SwitchoverReason, SwitchoverTrigger, SwitchoverWait,

@@ -2,5 +2,6 @@
 
 pub mod disk_space;
 pub mod fsync_latency;
+pub mod replacement;
 pub(crate) mod retention;
 pub mod terminating_pvc;

@@ -40,6 +40,9 @@ pub const KEPT_GTIDS: &str = "mysql.katazuke.dev/kept-gtids";
 pub const RETAINED_SINCE: &str = "mysql.katazuke.dev/retained-since";
 /// Annotation on a deleted cluster's PVC: the last reported GTID set.
 pub const RETAINED_GTIDS: &str = "mysql.katazuke.dev/retained-gtids";
+/// PVC annotation with the class and size that were requested at its creation, while they are
+/// current and `spec.storage.replaceVolumes` is set.
+pub const CREATED_FOR: &str = "mysql.katazuke.dev/created-for";
 /// Cluster annotation that requests a switchover: `<id>` or `<id> to=<ordinal or instance>`.
 pub const SWITCHOVER: &str = "mysql.katazuke.dev/switchover";
 /// Cluster annotation: comma-separated names of manually fenced instances.

@@ -7,6 +7,7 @@ use katazuke_core::observed::{
     Pod as ObservedPod, Pvc, RebuildPolicy, ScaleDownPolicy, Seen, Spec,
 };
 use katazuke_core::record::{Ordinal, Record};
+use katazuke_core::storage::replacement::Replacement;
 
 use crate::world::Simulation;
 
@@ -90,6 +91,7 @@ impl Simulation {
                 uid: format!("c{ordinal}-{wanted}"),
                 generation: wanted,
                 served: true,
+                replacement: Replacement::NotNeeded,
                 // The mark is for people; who deletes volumes is the tests of the real loop's.
                 retained: self.config.replicas <= ordinal.0,
                 marked: self.config.replicas <= ordinal.0,

@@ -156,7 +156,7 @@ fn full(tier: Tier) -> Vec<Step> {
             step("application SQL", 40, e2e(&["applications::"], 1)),
             step("config and image changes", 30, e2e(&["rollout::"], 1)),
             step("restricted platforms and TLS", 30, e2e(&["platform::"], 1)),
-            step("log space", 40, e2e(&["storage::"], 1)),
+            step("log space and storage changes", 40, e2e(&["storage::"], 1)),
             step("backup and restore", 30, e2e(&["backup::"], 1)),
             step("MySQL 8.4 image", 15, e2e(&["mysql_image::"], 1)),
         ],

@@ -6,10 +6,12 @@ use super::command::{rebuild_offer, switchover_command};
 use super::{Render, optional, primary_name};
 use crate::observed::Observed;
 use crate::reason::{
-    PvcDeletionBlocker, PvcReleaseBlocker, PvcRetentionCause, StorageReason, TerminatingPvcStep,
+    PvcDeletionBlocker, PvcReleaseBlocker, PvcRetentionCause, ReplacementBlocker, StorageReason,
+    TerminatingPvcStep,
 };
 use crate::record::Ordinal;
 use crate::storage::fsync_latency::FsyncLatency;
+use crate::storage::replacement::{INSTANCES_MIN, USED_PERCENT_MAX};
 use crate::storage::terminating_pvc::retain_pv_command;
 
 impl Render for StorageReason {
@@ -52,6 +54,7 @@ impl Render for StorageReason {
                 "The unused PVC of {} (volume generation {generation}) is being deleted.",
                 observed.name(*instance)
             ),
+            Self::Replacing { left, blocker } => replacement_message(observed, *left, *blocker),
             Self::Terminating { instances, next } => format!(
                 "{}{} {}",
                 terminating_pvcs(observed, instances),
@@ -59,6 +62,29 @@ impl Render for StorageReason {
                 next.render(observed)
             ),
         }
+    }
+}
+
+fn replacement_message(
+    observed: &Observed,
+    left: usize,
+    blocker: Option<ReplacementBlocker>,
+) -> String {
+    match blocker {
+        None => format!(
+            "The operator is replacing the PVCs to match spec.storage, with {left} of {} left. \
+             Each step waits until all replicas are healthy, unfenced and caught up.",
+            observed.spec.replicas
+        ),
+        Some(ReplacementBlocker::TooSmall) => format!(
+            "The PVCs are not replaced, because the used space must be known to fit in \
+             {USED_PERCENT_MAX}% of spec.storage.size. Increase the size, or delete data or binary \
+             logs."
+        ),
+        Some(ReplacementBlocker::TooFewInstances) => format!(
+            "The PVCs are not replaced, because no replica could acknowledge writes meanwhile. Set \
+             spec.replicas to at least {INSTANCES_MIN} until the replacement is complete."
+        ),
     }
 }
 

@@ -17,6 +17,7 @@ impl fmt::Display for SwitchoverTrigger {
             Self::ManualFence => f.write_str("the primary is being manually fenced"),
             Self::DiskFull => f.write_str("the primary's volume is full"),
             Self::RollingUpdate => f.write_str("a rolling update restarts the primary"),
+            Self::VolumeReplacement => f.write_str("the primary's PVC is being replaced"),
         }
     }
 }

@@ -5,8 +5,9 @@ use gtid::GtidSet;
 use super::parse::{parse_gtids, parse_uuid};
 use super::tokens::{Result, Tokens};
 use crate::observed::{
-    BinlogSummary, DataDirState, RollbackArchive, RollbackMarker, RollbackMethod,
+    BinlogSummary, DataDirState, Pvc, RollbackArchive, RollbackMarker, RollbackMethod,
 };
+use crate::storage::replacement::Replacement;
 
 pub(super) fn parse_data_dir(tokens: &Tokens) -> Result<DataDirState> {
     let Some(server) = tokens.get("gated").or_else(|| tokens.get("data")) else {
@@ -94,5 +95,23 @@ fn parse_rollback_archive(text: &str) -> Result<RollbackArchive> {
         age_seconds: age
             .transpose()
             .map_err(|_| format!("invalid age in archive={text}: expected seconds or `-`"))?,
+    })
+}
+
+pub(super) fn parse_pvc(ordinal: crate::record::Ordinal, tokens: &Tokens) -> Result<Pvc> {
+    let generation = tokens.number("claim", 0)?;
+    Ok(Pvc {
+        uid: super::parse::pvc_uid(ordinal, generation),
+        generation,
+        served: !tokens.has("never-served"),
+        retained: tokens.has("kept"),
+        marked: tokens.has("kept") || tokens.has("retained"),
+        deleting: tokens.has("claim-deleting"),
+        replacement: match tokens.get("replace") {
+            None => Replacement::NotNeeded,
+            Some("needed") => Replacement::Needed,
+            Some("too-small") => Replacement::TooSmall,
+            Some(other) => return Err(format!("unknown value replace={other}")),
+        },
     })
 }

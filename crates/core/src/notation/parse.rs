@@ -10,14 +10,14 @@ use super::cluster::{
     expand_uuids, parse_approval, parse_pending_deletions, parse_request, parse_spec,
     parse_unused_pvc, parse_waits,
 };
-use super::disk::{parse_data_dir, parse_rollback_archives};
+use super::disk::{parse_data_dir, parse_pvc, parse_rollback_archives};
 use super::server::{all_ordinals, parse_server};
 use super::stored_record::parse_stored_record;
 use super::tokens::{Result, Tokens};
 
 use crate::observed::{
     Agent, DataDirState, DeferredChanges, Instance, ManualFences, Mysqld, ObservationFailure,
-    Observed, Pod, Pvc, RejectedCommand, Role, Seen, SwitchoverRequest, Volume, WaitDurations,
+    Observed, Pod, RejectedCommand, Role, Seen, SwitchoverRequest, Volume, WaitDurations,
 };
 use crate::record::{
     Bootstrap, DurabilityLevel, FormerPrimary, Member, Ordinal, Record, Transition,
@@ -371,15 +371,7 @@ fn parse_instance(tokens: &Tokens, ordinal: Ordinal, record: &Record) -> Result<
             .get("trouble")
             .map(|_| tokens.get("reason").unwrap_or("Trouble").to_owned()),
     };
-    let generation = tokens.number("claim", 0)?;
-    let pvc = Pvc {
-        uid: pvc_uid(ordinal, generation),
-        generation,
-        served: !tokens.has("never-served"),
-        retained: tokens.has("kept"),
-        marked: tokens.has("kept") || tokens.has("retained"),
-        deleting: tokens.has("claim-deleting"),
-    };
+    let pvc = parse_pvc(ordinal, tokens)?;
     let rejection = tokens.get("refused").map(|act| RejectedCommand {
         command: act.to_owned(),
         version: record.version,

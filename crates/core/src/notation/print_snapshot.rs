@@ -13,6 +13,7 @@ use crate::observed::{
 };
 use crate::record::{DurabilityLevel, Ordinal};
 use crate::storage::disk_space::DiskSpace;
+use crate::storage::replacement::Replacement;
 use crate::storage::terminating_pvc::requested_spec;
 
 /// Formats a cluster snapshot, with one line per object.
@@ -323,6 +324,11 @@ fn write_pvc(line: &mut LineBuilder, pvc: &Pvc) {
     line.flag_if(pvc.retained, "kept");
     line.flag_if(pvc.marked && !pvc.retained, "retained");
     line.flag_if(pvc.deleting, "claim-deleting");
+    match pvc.replacement {
+        Replacement::NotNeeded => {}
+        Replacement::Needed => line.value("replace", "needed"),
+        Replacement::TooSmall => line.value("replace", "too-small"),
+    }
 }
 
 fn write_agent(line: &mut LineBuilder, observed: &Observed, ordinal: Ordinal, agent: &Agent) {

@@ -30,7 +30,7 @@ impl UnusedPvc {
 /// The annotations on a retained PVC.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RetentionMark {
-    /// The value of the `kept-since` annotation.
+    /// The value of the `kept-since` annotation; empty if a user set only `kept-because`.
     pub since: String,
     /// The time since then; `None` if the timestamp is invalid or in the future.
     pub age_seconds: Option<u64>,

@@ -7,6 +7,8 @@ use crate::message::Render;
 use crate::observed::{Mysqld, Observed, Pvc, RetentionReason, Seen, UnusedPvc};
 use crate::reason::PvcRetentionCause;
 use crate::record::{Ordinal, PendingPvcDeletion, Record};
+use crate::replication::classified::Classified;
+use crate::storage::replacement;
 use crate::storage::retention::{
     Deletable, RetentionDecision, retention_decision, retention_seconds,
 };
@@ -41,6 +43,11 @@ pub(super) fn schedule_expired_deletion(observed: &Observed) -> Option<Record> {
         volume: oldest.uid.clone(),
     });
     Some(next)
+}
+
+/// Records a new volume generation for the next replica whose PVC does not match `spec.storage`.
+pub(super) fn replace_next(observed: &Classified<'_>) -> Option<Record> {
+    observed.record_with_new_volume(replacement::next_replica(observed)?)
 }
 
 /// Drops pending deletions whose PVC is gone, terminating or now retained by a user.
@@ -140,7 +147,8 @@ fn unused_pvc_action(observed: &Observed, volume: &UnusedPvc) -> Option<Action> 
         (false, true) => PvcRetentionCause::NotCompared.render(observed),
         (false, false) => PvcRetentionCause::Unused.render(observed),
     };
-    retention.is_none().then(|| Action::RetainPvc {
+    let is_dated = retention.as_ref().is_some_and(|it| !it.since.is_empty());
+    (!is_dated).then(|| Action::RetainPvc {
         ordinal: *ordinal,
         generation: *generation,
         uid: uid.clone(),

@@ -28,6 +28,17 @@ pub enum StorageReason {
         instances: Vec<Ordinal>,
         next: TerminatingPvcStep,
     },
+    Replacing {
+        left: usize,
+        blocker: Option<ReplacementBlocker>,
+    },
+}
+
+/// Why PVCs are not replaced although `spec.storage.replaceVolumes` asks for it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReplacementBlocker {
+    TooSmall,
+    TooFewInstances,
 }
 
 /// How to save the data on a PVC that was deleted while in use.

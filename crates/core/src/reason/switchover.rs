@@ -14,6 +14,7 @@ pub enum SwitchoverTrigger {
     ManualFence,
     DiskFull,
     RollingUpdate,
+    VolumeReplacement,
 }
 
 /// Why a replica cannot be the target of a switchover (so-1).

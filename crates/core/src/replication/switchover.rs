@@ -15,6 +15,7 @@ use crate::replication::unlogged_gtids::missing_unlogged_gtids;
 use crate::requests::manual_fence;
 use crate::requests::switchover_request;
 use crate::storage::disk_space::DiskSpace;
+use crate::storage::replacement;
 use crate::waits::{SWITCHOVER_RETRY_MILLISECONDS, switchover_failed_recently};
 
 /// The target's maximum lag, which adds to the write downtime (so-1).
@@ -30,18 +31,20 @@ pub(crate) struct PendingSwitchover {
 }
 
 /// The ID prefixes of automatic switchovers, and their causes.
-const AUTOMATIC_TRIGGERS: [(&str, SwitchoverTrigger); 5] = [
+const AUTOMATIC_TRIGGERS: [(&str, SwitchoverTrigger); 6] = [
     (POD_DELETION, SwitchoverTrigger::PodDeleted),
     (SCALE_DOWN, SwitchoverTrigger::ScaleDown),
     (FENCE, SwitchoverTrigger::ManualFence),
     (DISK_FULL, SwitchoverTrigger::DiskFull),
     (ROLLOUT, SwitchoverTrigger::RollingUpdate),
+    (VOLUME_REPLACEMENT, SwitchoverTrigger::VolumeReplacement),
 ];
 const POD_DELETION: &str = "leaving";
 const SCALE_DOWN: &str = "scale-down";
 const FENCE: &str = "fence";
 const DISK_FULL: &str = "full";
 const ROLLOUT: &str = "rollout";
+const VOLUME_REPLACEMENT: &str = "replace-volume";
 
 /// Describes the cause of a switchover from its transition ID.
 pub fn switchover_cause(id: &str) -> String {
@@ -87,6 +90,9 @@ pub(crate) fn pending_switchover(observed: &Classified<'_>) -> Option<PendingSwi
     }
     if needs_disk_full_switchover(observed) {
         return Some(PendingSwitchover::automatic(observed, DISK_FULL));
+    }
+    if replacement::needs_switchover(observed) {
+        return Some(PendingSwitchover::automatic(observed, VOLUME_REPLACEMENT));
     }
     primary_is_last_outdated(observed).then(|| PendingSwitchover::automatic(observed, ROLLOUT))
 }

@@ -3,7 +3,7 @@
 use crate::observed::{Observed, Pod};
 use crate::reason::{
     ExternalChange, InstanceReason, LagEffect, PendingChange, Reason, RemovalReason, RemovalWait,
-    ServingReason,
+    ServingReason, StorageReason,
 };
 use crate::record::Ordinal;
 use crate::replication::classified::Classified;
@@ -22,6 +22,7 @@ use crate::replication::switchover::switchover_blocker;
 use crate::requests::manual_fence;
 use crate::situation::scale_down::surplus_instance_reason;
 use crate::storage::fsync_latency;
+use crate::storage::replacement::replacement_reason;
 use crate::storage::retention::pending_deletion_reason;
 use crate::waits::is_persistently_lagging;
 
@@ -53,6 +54,7 @@ pub(crate) fn first_degraded_reason(observed: &Classified<'_>) -> Option<Vec<Rea
         .or_else(|| missed_heartbeats_reason(observed).map(single))
         .or_else(|| first_lag_reason(observed).map(single))
         .or_else(|| manual_fence::first_fence_reason(observed).map(single))
+        .or_else(|| replacement_reason(observed).map(single))
         // Last, because `judge` also appends it to any other reason.
         .or_else(|| crate::storage::terminating_pvc::terminating_reason(observed).map(single))
 }
@@ -79,7 +81,11 @@ fn first_unhealthy_replica(observed: &Classified<'_>, primary: Ordinal) -> Optio
             *ordinal != primary && !manual_fence::is_active_or_imminent(observed, *ordinal)
         })
         .find_map(|ordinal| problems_and_removal(observed, ordinal))?;
-    let update = rollout_progress(observed).map(Reason::from);
+    // The progress of a replacement explains why the replica is being cloned.
+    let replacement = replacement_reason(observed)
+        .filter(|it| matches!(it, StorageReason::Replacing { blocker: None, .. }));
+    let update = replacement.map(Reason::from);
+    let update = update.or_else(|| rollout_progress(observed).map(Reason::from));
     Some(update.into_iter().chain(reasons).collect())
 }
 

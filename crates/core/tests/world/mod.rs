@@ -10,6 +10,7 @@ use katazuke_core::observed::{
 };
 use katazuke_core::record::DurabilityLevel;
 use katazuke_core::replication::semisync::allowed_replicas;
+use katazuke_core::storage::replacement::Replacement;
 use katazuke_core::waits::WaitTimers;
 use katazuke_core::{Action, AgentCommand, Ordinal, Plan, Situation, judge, notation, plan};
 
@@ -43,6 +44,7 @@ impl ClusterModel {
                 uid: format!("claim-{ordinal}"),
                 generation: 0,
                 served: false,
+                replacement: Replacement::NotNeeded,
                 retained: false,
                 marked: false,
                 deleting: false,
@@ -345,6 +347,7 @@ impl ClusterModel {
             uid: format!("claim-{ordinal}-{generation}"),
             generation,
             served: false,
+            replacement: Replacement::NotNeeded,
             retained: false,
             marked: false,
             deleting: false,

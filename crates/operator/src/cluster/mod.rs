@@ -11,6 +11,7 @@ pub mod label_repair;
 pub mod mysqld_states;
 pub(crate) mod ordinal;
 pub(crate) mod pod_diagnosis;
+mod pvc_replacement;
 pub(crate) mod pvc_usage;
 pub mod record;
 pub mod resources;

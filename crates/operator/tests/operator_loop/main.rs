@@ -34,6 +34,7 @@ mod stale_cache;
 mod storms;
 mod terminating_pvcs;
 mod user_provided_secret;
+mod volume_replacement;
 mod volumes;
 mod warnings;
 mod watches;

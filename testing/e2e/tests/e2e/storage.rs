@@ -1,6 +1,6 @@
-//! Binary logs on small volumes.
+//! Binary logs on small volumes, and moving to other volumes.
 
-use e2e::ClusterFixture;
+use e2e::{ClusterFixture, test_bed};
 use serde_json::json;
 
 const PODS: [&str; 3] = ["shop-0", "shop-1", "shop-2"];
@@ -32,4 +32,39 @@ fn five_volumes_of_binlogs_cause_no_outage() {
     cluster.wait_for_warning(&["binlog_expire_logs_seconds"]);
     // A failover, a full replica or a re-clone would have changed the HA record.
     assert_eq!(cluster.wait_until_healthy().version(), before.version());
+}
+
+#[test]
+fn changes_class_and_shrinks_under_load() {
+    let class = json!({
+        "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "second"},
+        "provisioner": "vol.local.katazuke.dev", "volumeBindingMode": "WaitForFirstConsumer",
+    });
+    test_bed().apply_text(&class.to_string()).unwrap();
+    let spec = |storage| {
+        let rebuild = json!({"keepOldVolumeFor": "1s", "keepArchiveFor": "1s"});
+        json!({"replicas": 3, "storage": storage, "rebuild": rebuild})
+    };
+    let moved =
+        |size| spec(json!({"size": size, "storageClassName": "second", "replaceVolumes": true}));
+    let cluster = ClusterFixture::create("storage-class", &spec(json!({"size": "600Mi"})));
+    cluster.wait_until_healthy();
+    let writer = cluster.throttled_writer(1, 50);
+
+    let pods = cluster.pods();
+    cluster.apply_spec(&moved("50Mi"));
+    cluster.wait_for_problem(&["75% of spec.storage.size"]);
+    assert_eq!(cluster.pods(), pods);
+
+    cluster.apply_spec(&moved("400Mi"));
+    let columns = "{.metadata.name} {.spec.storageClassName} {.spec.resources.requests.storage}";
+    let output = format!("jsonpath={{range .items[*]}}{columns},{{end}}");
+    let expected = PODS
+        .map(|pod| format!("data-{pod}-1 second 400Mi,"))
+        .concat();
+    cluster.poll_with_timeout(600, "only the new PVCs to remain", || {
+        cluster.kubectl(&["get", "pvc", "--output", &output]) == expected
+    });
+    cluster.wait_until_healthy();
+    cluster.stop_and_verify(writer);
 }

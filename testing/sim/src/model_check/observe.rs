@@ -9,6 +9,7 @@ use katazuke_core::observed::{
 };
 use katazuke_core::record::DurabilityLevel;
 use katazuke_core::storage::disk_space::DiskSpace;
+use katazuke_core::storage::replacement::Replacement;
 
 use super::state::{
     InternTables, ModelState, NODE_COUNT, Node, ServerState, incarnation_id, ordinal, uuid,
@@ -80,6 +81,7 @@ impl ModelState {
                 uid: format!("c{index}"),
                 generation: 0,
                 served: true,
+                replacement: Replacement::NotNeeded,
                 retained: false,
                 marked: false,
                 deleting: false,

@@ -402,7 +402,8 @@ async fn ensure_pvc(
         return check_pvc_usable(ctx, ordinal, &present);
     }
     let params = PatchParams::apply(FieldManager::Volumes.name());
-    let pvc = pvcs::grow_to_primary_size(ctx, pvc).await.map_err(failed)?;
+    let pvc = pvcs::size_new_pvc(ctx, &spec.cluster().storage, pvc);
+    let pvc = pvc.await.map_err(failed)?;
     let pvc = crate::cluster::resources::to_apply_patch(&pvc);
     api.patch(&name, &params, &Patch::Apply(&pvc))
         .await

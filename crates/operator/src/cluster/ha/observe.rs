@@ -34,10 +34,10 @@ use super::observe::role_labels::RoleLabelCache;
 use crate::agents::AgentSnapshot;
 use crate::cluster::adoption::{adoption_facts, is_adoption_requested};
 use crate::cluster::ordinal::parse_ordinal;
-use crate::cluster::pod_diagnosis;
 use crate::cluster::pvc_usage::{has_retention_annotation, is_cluster_pvc, own_and_adopted_uids};
 use crate::cluster::record::durability_from_api;
 use crate::cluster::resources::EventMessages;
+use crate::cluster::{pod_diagnosis, pvc_replacement};
 use crate::k8s::labels;
 use crate::k8s::ownership::orphan_cluster_uid;
 
@@ -60,6 +60,8 @@ pub(super) struct SnapshotInputs<'a> {
     pub node: &'a dyn Fn(&str) -> Option<Arc<Node>>,
     /// Whether a Pod must be replaced for the spec to take effect.
     pub is_outdated: &'a dyn Fn(Ordinal, &KubePod) -> bool,
+    /// `spec.storage` of the last valid spec, from which new PVCs are built.
+    pub storage: Option<&'a api::StorageSpec>,
     /// Kubernetes event messages about pending Pods and PVCs.
     pub event_messages: &'a EventMessages,
     /// Written role labels that may not be in the cache yet.
@@ -233,7 +235,7 @@ fn observe_instance(inputs: &SnapshotInputs<'_>, cluster: &str, ordinal: Ordinal
             .filter(|pvc| {
                 !is_adoption_requested(inputs.cluster) || is_cluster_pvc(inputs.cluster, pvc)
             })
-            .map_or(Seen::Absent, |pvc| observe_pvc(pvc, mounted)),
+            .map_or(Seen::Absent, |pvc| observe_pvc(inputs, pvc, mounted)),
     };
     let agent = match inputs.agent_snapshots.get(&ordinal) {
         Some(AgentSnapshot::Reachable(reachable)) => {
@@ -292,8 +294,28 @@ fn cache_not_synced() -> ObservationFailure {
     }
 }
 
-fn observe_pvc(pvc: &PersistentVolumeClaim, generation: u32) -> Seen<Pvc> {
+/// The used space on the primary's volume, if its agent reports it.
+fn primary_used_bytes(inputs: &SnapshotInputs<'_>) -> Option<u64> {
+    match inputs
+        .agent_snapshots
+        .get(&inputs.record.primary_ordinal()?)?
+    {
+        AgentSnapshot::Reachable(agent) => {
+            let disk = agent.state.disk;
+            (disk.total_bytes > 0).then(|| disk.total_bytes.saturating_sub(disk.free_bytes))
+        }
+        AgentSnapshot::Unreachable { .. } => None,
+    }
+}
+
+fn observe_pvc(
+    inputs: &SnapshotInputs<'_>,
+    pvc: &PersistentVolumeClaim,
+    generation: u32,
+) -> Seen<Pvc> {
+    let classify = |storage| pvc_replacement::classify(storage, pvc, primary_used_bytes(inputs));
     Seen::Present(Pvc {
+        replacement: inputs.storage.map(classify).unwrap_or_default(),
         uid: pvc.uid().unwrap_or_default(),
         generation,
         served: pvc.labels().contains_key(manifests::labels::ROLE),

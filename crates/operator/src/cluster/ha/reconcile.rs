@@ -210,6 +210,7 @@ impl HaReconciler {
                 let generation = generations.generation(ordinal);
                 spec.is_some_and(|spec| spec.is_outdated(ordinal, generation, pod))
             },
+            storage: findings.valid_spec.as_ref().map(|it| &it.cluster().storage),
             event_messages: &findings.event_messages,
             role_labels: &self.role_labels,
             waits: self.waits.elapsed(Instant::now()),

@@ -16,6 +16,7 @@ use super::apply::{ApplyOutcome, kind};
 use super::error::ReconcileError;
 use super::fetch::OwnedObjects;
 use super::{ResourceReconciler, ValidatedSpec};
+use crate::cluster::pvc_replacement::{has_other_class, is_created_for, mark_created_for};
 use crate::cluster::pvc_usage::{has_retention_annotation, is_cluster_pvc, mounts_pvc};
 use crate::cluster::role_labels;
 use crate::k8s::conflict::{ApplyConflict, ConflictingField};
@@ -43,7 +44,14 @@ impl ResourceReconciler {
             preserve_immutable_fields(&mut desired, live);
             let name = live.name_any();
             let is_mounted = objects.pods.values().any(|pod| mounts_pvc(pod, &name));
-            if !is_mounted && !is_used(&valid_spec.cluster, live) {
+            let storage = &valid_spec.cluster.storage;
+            let is_current = is_created_for(storage, live);
+            if is_current {
+                mark_created_for(storage, &mut desired);
+            }
+            let is_replaced =
+                storage.replace_volumes && !is_current && has_other_class(storage, live);
+            if is_replaced || (!is_mounted && !is_used(&valid_spec.cluster, live)) {
                 preserve_size(&mut desired, live);
             }
             outcome = self
@@ -281,10 +289,10 @@ fn describe_oversized_pvcs(pvcs: &PvcsByName, cluster: &ValidatedCluster) -> Opt
             .then(|| format!("{name} has {}", current_size.0))
     });
     let larger: Vec<String> = larger.collect();
-    (!larger.is_empty()).then(|| {
+    (!larger.is_empty() && !cluster.storage.replace_volumes).then(|| {
         format!(
             "PVCs cannot shrink to spec.storage.size ({}) and keep their size: {}. Set \
-             spec.storage.size to match them.",
+             spec.storage.size to match them, or spec.storage.replaceVolumes to replace them.",
             requested.0,
             larger.join(", ")
         )

@@ -8,6 +8,7 @@ use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use katazuke_core::Deletable;
 use katazuke_core::observed::RetentionReason;
 use katazuke_core::record::Ordinal;
+use katazuke_core::storage::replacement::Replacement;
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams, Preconditions};
 use kube::{Api, ResourceExt};
 use manifests::{FieldManager, labels, names};
@@ -16,6 +17,7 @@ use serde_json::{Value, json};
 use super::{ActionContext, ActionOutcome, namespaced_api};
 use crate::cluster::ha::error::ActionError;
 use crate::cluster::ha::status;
+use crate::cluster::pvc_replacement::{is_created_for, mark_created_for};
 use crate::cluster::pvc_usage::{
     has_retention_annotation, is_cluster_pvc, mounts_pvc, terminating_pvc_of,
 };
@@ -31,24 +33,42 @@ pub(crate) struct PvcRef<'a> {
     pub uid: &'a str,
 }
 
-/// Makes a new PVC at least as large as the primary's, even if the spec now requests less.
-pub(crate) async fn grow_to_primary_size(
+/// Makes a new PVC at least as large as the primary's, even if the spec now requests less. With
+/// `replaceVolumes`, it keeps the requested size unless the data may not fit.
+pub(crate) async fn size_new_pvc(
     ctx: &ActionContext<'_>,
+    storage: &api::StorageSpec,
     mut pvc: PersistentVolumeClaim,
 ) -> Result<PersistentVolumeClaim, kube::Error> {
     let record = &ctx.observed.record;
-    if let Some(primary) = record.primary_ordinal() {
+    let requested = pvc.clone();
+    let is_replaced = |ordinal: &Ordinal| {
+        let seen = ctx
+            .observed
+            .instances
+            .get(ordinal)
+            .and_then(|it| it.pvc.present());
+        seen.is_some_and(|it| it.replacement == Replacement::Needed)
+    };
+    if let Some(primary) = record.primary_ordinal().filter(|it| !is_replaced(it)) {
         let generation = record.generation(primary);
         let name = names::pvc(&ctx.observed.cluster, primary.0, generation);
         let api: Api<PersistentVolumeClaim> = namespaced_api(ctx);
         if let Some(primary_pvc) = api.get_opt(&name).await? {
             grow_pvc_to_match(&mut pvc, &primary_pvc);
+            if is_created_for(storage, &primary_pvc) {
+                // The primary's size is final, so this PVC must not shrink either.
+                mark_created_for(storage, &mut pvc);
+            }
         }
+    }
+    if pvc == requested {
+        mark_created_for(storage, &mut pvc);
     }
     Ok(pvc)
 }
 
-/// Annotates an unused PVC as retained.
+/// Annotates an unused PVC as retained, keeping a reason that a user wrote.
 pub(crate) async fn retain_pvc(
     ctx: &ActionContext<'_>,
     pvc_ref: &PvcRef<'_>,
@@ -58,9 +78,11 @@ pub(crate) async fn retain_pvc(
     let Some(pvc) = fetch_pvc(ctx, pvc_ref).await? else {
         return Ok(ActionOutcome::Unchanged);
     };
-    if pvc.annotations().contains_key(labels::KEPT_SINCE) {
+    let annotation = |key| pvc.annotations().get(key).filter(|it| !it.is_empty());
+    if annotation(labels::KEPT_SINCE).is_some() {
         return Ok(ActionOutcome::Unchanged);
     }
+    let reason = annotation(labels::KEPT_BECAUSE).map_or(reason, String::as_str);
     let gtids = gtids
         .map(ToString::to_string)
         .filter(|gtids| gtids.len() <= GTIDS_BYTES_MAX);

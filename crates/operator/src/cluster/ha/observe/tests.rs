@@ -88,6 +88,7 @@ fn snapshot_with_pvcs(
         pvcs: Some(pvcs.into_iter().map(named).collect()),
         slices: BTreeMap::new(),
         node: &|_| None,
+        storage: None,
         is_outdated: &|_, pod| manifests::spec_hash(pod).is_some_and(|hash| hash != "h1"),
         event_messages: &BTreeMap::new(),
         role_labels: &RoleLabelCache::default(),

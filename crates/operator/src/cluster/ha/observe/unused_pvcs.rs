@@ -65,14 +65,19 @@ fn is_needed_by_instance(
     is_member && generation == record.generation(ordinal)
 }
 
-/// Parses the PVC's retention annotations, if any.
+/// Parses the PVC's retention annotations, if any. A user may have set only one of them.
 fn parse_retention(pvc: &PersistentVolumeClaim, now_seconds: u64) -> Option<RetentionMark> {
     let annotation = |key: &str| pvc.annotations().get(key).map(String::as_str);
-    let since = annotation(labels::KEPT_SINCE)?;
+    let (since, reason) = (
+        annotation(labels::KEPT_SINCE),
+        annotation(labels::KEPT_BECAUSE),
+    );
+    since.or(reason)?;
+    let since = since.unwrap_or_default();
     Some(RetentionMark {
         since: since.to_owned(),
         age_seconds: age_seconds(since, now_seconds),
-        reason: RetentionReason::parse(annotation(labels::KEPT_BECAUSE).unwrap_or_default()),
+        reason: RetentionReason::parse(reason.unwrap_or_default()),
     })
 }
 

@@ -1,0 +1,109 @@
+//! Decides when an instance moves to a PVC with the class and size in `spec.storage`. Replicas are
+//! rebuilt one at a time (section 10), and the primary follows after a switchover. The old PVCs are
+//! retained, so no step destroys data.
+
+use crate::observed::{ClientAccess, Observed, Pvc};
+use crate::reason::{ReplacementBlocker, StorageReason};
+use crate::record::Ordinal;
+use crate::replication::classified::Classified;
+use crate::replication::replica_state::ReplicaState;
+use crate::replication::rollout::{other_replicas_healthy, outdated_pods};
+use crate::replication::semisync::desired_acks;
+
+/// With fewer instances, no replica can acknowledge during a rebuild.
+pub(crate) const INSTANCES_MIN: u32 = 3;
+/// A smaller volume must leave the rest free for binary logs and relay logs.
+pub const USED_PERCENT_MAX: u64 = 75;
+/// The next rebuild waits until the remaining replicas could take over promptly.
+const LAG_SECONDS_MAX: u64 = 10;
+
+/// Whether a PVC must be replaced.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Replacement {
+    /// The PVC matches the spec, or no replacement is requested.
+    #[default]
+    NotNeeded,
+    /// The PVC has another class or is too large.
+    Needed,
+    /// The new PVC would be smaller, and the data is not known to fit.
+    TooSmall,
+}
+
+fn outdated_pvcs(observed: &Observed) -> impl Iterator<Item = (Ordinal, &Pvc)> {
+    (0..observed.spec.replicas)
+        .map(Ordinal)
+        .filter_map(|ordinal| {
+            let pvc = observed.instances.get(&ordinal)?.pvc.present()?;
+            (pvc.replacement != Replacement::NotNeeded).then_some((ordinal, pvc))
+        })
+}
+
+/// Whether any instance still uses a PVC that must be replaced.
+pub(crate) fn is_pending(observed: &Observed) -> bool {
+    outdated_pvcs(observed).next().is_some()
+}
+
+fn blocker(observed: &Observed) -> Option<ReplacementBlocker> {
+    if outdated_pvcs(observed).any(|(_, pvc)| pvc.replacement == Replacement::TooSmall) {
+        return Some(ReplacementBlocker::TooSmall);
+    }
+    (observed.spec.replicas < INSTANCES_MIN).then_some(ReplacementBlocker::TooFewInstances)
+}
+
+/// Whether the cluster can spare one replica. Scaling and rolling updates finish first.
+fn is_cluster_steady(observed: &Classified<'_>) -> bool {
+    let replicas = observed.spec.replicas;
+    let keeps_up = |ordinal: &Ordinal| {
+        let replication = observed
+            .server(*ordinal)
+            .and_then(|it| it.replication.as_ref());
+        replication.is_none_or(|it| it.lag_seconds.is_none_or(|lag| lag <= LAG_SECONDS_MAX))
+    };
+    let primary = observed.record.primary_ordinal();
+    blocker(observed).is_none()
+        && observed
+            .primary_server()
+            .is_some_and(|it| it.access == ClientAccess::Writes)
+        && observed.record.k == desired_acks(replicas)
+        && observed.instances.len() == replicas as usize
+        && observed.manual_fences.requested.is_empty()
+        && outdated_pods(observed).next().is_none()
+        && observed.instances.keys().all(keeps_up)
+        && primary.is_some_and(|primary| other_replicas_healthy(observed, primary))
+}
+
+/// The replica to rebuild now. One whose new PVC never worked does not wait for the cluster to be
+/// healthy, so that correcting the spec is enough.
+pub(crate) fn next_replica(observed: &Classified<'_>) -> Option<Ordinal> {
+    // Replacing a terminating PVC would delete its data, which needs an approval.
+    let mut candidates = outdated_pvcs(observed).filter(|(ordinal, pvc)| {
+        observed.record.primary_ordinal() != Some(*ordinal)
+            && pvc.generation == observed.record.generation(*ordinal)
+            && !pvc.deleting
+            && !observed.is_fence_requested(*ordinal)
+    });
+    let is_stuck = |ordinal: Ordinal, pvc: &Pvc| {
+        !pvc.served
+            && pvc.replacement == Replacement::Needed
+            && matches!(observed.replica_state(ordinal), ReplicaState::PodTrouble(_))
+    };
+    candidates
+        .find(|(ordinal, pvc)| is_stuck(*ordinal, pvc) || is_cluster_steady(observed))
+        .map(|(ordinal, _)| ordinal)
+}
+
+/// Whether only the primary's PVC is left, and the replicas are ready to take over.
+pub(crate) fn needs_switchover(observed: &Classified<'_>) -> bool {
+    let mut left = outdated_pvcs(observed).map(|(ordinal, _)| ordinal);
+    let only = left.next().filter(|_| left.next().is_none());
+    only.is_some() && only == observed.record.primary_ordinal() && is_cluster_steady(observed)
+}
+
+/// Reports the progress, or why the replacement is refused.
+pub(crate) fn replacement_reason(observed: &Observed) -> Option<StorageReason> {
+    let left = outdated_pvcs(observed).count();
+    (left > 0).then(|| StorageReason::Replacing {
+        left,
+        blocker: blocker(observed),
+    })
+}

@@ -1,0 +1,112 @@
+//! Compares a PVC with `spec.storage` for `replaceVolumes`.
+
+use api::StorageSpec;
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use katazuke_core::storage::replacement::{Replacement, USED_PERCENT_MAX};
+use kube::ResourceExt;
+use manifests::labels::CREATED_FOR;
+use manifests::quantity::to_nano_units;
+
+const NANO_UNITS_PER_BYTE: i128 = 1_000_000_000;
+
+/// `used_bytes` is the used space that a new volume must hold, if known.
+pub(crate) fn classify(
+    storage: &StorageSpec,
+    pvc: &PersistentVolumeClaim,
+    used_bytes: Option<u64>,
+) -> Replacement {
+    if !storage.replace_volumes || is_created_for(storage, pvc) {
+        return Replacement::NotNeeded;
+    }
+    let requested = to_nano_units(&storage.size);
+    let resources = pvc.spec.as_ref().and_then(|it| it.resources.as_ref());
+    let current = resources.and_then(|it| to_nano_units(it.requests.as_ref()?.get("storage")?));
+    let fits = used_bytes.zip(requested).is_some_and(|(used, size)| {
+        i128::from(used) * 100 <= size / NANO_UNITS_PER_BYTE * i128::from(USED_PERCENT_MAX)
+    });
+    match current > requested {
+        true if fits => Replacement::Needed,
+        true => Replacement::TooSmall,
+        false if has_other_class(storage, pvc) => Replacement::Needed,
+        false => Replacement::NotNeeded,
+    }
+}
+
+/// Without `storageClassName`, any class matches.
+pub(crate) fn has_other_class(storage: &StorageSpec, pvc: &PersistentVolumeClaim) -> bool {
+    let class = pvc
+        .spec
+        .as_ref()
+        .and_then(|it| it.storage_class_name.as_ref());
+    let desired = storage.storage_class_name.as_ref();
+    desired.is_some() && class != desired
+}
+
+/// Marks a PVC that is requested exactly as in the spec. It is then not replaced again if an
+/// admission webhook changes its class or size, or another controller expands it.
+pub(crate) fn mark_created_for(storage: &StorageSpec, pvc: &mut PersistentVolumeClaim) {
+    if storage.replace_volumes {
+        let annotations = pvc.annotations_mut();
+        annotations.insert(CREATED_FOR.to_owned(), class_and_size(storage));
+    }
+}
+
+pub(crate) fn is_created_for(storage: &StorageSpec, pvc: &PersistentVolumeClaim) -> bool {
+    pvc.annotations().get(CREATED_FOR) == Some(&class_and_size(storage))
+}
+
+fn class_and_size(storage: &StorageSpec) -> String {
+    let class = storage.storage_class_name.as_deref().unwrap_or_default();
+    format!("{class}/{}", storage.size.0)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+
+    fn storage(class: Option<&str>, size: &str) -> StorageSpec {
+        let spec = json!({"storageClassName": class, "size": size, "replaceVolumes": true});
+        from_value(spec).unwrap()
+    }
+
+    fn slow_pvc_of_2_gib() -> PersistentVolumeClaim {
+        let resources = json!({"requests": {"storage": "2Gi"}});
+        let spec = json!({"storageClassName": "slow", "resources": resources});
+        from_value(json!({"spec": spec})).unwrap()
+    }
+
+    #[test]
+    fn replaces_other_classes_and_shrinks_only_if_the_data_fits() {
+        let limit = 768 << 20;
+        for (class, size, used, expected) in [
+            (None, "2048Mi", None, Replacement::NotNeeded),
+            (Some("slow"), "3Gi", None, Replacement::NotNeeded),
+            (Some("fast"), "2Gi", None, Replacement::Needed),
+            (None, "1Gi", Some(limit), Replacement::Needed),
+            (None, "1Gi", Some(limit + 1), Replacement::TooSmall),
+            (Some("fast"), "1Gi", None, Replacement::TooSmall),
+        ] {
+            let actual = classify(&storage(class, size), &slow_pvc_of_2_gib(), used);
+            assert_eq!(actual, expected, "{class:?} {size} {used:?}");
+        }
+    }
+
+    #[test]
+    fn replaces_nothing_unless_requested() {
+        let mut storage = storage(Some("fast"), "1Gi");
+        storage.replace_volumes = false;
+        let actual = classify(&storage, &slow_pvc_of_2_gib(), Some(0));
+        assert_eq!(actual, Replacement::NotNeeded);
+    }
+
+    #[test]
+    fn pvc_changed_at_admission_is_replaced_only_for_a_new_spec() {
+        let (first, second) = (storage(Some("fast"), "1Gi"), storage(Some("ssd"), "1Gi"));
+        let mut pvc = slow_pvc_of_2_gib();
+        mark_created_for(&first, &mut pvc);
+        assert_eq!(classify(&first, &pvc, Some(0)), Replacement::NotNeeded);
+        assert_eq!(classify(&second, &pvc, Some(0)), Replacement::Needed);
+    }
+}

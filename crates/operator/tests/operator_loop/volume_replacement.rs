@@ -1,0 +1,115 @@
+//! Changing the storage class, restarts, and PVCs that a user retains.
+
+use manifests::labels::{KEPT_BECAUSE, KEPT_SINCE};
+use serde_json::{Value, json};
+
+use crate::clusters::{WAIT_TIMEOUT, assert_idle, start_healthy_cluster};
+use crate::fake::operator_process::OperatorProcess;
+use crate::fake::test_env::{NAMESPACE, TestEnv};
+use crate::settings::update_spec;
+
+const PVCS: &str = "persistentvolumeclaims";
+
+fn pvc(env: &TestEnv, name: &str) -> Value {
+    env.api.get(PVCS, NAMESPACE, name).unwrap_or_default()
+}
+
+fn reports(env: &TestEnv, text: &str) -> bool {
+    env.status("shop")["why"].to_string().contains(text)
+}
+
+#[tokio::test(start_paused = true)]
+async fn class_change_replaces_every_pvc_once_across_leaders() {
+    let env = TestEnv::new(70, &[("shop", 3)]);
+    let process = start_healthy_cluster(&env, "shop", 3).await;
+    let storage = json!({"storageClassName": "fast", "size": "2Gi", "replaceVolumes": true});
+    update_spec(&env, &json!({"storage": storage}));
+    env.wait_until("one replacement", WAIT_TIMEOUT, |env| {
+        reports(env, "2 of 3 left")
+    })
+    .await;
+    assert_eq!(env.condition("shop", "Ready")["status"], "False");
+    drop(process);
+    let _process = OperatorProcess::start(&env, "operator-b", 0);
+    for count in [5, 6] {
+        let exists = |env: &TestEnv| env.api.all(PVCS).len() >= count;
+        env.wait_until("the next PVC", WAIT_TIMEOUT, exists).await;
+    }
+    env.wait_until("Healthy", WAIT_TIMEOUT, |env| env.is_healthy("shop"))
+        .await;
+    assert_idle(&env).await;
+    assert_eq!(env.api.all(PVCS).len(), 6);
+    for ordinal in 0..3 {
+        let [old, new] = [0, 1].map(|it| pvc(&env, &format!("data-shop-{ordinal}-{it}")));
+        assert_eq!(new["spec"]["storageClassName"], "fast");
+        assert_eq!(new["spec"]["resources"]["requests"]["storage"], "2Gi");
+        assert_eq!(old["spec"]["resources"]["requests"]["storage"], "1Gi");
+        let reason = &old["metadata"]["annotations"][KEPT_BECAUSE];
+        assert_eq!(reason, "it was replaced by generation 1");
+    }
+    assert_eq!(env.violation(), None);
+}
+
+/// The simulated agents report no disk usage.
+#[tokio::test(start_paused = true)]
+async fn shrinking_is_refused_while_the_used_space_is_unknown() {
+    let env = TestEnv::new(71, &[("shop", 3)]);
+    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    update_spec(
+        &env,
+        &json!({"storage": {"size": "500Mi", "replaceVolumes": true}}),
+    );
+    env.wait_until("the refusal", WAIT_TIMEOUT, |env| {
+        reports(env, "are not replaced")
+    })
+    .await;
+    assert_idle(&env).await;
+    assert_eq!(env.api.all(PVCS).len(), 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn restart_annotation_replaces_every_pod() {
+    let env = TestEnv::new(72, &[("shop", 3)]);
+    let _process = start_healthy_cluster(&env, "shop", 3).await;
+    let key = "kubectl.kubernetes.io/restartedAt";
+    update_spec(&env, &json!({"podTemplate": {"annotations": {key: "now"}}}));
+    let is_restarted = |env: &TestEnv| {
+        let pods = env.api.all("pods");
+        env.is_healthy("shop")
+            && pods
+                .iter()
+                .all(|it| it["metadata"]["annotations"][key] == "now")
+    };
+    env.wait_until("new Pods", WAIT_TIMEOUT, is_restarted).await;
+    let deleted = env.deleted();
+    assert_eq!(
+        deleted.iter().filter(|it| it.contains("pod")).count(),
+        3,
+        "{deleted:?}"
+    );
+    assert_eq!(env.violation(), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn kept_because_alone_retains_a_pvc_at_scale_down() {
+    for policy in ["Delete", "Retain"] {
+        let env = TestEnv::new(73, &[("shop", 3)]);
+        let _process = start_healthy_cluster(&env, "shop", 3).await;
+        let name = "data-shop-2-0";
+        env.api.change(PVCS, name, |pvc| {
+            pvc["metadata"]["annotations"][KEPT_BECAUSE] = json!("evidence");
+        });
+        update_spec(
+            &env,
+            &json!({"replicas": 2, "deletion": {"onScaleDown": policy}}),
+        );
+        let annotation =
+            |env: &TestEnv, key| pvc(env, name)["metadata"]["annotations"][key].clone();
+        let is_done =
+            |env: &TestEnv| env.is_healthy("shop") && annotation(env, KEPT_SINCE).is_string();
+        env.wait_until("the scale-down", WAIT_TIMEOUT, is_done)
+            .await;
+        assert_idle(&env).await;
+        assert_eq!(annotation(&env, KEPT_BECAUSE), "evidence", "{policy}");
+    }
+}
