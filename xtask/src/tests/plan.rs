@@ -39,6 +39,7 @@ const QUICK_CLUSTER_TESTS: Filters = &[
     "platform::customized_cluster_loses_no_write",
     "real_clients::",
     "real_game_days::a_run_of_one_drill_passes",
+    "storage::changes_class_and_shrinks_under_load",
 ];
 
 /// The steps to run, in order. An empty `tiers` selects all tiers. A tier that has no

@@ -50,6 +50,23 @@ async fn class_change_replaces_every_pvc_once_across_leaders() {
     assert_eq!(env.violation(), None);
 }
 
+#[tokio::test(start_paused = true)]
+async fn reports_pvcs_of_another_class_that_are_not_being_replaced() {
+    let env = TestEnv::new(74, &[("shop", 1)]);
+    let _process = start_healthy_cluster(&env, "shop", 1).await;
+    update_spec(
+        &env,
+        &json!({"storage": {"storageClassName": "fast", "size": "1Gi"}}),
+    );
+    let is_reported =
+        |env: &TestEnv| env.condition("shop", "Reconciled")["reason"] == "VolumeClassDiffers";
+    env.wait_until("the report", WAIT_TIMEOUT, is_reported)
+        .await;
+    let message = env.condition("shop", "Reconciled")["message"].to_string();
+    assert!(message.contains("fast: data-shop-0-0."), "{message}");
+    assert!(env.is_healthy("shop"));
+}
+
 /// The simulated agents report no disk usage.
 #[tokio::test(start_paused = true)]
 async fn shrinking_is_refused_while_the_used_space_is_unknown() {

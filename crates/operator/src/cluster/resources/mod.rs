@@ -263,11 +263,11 @@ impl ResourceReconciler {
         errors: &[ReconcileError],
     ) -> Vec<Condition> {
         let valid_spec = review.valid_spec.as_deref();
-        let larger = valid_spec.and_then(|valid_spec| self.oversized_pvcs_message(valid_spec));
-        let state = match (&review.pending, larger) {
+        let mismatch = valid_spec.and_then(|valid_spec| self.pvc_mismatch(valid_spec));
+        let state = match (&review.pending, mismatch) {
             _ if resource.spec.paused => ReconciledState::Paused,
             (Some(message), _) => ReconciledState::ImageCheckPending(message.clone()),
-            (None, Some(message)) => ReconciledState::VolumesLarger(message),
+            (None, Some(mismatch)) => mismatch,
             (None, None) => ReconciledState::AsWanted,
         };
         let mut all = report::conditions(

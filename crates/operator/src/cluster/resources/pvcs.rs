@@ -15,6 +15,7 @@ use manifests::{ConflictPolicy, FieldManager, ValidatedCluster, labels, quantity
 use super::apply::{ApplyOutcome, kind};
 use super::error::ReconcileError;
 use super::fetch::OwnedObjects;
+use super::report::ReconciledState;
 use super::{ResourceReconciler, ValidatedSpec};
 use crate::cluster::pvc_replacement::{has_other_class, is_created_for, mark_created_for};
 use crate::cluster::pvc_usage::{has_retention_annotation, is_cluster_pvc, mounts_pvc};
@@ -203,12 +204,20 @@ impl ResourceReconciler {
         }
     }
 
-    /// Describes the PVCs that are larger than `spec.storage.size`, if any.
-    pub(super) fn oversized_pvcs_message(&self, valid_spec: &ValidatedSpec) -> Option<String> {
-        describe_oversized_pvcs(
-            &self.context.caches.pvcs.for_cluster(&self.key),
-            &valid_spec.cluster,
-        )
+    /// Describes the PVCs in use that differ from `spec.storage` and are not being replaced.
+    pub(super) fn pvc_mismatch(&self, valid_spec: &ValidatedSpec) -> Option<ReconciledState> {
+        let cluster = &valid_spec.cluster;
+        if cluster.storage.replace_volumes {
+            return None;
+        }
+        let mut pvcs = self.context.caches.pvcs.for_cluster(&self.key);
+        pvcs.retain(|_, pvc| {
+            pvc.labels().get(labels::CLUSTER_UID) == Some(&cluster.uid) && is_used(cluster, pvc)
+        });
+        let larger = describe_oversized_pvcs(&pvcs, cluster).map(ReconciledState::VolumesLarger);
+        larger.or_else(|| {
+            describe_other_classes(&pvcs, cluster).map(ReconciledState::VolumeClassDiffers)
+        })
     }
 }
 
@@ -279,22 +288,33 @@ fn describe_data_retention(pvcs: &PvcsByName, cluster: &ValidatedCluster) -> Str
 
 fn describe_oversized_pvcs(pvcs: &PvcsByName, cluster: &ValidatedCluster) -> Option<String> {
     let requested = &cluster.storage.size;
-    let in_cluster = |pvc: &PersistentVolumeClaim| {
-        pvc.labels().get(labels::CLUSTER_UID) == Some(&cluster.uid) && is_used(cluster, pvc)
-    };
-    let all = pvcs.iter().filter(|(_, pvc)| in_cluster(pvc));
-    let larger = all.filter_map(|(name, pvc)| {
+    let larger = pvcs.iter().filter_map(|(name, pvc)| {
         let current_size = size(pvc)?;
         (quantity::to_nano_units(current_size) > quantity::to_nano_units(requested))
             .then(|| format!("{name} has {}", current_size.0))
     });
     let larger: Vec<String> = larger.collect();
-    (!larger.is_empty() && !cluster.storage.replace_volumes).then(|| {
+    (!larger.is_empty()).then(|| {
         format!(
             "PVCs cannot shrink to spec.storage.size ({}) and keep their size: {}. Set \
              spec.storage.size to match them, or spec.storage.replaceVolumes to replace them.",
             requested.0,
             larger.join(", ")
+        )
+    })
+}
+
+fn describe_other_classes(pvcs: &PvcsByName, cluster: &ValidatedCluster) -> Option<String> {
+    let class = cluster.storage.storage_class_name.as_ref()?;
+    let others = pvcs
+        .iter()
+        .filter(|(_, pvc)| has_other_class(&cluster.storage, pvc));
+    let names: Vec<&str> = others.map(|(name, _)| name.as_str()).collect();
+    (!names.is_empty()).then(|| {
+        format!(
+            "These PVCs do not have the StorageClass {class}: {}. Set \
+             spec.storage.replaceVolumes to replace them.",
+            names.join(", ")
         )
     })
 }

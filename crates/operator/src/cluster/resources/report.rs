@@ -15,6 +15,8 @@ pub(super) enum ReconciledState {
     AsWanted,
     /// All objects match, except for the oversized PVCs that the message lists.
     VolumesLarger(String),
+    /// All objects match, except for the class of the PVCs that the message lists.
+    VolumeClassDiffers(String),
     /// A changed image is not accepted yet, for the reason in the message.
     ImageCheckPending(String),
     /// Reconciliation is paused, so manual changes are kept.
@@ -30,6 +32,7 @@ impl ReconciledState {
                 "All owned objects match the spec.".to_owned(),
             ),
             Self::VolumesLarger(sentence) => (Some(true), "VolumesLarger", sentence),
+            Self::VolumeClassDiffers(message) => (Some(true), "VolumeClassDiffers", message),
             Self::ImageCheckPending(message) => (Some(false), "ImageCheckPending", message),
             Self::Paused => (
                 None,
