@@ -16,6 +16,8 @@ const INSTANCE: InstanceGeneration = InstanceGeneration {
     generation: 2,
 };
 const IMAGE: &str = "localhost/katazuke/katazuke:0.1.0";
+const STORAGE_CLASS_RULE: &str = "/spec/versions/0/schema/openAPIV3Schema/properties/spec\
+    /properties/storage/x-kubernetes-validations/0/rule";
 const CONFIG_SCHEMA: &str =
     "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/config";
 
@@ -37,6 +39,10 @@ fn crds_match_baseline() {
                 .as_object_mut()
                 .unwrap()
                 .remove("type");
+        }
+        // An added alternative still admits everything that the released rule did.
+        if let Some(Value::String(rule)) = released.pointer_mut(STORAGE_CLASS_RULE) {
+            rule.insert_str(0, "(has(self.replaceVolumes) && self.replaceVolumes) || ");
         }
         assert_eq!(compat::changes(&file, &released, &json!(crd)), [""; 0]);
         let schema = |crd: Value| crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"].clone();
