@@ -6,7 +6,7 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::timeout;
 use wire::CommandOutcome;
 
-use super::{CommandError, CommandSession, access, fence};
+use super::{CommandError, CommandSession, access, fence, promote};
 use crate::agent::{Agent, RunningMysqld};
 
 /// Time allowed for becoming read-only before a shutdown.
@@ -85,7 +85,12 @@ async fn request_clean_shutdown(
     if !context.observe().await?.read_only {
         access::set_super_read_only(&mut context, READ_ONLY_TIMEOUT).await?;
     }
-    if context.observe().await?.semi_sync.waiting > 0 {
+    let server = context.observe().await?;
+    if server.is_replica() && server.semi_sync.enabled {
+        // Only the applier can be waiting on a former primary. Killing mysqld would leave that
+        // transaction prepared, and its locks would make a later MySQL upgrade fail.
+        promote::set_semi_sync(&mut context, 0).await?;
+    } else if server.semi_sync.waiting > 0 {
         return Err(CommandError::wrong_state(
             "commits are waiting for semi-sync acknowledgements",
         ));
