@@ -4498,6 +4498,59 @@ spec:
                 x-kubernetes-validations:
                 - message: time and beforeGtid exclude each other; remove one
                   rule: '!has(self.time) || !has(self.beforeGtid)'
+              source:
+                description: Makes the cluster a read-only standby of an external MySQL server, for a migration or disaster recovery. Can only be added at creation, and removed after the promotion. Changes need no restart.
+                properties:
+                  host:
+                    description: DNS name or IPv4 address of the source. For another MySQLCluster, use its primary Service.
+                    maxLength: 253
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a DNS name or an IPv4 address, without a port
+                      rule: self.matches(r'^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$')
+                  port:
+                    default: 3306
+                    description: TCP port of the source.
+                    format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
+                    type: integer
+                    x-kubernetes-validations:
+                    - message: must be between 1 and 65535
+                      rule: self >= 1 && self <= 65535
+                  promote:
+                    description: When a standby is promoted.
+                    enum:
+                    - WhenCaughtUp
+                    - Force
+                    type: string
+                  secretName:
+                    description: Secret in the same namespace with the keys user and password, and ca.crt if tls is VerifyIdentity.
+                    maxLength: 253
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be the name of a Secret in the same namespace
+                      rule: self.matches(r'^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
+                  seed:
+                    default: Auto
+                    description: 'How the initial data is copied. Clone: the clone plugin, within one MySQL series. Logical: mysqldump. Auto: Clone if possible. Ignored if spec.restore supplies the data.'
+                    enum:
+                    - Auto
+                    - Clone
+                    - Logical
+                    type: string
+                  tls:
+                    default: VerifyIdentity
+                    description: 'Transport security, as in the mysql client''s --ssl-mode: VerifyIdentity, Required or Disabled.'
+                    enum:
+                    - VerifyIdentity
+                    - Required
+                    - Disabled
+                    type: string
+                required:
+                - host
+                - secretName
+                type: object
               storage:
                 description: Data volume of each instance.
                 properties:
@@ -4590,6 +4643,10 @@ spec:
               rule: '!has(self.restore) || !has(self.adopt)'
             - message: restore can only be set at creation; to restore something else, create a new MySQLCluster
               rule: '!has(self.restore) || (has(oldSelf.restore) && self.restore == oldSelf.restore)'
+            - message: source replicates every database; remove restore.databases
+              rule: '!has(self.source) || !has(self.restore) || !has(self.restore.databases)'
+            - message: source can only be added at creation; create a new MySQLCluster
+              rule: '!has(self.source) || has(oldSelf.source)'
           status:
             default:
               conditions:
@@ -4875,6 +4932,9 @@ spec:
                     - ordinal
                     - uuid
                     type: object
+                  standby:
+                    description: The primary replicates from spec.source and rejects client writes.
+                    type: boolean
                   transition:
                     description: Topology change in progress.
                     properties:
@@ -5272,6 +5332,32 @@ spec:
                 description: Current phase of the cluster.
                 maxLength: 1572864
                 type: string
+              source:
+                description: Replication from spec.source, while it is set.
+                properties:
+                  lagSeconds:
+                    description: Replication lag, rounded down to 0, 10, 20, 40, 80 and so on. The exact value is a metric.
+                    format: int64
+                    minimum: 0.0
+                    type: integer
+                  phase:
+                    description: Seeding, Waiting (for the primary), Connecting, Following, Unreachable, Stopped, Diverged, CatchingUp, CaughtUp, Promoting or Promoted. status.why has the details.
+                    enum:
+                    - Seeding
+                    - Waiting
+                    - Connecting
+                    - Following
+                    - Unreachable
+                    - Stopped
+                    - Diverged
+                    - CatchingUp
+                    - CaughtUp
+                    - Promoting
+                    - Promoted
+                    type: string
+                required:
+                - phase
+                type: object
               warnings:
                 description: Current problems that need attention but do not change the situation.
                 items:
@@ -5312,6 +5398,8 @@ spec:
           rule: size(self.metadata.name) <= 40 && self.metadata.name.matches(r'^[a-z]([a-z0-9-]*[a-z0-9])?$')
         - message: 'spec.restore: cannot be removed before the restore has succeeded, because the cluster would start empty; to cancel the restore, delete the MySQLCluster'
           rule: has(self.spec.restore) || !has(oldSelf.spec.restore) || (has(oldSelf.status) && has(oldSelf.status.restore) && oldSelf.status.restore.phase == 'Succeeded')
+        - message: 'spec.source: cannot be removed from a standby; first run kubectl katazuke promote, or set spec.source.promote'
+          rule: has(self.spec.source) || !has(oldSelf.spec.source) || (has(oldSelf.status) && has(oldSelf.status.source) && oldSelf.status.source.phase == 'Promoted')
     served: true
     storage: true
     subresources:

@@ -633,3 +633,23 @@
     - file: testing/sim/src/storage_faults.rs
       find: if !lost.is_empty() {
       put: if lost.len() > 1_000_000 {
+
+- name: standby-promoted-before-it-caught-up
+  rule: sb-3
+  what: a standby is promoted as soon as its source is read-only
+  seeds: 1000
+  breaks: [I16]
+  edits:
+    - file: crates/core/src/replication/standby.rs
+      find: Some(SourceRequest::Promote) => link.state == SourceState::CaughtUp,
+      put: Some(SourceRequest::Promote) => matches!(link.state, SourceState::CaughtUp | SourceState::CatchingUp),
+
+- name: standby-flag-not-sent
+  rule: sb-1
+  what: commands do not tell the agent that the cluster is a standby
+  seeds: 100
+  breaks: [I15]
+  edits:
+    - file: crates/core/src/autonomous.rs
+      find: "standby: record.standby,"
+      put: "standby: false,"

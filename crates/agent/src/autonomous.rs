@@ -266,6 +266,7 @@ fn topology_from_wire(seen: RecordRevision, topology: &Topology) -> Option<Store
             .collect::<Option<Vec<_>>>()?,
         watermark: topology.watermark.clone(),
         transition: topology.transition.clone(),
+        standby: topology.standby,
     })
 }
 

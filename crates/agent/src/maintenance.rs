@@ -30,6 +30,7 @@ pub(crate) async fn run(agent: &Arc<Agent>, running: &RunningMysqld) {
         accounts::run(agent, running),
         events::run(agent, running),
         warnings::run(agent, running),
+        crate::standby::monitor::run(agent, running),
     );
 }
 
@@ -49,7 +50,7 @@ fn is_serving_writes(agent: &Agent, running: &RunningMysqld) -> bool {
 }
 
 /// Lists the first names for a message. Returns `None` if there are none.
-fn list_names(names: &[String]) -> Option<String> {
+pub(crate) fn list_names(names: &[String]) -> Option<String> {
     let listed = names.chunks(NAMES_MAX).next()?.join(", ");
     Some(match names.len() > NAMES_MAX {
         true => format!("{listed} and others"),

@@ -23,6 +23,7 @@ struct AgentMetrics {
     operator_disconnected: Duration,
     certificate_expiry: Option<i64>,
     fsync_latency: Option<Duration>,
+    source_lag_seconds: Option<u64>,
 }
 
 /// Renders all metrics as OpenMetrics text.
@@ -33,6 +34,10 @@ pub(crate) async fn render(agent: &Agent, sampler: &StatsSampler) -> String {
         operator_disconnected: agent.operator_presence.disconnected_for(),
         certificate_expiry: certificate::expiry(&agent.options.tls_path(layout::TLS_CERT)).ok(),
         fsync_latency: agent.fsync_samples.median(),
+        source_lag_seconds: agent.running().and_then(|running| {
+            let runtime = crate::lock(&running.state);
+            runtime.source.as_ref().and(runtime.source_lag_seconds)
+        }),
     };
     let stats = match (&metrics.state.mysqld, agent.running()) {
         (MysqldState::Running { .. }, Some(running)) => sampler.stats(&running).await,
@@ -53,6 +58,7 @@ fn add_agent_metrics(text: &mut MetricsEncoder, metrics: &AgentMetrics) {
         operator_disconnected,
         certificate_expiry,
         fsync_latency,
+        source_lag_seconds,
     } = metrics;
     text.gauge(
         "katazuke_agent_uptime_seconds",
@@ -77,6 +83,13 @@ fn add_agent_metrics(text: &mut MetricsEncoder, metrics: &AgentMetrics) {
             "katazuke_agent_disk_flush_seconds",
             "Median of recent fsync latencies on the data volume",
             fsync_latency.as_secs_f64(),
+        );
+    }
+    if let Some(lag) = source_lag_seconds {
+        text.gauge(
+            "katazuke_agent_source_lag_seconds",
+            "Lag of a standby primary behind its source (Seconds_Behind_Source)",
+            lag,
         );
     }
     add_autonomous_metrics(text, state, *operator_disconnected);
@@ -149,7 +162,7 @@ fn add_server_metrics(text: &mut MetricsEncoder, server: &ServerState) {
     text.gauge(
         "katazuke_agent_mysqld_read_only",
         "1 if super_read_only is in effect",
-        u8::from(server.read_only),
+        u8::from(server.read_only || server.source.is_some()),
     );
     text.gauge(
         "katazuke_agent_mysqld_executed_transactions",

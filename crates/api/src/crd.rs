@@ -26,7 +26,12 @@ pub fn crd() -> CustomResourceDefinition {
     });
     complete_crd(
         MySQLCluster::crd(),
-        &[SIZE_LIMITS, backup_rules::CLUSTER_SIZE_LIMITS].concat(),
+        &[
+            SIZE_LIMITS,
+            backup_rules::CLUSTER_SIZE_LIMITS,
+            crate::source::SIZE_LIMITS,
+        ]
+        .concat(),
         &rules::all(),
         &default_status,
     )

@@ -7,7 +7,8 @@ use serde::Serialize;
 
 use crate::{
     BackupPhase, CrashPoint, DrillTarget, EncryptionType, ExpectedPrimary, RestartOrder,
-    RestorePhase, RunPhase, Scenario, TransitionKind, TransitionStep, Verdict, VerificationResult,
+    RestorePhase, RunPhase, Scenario, SourcePhase, TransitionKind, TransitionStep, Verdict,
+    VerificationResult,
 };
 
 macro_rules! display_serialized_name {
@@ -30,6 +31,7 @@ display_serialized_name!(
     ExpectedPrimary,
     RestartOrder,
     Scenario,
+    SourcePhase,
     DrillTarget,
     TransitionKind,
     TransitionStep,

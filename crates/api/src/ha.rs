@@ -57,6 +57,9 @@ pub struct HaRecord {
     /// Epoch whose commits may have succeeded without acknowledgements. While current, it blocks failover until enough semi-sync replicas have caught up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_strict: Option<u64>,
+    /// The primary replicates from spec.source and rejects client writes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub standby: bool,
 }
 
 /// The primary.

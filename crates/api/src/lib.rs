@@ -20,6 +20,7 @@ mod platform_rules;
 mod pod_template;
 mod rules;
 mod settings;
+mod source;
 mod spec;
 mod status;
 
@@ -52,6 +53,9 @@ pub use pod_template::{EMBEDDED_POD_FIELDS, PodTemplate};
 pub use settings::{
     REMOVED_SETTINGS, RemovedSetting, SettingValue, SettingsPolicy, SettingsRule, image_series,
     is_enforced_value, option_name, removed_setting, render_settings_page, settings_policy,
+};
+pub use source::{
+    PromotionPolicy, SeedPolicy, SourcePhase, SourceSpec, SourceStatus, SourceTlsMode,
 };
 pub use spec::{
     AdoptionSpec, ConfigMapRef, ContainerResources, DeletionPolicy, DeletionSpec, DurabilityLevel,

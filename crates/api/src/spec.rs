@@ -10,6 +10,7 @@ use crate::duration::parse_duration_seconds;
 use crate::network::{ServiceTemplate, TlsSpec};
 use crate::pod_template::PodTemplate;
 use crate::settings::SettingValue;
+use crate::source::SourceSpec;
 use crate::status::MySQLClusterStatus;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::CustomResource;
@@ -123,6 +124,9 @@ pub struct MySQLClusterSpec {
     /// Initializes the cluster from another cluster's backups. Without backup, time or beforeGtid, everything archived is restored. Can only be set at creation, and removed after the restore has succeeded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore: Option<RestoreSpec>,
+    /// Makes the cluster a read-only standby of an external MySQL server, for a migration or disaster recovery. Can only be added at creation, and removed after the promotion. Changes need no restart.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<SourceSpec>,
     /// Re-cloning of instances whose data is unusable.
     #[serde(default)]
     pub rebuild: RebuildSpec,

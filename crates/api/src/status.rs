@@ -3,6 +3,7 @@
 
 use crate::backup_status::{ClusterBackupStatus, RestoreStatus};
 use crate::ha::HaRecord;
+use crate::source::SourceStatus;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -65,6 +66,9 @@ pub struct MySQLClusterStatus {
     /// Progress and result of spec.restore, while it is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore: Option<RestoreStatus>,
+    /// Replication from spec.source, while it is set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<SourceStatus>,
 }
 
 /// A problem that does not change the situation.

@@ -14,7 +14,8 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time is that of the statement's start. The LIMIT overrides `sql_select_limit`.
 const STATE_QUERY: &str = "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6)), \
      @@server_uuid, @@version, @@global.gtid_executed, @@global.gtid_purged LIMIT 1";
-const WRITABLE_QUERY: &str = "SELECT NOT (@@global.read_only OR @@global.offline_mode) LIMIT 1";
+const ACCESS_QUERY: &str = "SELECT @@global.read_only, @@global.offline_mode LIMIT 1";
+const ER_SPECIFIC_ACCESS_DENIED: u16 = 1227;
 
 /// The host and port of a MySQL server.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -62,7 +63,7 @@ pub(crate) async fn read_state(
     type Row = (i64, String, String, String, String);
     let (row, is_writable) = query(address, tls_dir, async |connection| {
         let row: Option<Row> = connection.query_first(STATE_QUERY).await?;
-        Ok((row, connection.query_first(WRITABLE_QUERY).await?))
+        Ok((row, is_open_primary(connection).await?))
     })
     .await?;
     let state = row.and_then(|(microseconds, uuid, version, executed, purged)| {
@@ -72,10 +73,31 @@ pub(crate) async fn read_state(
             version,
             executed: executed.parse().ok()?,
             purged: purged.parse().ok()?,
-            is_writable: is_writable?,
+            is_writable,
         })
     });
     state.ok_or_else(|| BackupError::io(format!("query {address}"))(invalid("unexpected result")))
+}
+
+/// Whether the server accepts writes, from clients or from a standby's source.
+async fn is_open_primary(connection: &mut Conn) -> Result<bool, mysql_async::Error> {
+    match connection.query_first(ACCESS_QUERY).await? {
+        Some((false, false)) => return Ok(true),
+        Some((true, false)) => {}
+        Some((_, true)) | None => return Ok(false),
+    }
+    let is_source_channel = |row: &mysql_async::Row| {
+        let name = row.get_opt::<String, _>("Channel_Name");
+        name.is_some_and(|name| name.is_ok_and(|name| name == wire::source::SOURCE_CHANNEL))
+    };
+    match connection.query("SHOW REPLICA STATUS").await {
+        Ok(channels) => Ok(channels.iter().any(is_source_channel)),
+        // An agent that does not grant the privilege does not support standbys either.
+        Err(mysql_async::Error::Server(error)) if error.code == ER_SPECIFIC_ACCESS_DENIED => {
+            Ok(false)
+        }
+        Err(error) => Err(error),
+    }
 }
 
 /// Runs short statements on a new connection.

@@ -44,6 +44,8 @@ pub struct StoredTopology {
     pub watermark: GtidSet,
     /// The ID of the transition in progress, if any.
     pub transition: Option<String>,
+    /// The cluster is a standby.
+    pub standby: bool,
 }
 
 impl StoredTopology {
@@ -61,6 +63,7 @@ impl StoredTopology {
                 .transition
                 .as_ref()
                 .map(|transition| transition.id.clone()),
+            standby: record.standby,
         }
     }
 }

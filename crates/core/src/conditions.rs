@@ -8,7 +8,7 @@ use crate::observed::{
     ClientAccess, DeferredChanges, Observed, ReplicaShortagePolicy, Role, SettingDrift,
 };
 use crate::reason::{
-    ConditionDetail, ExternalChange, PrimaryFailure, PrimaryReason, StorageReason,
+    ConditionDetail, ExternalChange, PrimaryFailure, PrimaryReason, StandbyReason, StorageReason,
 };
 use crate::record::Ordinal;
 use crate::replication::classified::Classified;
@@ -16,7 +16,7 @@ use crate::replication::primary_health::{PrimaryState, check_failover_possible, 
 use crate::replication::replica_state::ReplicaState;
 use crate::replication::roles::verified_role;
 use crate::replication::semisync::{desired_acks, may_have_enough_ackers, responsive_ackers};
-use crate::replication::{routing, unlogged_gtids};
+use crate::replication::{routing, standby, unlogged_gtids};
 use crate::requests::manual_fence;
 use crate::situation::degraded_reasons::{lag_reason, replica_problem};
 use crate::situation::{Judgement, Situation};
@@ -159,6 +159,9 @@ fn ready_condition(observed: &Observed, judgement: &Judgement) -> Condition {
         );
         return condition("Ready", false, "InstancesJoining", reason);
     }
+    if standby::is_promotion_pending(observed) {
+        return condition("Ready", false, "PromotionPending", judgement.why.clone());
+    }
     let is_deferred = observed.deferred != DeferredChanges::default();
     let outdated = outdated || crate::storage::replacement::is_pending(observed);
     match outdated || is_deferred || is_rollout_restart_pending(observed) {
@@ -203,6 +206,12 @@ fn available_condition(observed: &Observed, judgement: &Judgement) -> Condition 
     }
     match serves_writes(observed) {
         true if is_availability_uncertain(observed) => unknown_condition("Available", judgement),
+        true if standby::source_link(observed).is_some() => condition(
+            "Available",
+            true,
+            "Standby",
+            StandbyReason::Healthy.render(observed),
+        ),
         true => condition(
             "Available",
             true,

@@ -18,6 +18,7 @@ mod instance;
 mod primary;
 mod removal;
 mod rollback;
+mod standby;
 mod storage;
 mod switchover;
 
@@ -55,6 +56,7 @@ impl Render for Reason {
             Self::Primary(reason) => reason.render(observed),
             Self::Removal(reason) => reason.render(observed),
             Self::Serving(reason) => reason.render(observed),
+            Self::Standby(reason) => reason.render(observed),
             Self::Storage(reason) => reason.render(observed),
             Self::Switchover(reason) => reason.render(observed),
         }

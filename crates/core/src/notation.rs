@@ -20,6 +20,7 @@ mod print;
 mod print_agent;
 mod print_snapshot;
 mod server;
+mod source;
 mod stored_record;
 mod tokens;
 

@@ -9,6 +9,7 @@ mod membership;
 mod names;
 mod role;
 mod server;
+mod source;
 mod stored_record;
 mod unresponsive;
 mod unused_pvc;
@@ -35,6 +36,7 @@ pub use role::Role;
 pub use server::{
     BinlogCoordinates, ClientAccess, ReceiverState, RelayLogDurability, Replication, Server,
 };
+pub use source::{SourceLink, SourceRequest, SourceState};
 pub use stored_record::StoredRecord;
 pub use unused_pvc::{RetentionMark, RetentionReason, UnusedPvc};
 

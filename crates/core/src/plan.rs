@@ -14,6 +14,7 @@ mod reconfigure;
 mod rollback_retention;
 mod scale_down;
 mod settings;
+mod standby;
 mod switchover;
 mod volumes;
 
@@ -163,6 +164,7 @@ fn plan_running_primary(observed: &Classified<'_>) -> PlanBuilder {
         primary::fall_back_to_async(observed)
             .or_else(|| reconfigure::finish(observed))
             .or_else(|| adopt::mark_verified(observed))
+            .or_else(|| standby::promote(observed))
             .or_else(|| switchover::begin(observed))
             .or_else(|| scale_down::lower_required_acks(observed))
             .or_else(|| reconfigure::begin(observed))

@@ -17,6 +17,7 @@ mod instance;
 mod primary;
 mod removal;
 mod rollback;
+mod standby;
 mod storage;
 mod switchover;
 
@@ -38,6 +39,7 @@ pub use instance::{FailedStarts, InstanceReason, LagEffect, PodFailure, Transien
 pub use primary::{ContactFailure, PrimaryFailure, PrimaryReason, ResumeBlocker};
 pub use removal::{RemovalReason, RemovalWait, ScaleDownStep};
 pub use rollback::{RollbackBlocker, TruncationBlocker};
+pub use standby::StandbyReason;
 pub use storage::{
     PvcDeletionBlocker, PvcReleaseBlocker, PvcRetentionCause, ReplacementBlocker, StorageReason,
     TerminatingPvcStep,
@@ -79,6 +81,7 @@ reasons! {
     Primary(PrimaryReason),
     Removal(RemovalReason),
     Serving(ServingReason),
+    Standby(StandbyReason),
     Storage(StorageReason),
     Switchover(SwitchoverReason),
 }

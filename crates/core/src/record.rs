@@ -220,6 +220,9 @@ pub struct Record {
     /// An epoch in which commits may have been confirmed without acknowledgements. Copied from the
     /// primary's agent, which may be lost. It applies only while that epoch is current.
     pub not_strict: Option<u64>,
+    /// The primary replicates from an external source and rejects client writes (section 18). Set
+    /// at bootstrap, and cleared for good by the promotion.
+    pub standby: bool,
 }
 
 /// Extracts the request ID from an entry of `handled_requests`.

@@ -17,6 +17,7 @@ pub mod routing;
 pub mod semisync;
 pub(crate) mod slow_failover;
 pub(crate) mod stale_volume;
+pub mod standby;
 pub mod switchover;
 pub(crate) mod unlogged_gtids;
 pub(crate) mod uuid_renewal;

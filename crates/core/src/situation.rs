@@ -10,9 +10,9 @@ use crate::message::Render;
 use crate::observed::{Agent, Mysqld, Observed, OperatingMode, Seen};
 use crate::reason::{
     ContactFailure, DataLossReason, FailedStarts, FailoverReason, InstanceReason, LifecycleReason,
-    PrimaryReason, Reason, SwitchoverReason,
+    PrimaryReason, Reason, StandbyReason, SwitchoverReason,
 };
-use crate::record::{Member, Transition, TransitionPhase};
+use crate::record::{Bootstrap, Member, Transition, TransitionPhase};
 use crate::replication::classified::Classified;
 use crate::replication::data_loss::acked_data_uncertain;
 use crate::replication::election::{Election, elect};
@@ -185,9 +185,15 @@ fn judge_bootstrap(observed: &Observed) -> Option<Diagnosis> {
     }
     let situation = Situation::Bootstrapping;
     let diagnosis = match &observed.record.bootstrap {
-        Some(bootstrap) => {
-            Diagnosis::new(situation, LifecycleReason::Initializing(bootstrap.instance))
-                .with(degraded_reasons::job_failure(observed, bootstrap.instance))
+        Some(Bootstrap { instance, .. }) => {
+            let (instance, agent) = (*instance, observed.agent(*instance));
+            let job = agent.and_then(|agent| agent.job.clone());
+            let summary = match observed.record.standby {
+                true => Reason::from(StandbyReason::Seeding { instance, job }),
+                false => LifecycleReason::Initializing(instance).into(),
+            };
+            Diagnosis::new(situation, summary)
+                .with(degraded_reasons::job_failure(observed, instance))
         }
         None if is_adopting_volumes(observed) => {
             Diagnosis::new(situation, stale_record::adoption_wait_reason(observed))

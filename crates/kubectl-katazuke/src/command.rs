@@ -10,10 +10,11 @@ use crate::cli::{Cli, Command, OutputFormat};
 use crate::error::PluginError;
 use crate::exit::ExitStatus;
 use crate::fence::FenceState::{Fenced, Unfenced};
+use crate::pause::PauseState::{Active, Paused};
 use crate::text::ColorMode;
 use crate::{
-    backup, credential, delete, explain, fence, game_day, import, logs, mysql, pause, rebuild,
-    report, restart, restore, rolled_back, status, switchover, timeline, topology,
+    backup, credential, delete, explain, fence, game_day, import, logs, mysql, pause, promote,
+    rebuild, report, restart, restore, rolled_back, status, switchover, timeline, topology,
 };
 
 /// A parsed command line with the settings resolved from the environment.
@@ -93,13 +94,10 @@ pub async fn run(
         Command::Unfence { cluster, instance } => {
             fence::run(invocation, backend, out, (cluster, instance), Unfenced).await
         }
+        Command::Promote(args) => Box::pin(promote::run(invocation, backend, out, args)).await,
         Command::Restart { cluster } => restart::run(invocation, backend, out, cluster).await,
-        Command::Pause { cluster } => {
-            pause::run(invocation, backend, out, cluster, pause::PauseState::Paused).await
-        }
-        Command::Resume { cluster } => {
-            pause::run(invocation, backend, out, cluster, pause::PauseState::Active).await
-        }
+        Command::Pause { cluster } => pause::run(invocation, backend, out, cluster, Paused).await,
+        Command::Resume { cluster } => pause::run(invocation, backend, out, cluster, Active).await,
         Command::Delete {
             cluster,
             dry_run,

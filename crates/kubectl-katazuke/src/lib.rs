@@ -27,6 +27,7 @@ mod mysql;
 mod operator_namespace;
 mod pause;
 mod progress;
+mod promote;
 mod rebuild;
 mod report;
 mod restart;

@@ -95,6 +95,14 @@ fn format_status(
                 .map_or_else(|| "never".to_owned(), format_primary_change),
         );
     }
+    if let Some((spec, source)) = resource.spec.source.as_ref().zip(status.source.as_ref()) {
+        let lag = source.lag_seconds.map(|seconds| match seconds {
+            0 => ", less than 10 s behind".to_owned(),
+            _ => format!(", at least {seconds} s behind"),
+        });
+        let (host, phase, lag) = (&spec.host, source.phase, lag.unwrap_or_default());
+        line("source", &format!("{host}:{}: {phase}{lag}", spec.port));
+    }
     line("backup", &backup::format_summary(resource));
     let snapshot = response
         .as_ref()

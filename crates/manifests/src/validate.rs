@@ -99,6 +99,8 @@ pub fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, Vec<InvalidF
         reads: _,
         offline: _,
         paused: _,
+        // The operator checks it together with its Secret.
+        source: _,
     } = cluster.spec.clone();
     validator.validate_image(&image);
     validator.validate_adoption(adopt.as_ref());

@@ -72,7 +72,8 @@ pub struct CommandRequest {
 #[serde(tag = "kind")]
 pub enum Command {
     /// Initialize a data directory at a temporary path, then rename it. Requires an empty or
-    /// partially initialized volume. Returns `Started`; mysqld stays stopped afterwards.
+    /// partially initialized volume. Under a standby topology, copies the source's data. Returns
+    /// `Started`; mysqld stays stopped afterwards.
     Initialise,
     /// Clone `donor` with the clone plugin. Requires an empty or partially cloned volume, or a
     /// prior [`Self::Discard`]. Returns `Started`; mysqld stays stopped afterwards.
@@ -129,7 +130,8 @@ pub enum Command {
         k: u32,
     },
     /// Enable writes by turning off super_read_only, read_only and offline_mode. Requires semi-sync
-    /// with `k` acknowledgements (unless 0) and no persisted fence.
+    /// with `k` acknowledgements (unless 0) and no persisted fence. Under a standby topology, the
+    /// server stays read-only and replicates from the source instead (section 18).
     Open {
         /// Required acknowledgements, from the HA record.
         k: u32,

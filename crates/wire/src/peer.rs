@@ -23,6 +23,9 @@ pub struct Topology {
     /// ID of the transition in progress.
     #[serde(default)]
     pub transition: Option<String>,
+    /// The primary replicates from an external source and rejects client writes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub standby: bool,
 }
 
 /// An instance in the HA record, with its agent's address.

@@ -7,6 +7,7 @@ use crate::command::{DurabilityLevel, RecordRevision};
 use crate::notice::{AgentRepair, AgentWarning};
 use crate::peer::Topology;
 use crate::rollback_archive::RollbackArchive;
+use crate::source::SourceLink;
 
 /// One line of the watch stream.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -291,6 +292,10 @@ pub struct ServerState {
     /// Executed GTIDs that this server originated and that provably change no data.
     #[serde(default)]
     pub no_op_gtids: GtidSet,
+    /// Set on an open standby primary. Its applier writes, so `read_only` is false, and
+    /// `replication` omits the channel from the source.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<SourceLink>,
 }
 
 impl ServerState {

@@ -102,6 +102,7 @@ fn stored_topology(
             ackers: topology.ackers.iter().map(member).collect(),
             watermark: topology.watermark.clone(),
             transition: topology.transition.clone(),
+            standby: topology.standby,
         },
     }))
 }
@@ -228,6 +229,7 @@ fn server(agent: &Agent, server: &Server, cluster: &str) -> wire::ServerState {
         clients: 0,
         no_op_gtids: agent.no_op_gtids.clone(),
         app_ready: server.app_ready,
+        source: None,
     }
 }
 
@@ -308,6 +310,7 @@ fn command_topology(order: &CommandRequest) -> StoredTopology {
         ackers: topology.ackers.into_iter().map(member).collect(),
         watermark: topology.watermark,
         transition: topology.transition,
+        standby: topology.standby,
     }
 }
 

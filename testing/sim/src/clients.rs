@@ -56,7 +56,8 @@ impl Simulation {
         let Some((server, data)) = self.server_and_data(id) else {
             return;
         };
-        if server.read_only || server.offline || server.freezing.is_some() {
+        let is_read_only = server.read_only || server.source.is_some();
+        if is_read_only || server.offline || server.freezing.is_some() {
             return;
         }
         if full {

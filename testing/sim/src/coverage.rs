@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use katazuke_core::Situation;
 
 /// Events that must occur at least once in a default run.
-pub const REQUIRED_COUNTERS: [&str; 56] = [
+pub const REQUIRED_COUNTERS: [&str; 58] = [
     "acknowledged writes",
     "writes to unblock waiting commits",
     "writes blocked by waiting commits",
@@ -62,6 +62,8 @@ pub const REQUIRED_COUNTERS: [&str; 56] = [
     "disks lost",
     "Pods force-deleted",
     "volume locked by a previous agent",
+    "standbys promoted",
+    "source transactions rolled back",
 ];
 
 /// Returns the counter name for a situation.

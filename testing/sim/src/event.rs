@@ -91,6 +91,8 @@ pub(crate) enum Event {
     },
     Write(usize),
     Read,
+    /// The external source of a standby commits, and its transactions are applied.
+    Source,
     Fault(Fault),
     NodeReturns(Ordinal),
     KillProcess(usize),
@@ -144,9 +146,7 @@ impl Simulation {
                 operator,
                 action,
                 basis,
-            } => {
-                self.apply_action(operator, action, basis);
-            }
+            } => self.apply_action(operator, action, basis),
             Event::Command(order) => self.handle_command(order),
             Event::Reply {
                 operator,
@@ -193,6 +193,7 @@ impl Simulation {
             Event::ContainerStarts { ordinal, uid } => self.start_container(ordinal, &uid, false),
             Event::Write(client) => self.run_client_write(client),
             Event::Read => self.run_client_read(),
+            Event::Source => self.run_source(),
             Event::Fault(fault) => self.inject_fault(fault),
             Event::NodeReturns(ordinal) => self.power_on_node(ordinal),
             Event::KillProcess(process) => self.kill_process(process),

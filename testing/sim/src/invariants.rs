@@ -17,6 +17,9 @@
 //! - I12: All servers have the same transactions at the end of the run.
 //! - I13: A GTID is assigned to only one transaction (fact 21).
 //! - I14: An approved promotion matches the instance, GTID set and epoch in the annotation.
+//! - I15: A standby accepts no client write before its promotion is recorded.
+//! - I16: After an unforced promotion, the source is read-only and every primary has all its
+//!   transactions.
 
 use std::collections::BTreeMap;
 
@@ -158,7 +161,9 @@ impl Simulation {
     /// Called when a command discards the transactions outside `kept`.
     pub(crate) fn check_discard(&mut self, id: usize, received: &GtidSet, kept: &GtidSet) {
         let told = self.acknowledged.union(&self.unacknowledged_commits);
-        let mut elsewhere = GtidSet::new();
+        self.count_source_rollback(&received.subtract(kept));
+        let source = self.source.as_ref().filter(|_| self.api.record.standby);
+        let mut elsewhere = source.map(|it| it.committed.clone()).unwrap_or_default();
         for (number, process) in self.processes.iter().enumerate() {
             if number != id
                 && process.alive
@@ -273,6 +278,9 @@ impl Simulation {
         }
         if let Some(gone) = gone {
             self.exempt_from_invariants(&gone);
+            if let Some(source) = &mut self.source {
+                source.is_loss_accepted = true;
+            }
         }
         let moved = now.primary != next.primary
             || now.ackers != next.ackers
@@ -458,7 +466,7 @@ impl Simulation {
     }
 }
 
-pub(crate) fn transactions(set: &GtidSet) -> impl Iterator<Item = TransactionId> {
+pub(crate) fn transactions(set: &GtidSet) -> impl Iterator<Item = TransactionId> + use<> {
     let all: Vec<TransactionId> = set
         .intervals()
         .flat_map(|(uuid, _, interval)| {

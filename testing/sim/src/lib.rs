@@ -41,6 +41,7 @@ mod shrink;
 mod shutdown;
 mod sql_commands;
 mod stalls;
+mod standby;
 mod state_stream;
 mod storage_faults;
 mod world;

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use gtid::{GtidSet, Uuid};
 use katazuke_core::observed::{
     BinlogCoordinates, ClientAccess, Mysqld as ObservedMysqld, ReceiverState, RelayLogDurability,
-    Replication, Server as ObservedServer, Volume as ObservedVolume,
+    Replication, Server as ObservedServer, SourceLink, Volume as ObservedVolume,
 };
 use katazuke_core::record::{DurabilityLevel, Ordinal};
 
@@ -110,6 +110,8 @@ pub(crate) struct Server {
     /// The receiver is being stopped, on this order.
     pub(crate) fencing: Option<crate::agent::ReplyTarget>,
     pub(crate) app_ready: bool,
+    /// Set while open as a standby primary.
+    pub(crate) source: Option<SourceLink>,
     /// Replication accounts that are not locked.
     pub(crate) peers: BTreeSet<Ordinal>,
     /// `sync_relay_log` is 1.
@@ -147,6 +149,7 @@ impl Server {
             freezing: None,
             fencing: None,
             app_ready: false,
+            source: None,
             peers: BTreeSet::new(),
             fsyncs: level == DurabilityLevel::Fsynced,
             received_before: data.received(),
@@ -351,6 +354,7 @@ pub(crate) fn query_variables(server: &Server, data: &DataDir, as_of: u64) -> Ob
         filtered: None,
         external_replica_accounts: Vec::new(),
         app_ready: server.app_ready,
+        source: server.source.clone(),
         unlocked_accounts: Some(server.peers.clone()),
     }
 }

@@ -49,6 +49,7 @@ impl Simulation {
                 keep_old_volume_seconds: 0,
                 keep_archive_seconds: 0,
                 adopts: false,
+                source: self.source.as_ref().map(|source| source.request),
                 mode: OperatingMode::Run,
             },
             deferred: DeferredChanges::default(),

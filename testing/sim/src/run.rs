@@ -157,6 +157,9 @@ fn random_cluster_config(seed: u64) -> ClusterConfig {
 fn simulate(case: &RunConfig) -> RunOutcome {
     let seed = case.seed;
     let mut world = Simulation::new(seed, cluster_config(case), case.traced);
+    if case.scenario.is_none() && case.story.is_none() {
+        world.add_source(seed);
+    }
     let early = world.rng.u32(0..8) == 0 && case.scenario.is_none();
     if early {
         let until = world.random_between(500, 12_000);
@@ -277,7 +280,8 @@ fn unrecovered_verdict(world: &Simulation) -> RunVerdict {
 /// Whether the situation results from faults beyond the automatic recovery guarantees.
 fn is_explained_by_faults(world: &Simulation, situation: Situation) -> bool {
     let disk_lost = world.disks_lost > 0;
-    let weak = !world.unacknowledged_commits.is_empty();
+    let is_forced = world.source.as_ref().is_some_and(|it| it.is_loss_accepted);
+    let weak = !world.unacknowledged_commits.is_empty() || is_forced;
     match situation {
         // A disk is gone, and with it what a proof would need (sections 3 and 6).
         Situation::Blocked

@@ -27,6 +27,7 @@ impl Simulation {
         server.freezing = None;
         if may {
             server.read_only = true;
+            server.source = None;
         }
         match then {
             AfterFreeze::Nothing => {}

@@ -2,12 +2,13 @@
 
 use gtid::{GtidSet, Uuid};
 use katazuke_core::AgentCommand;
-use katazuke_core::observed::{ReadPolicy, ReceiverState};
+use katazuke_core::observed::{ReadPolicy, ReceiverState, SourceState};
 use katazuke_core::record::Ordinal;
 
 use crate::agent::{Outcome, PendingCommand};
 use crate::disk::SourceConfig;
 use crate::mysqld::{AfterFreeze, CommitOrigin};
+use crate::standby;
 use crate::world::Simulation;
 
 impl Simulation {
@@ -86,7 +87,7 @@ impl Simulation {
         let Some((server, data)) = self.server_and_data(id) else {
             return Outcome::Failed;
         };
-        if server.read_only {
+        if server.read_only || server.source.is_some() {
             return Outcome::Refused("the server is read-only".to_owned());
         }
         let waits = server
@@ -249,14 +250,23 @@ impl Simulation {
         {
             volume.noted.not_strict.insert(epoch);
         }
-        let Some((server, _)) = self.server_and_data(id) else {
+        let topology = self.volume_of(id).and_then(|it| it.noted.told.as_ref());
+        let is_standby = topology.is_some_and(|topology| topology.standby);
+        let Some((server, data)) = self.server_and_data(id) else {
             return Outcome::Failed;
         };
+        let admits_clients = !is_standby && (first || server.source.is_some());
+        let executed = server.executed(data);
+        let link = server.source.take();
+        server.source = is_standby.then(|| link.unwrap_or(standby::link(SourceState::Connecting)));
         server.serving = Some(epoch);
         server.read_only = false;
         server.offline = false;
         if first {
             self.check_writes_enabled(id, version);
+        }
+        if admits_clients {
+            self.check_promotion(&executed);
         }
         Outcome::Done
     }

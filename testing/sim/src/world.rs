@@ -83,6 +83,8 @@ pub(crate) struct Simulation {
     /// The last reconciliation pass of the operator leader.
     pub(crate) last: Option<crate::operator::LastPass>,
     pub(crate) external: Option<crate::external::ExternalOperator>,
+    /// `spec.source`.
+    pub(crate) source: Option<crate::standby::ExternalSource>,
 }
 
 impl Simulation {
@@ -122,6 +124,7 @@ impl Simulation {
             states: None,
             last: None,
             external: None,
+            source: None,
         };
         for operator in 0..2 {
             world.schedule(1, Event::Cache(operator));

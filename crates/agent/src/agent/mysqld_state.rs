@@ -9,6 +9,7 @@ use std::{
 };
 
 use tokio::sync::Notify;
+use wire::source::SourceLink;
 use wire::{MysqldState, RecordRevision, WatchFrame};
 
 use super::Agent;
@@ -37,6 +38,8 @@ pub(crate) struct RunningMysqld {
     pub(crate) events_session: tokio::sync::Mutex<Session>,
     /// Triggers an immediate poll.
     pub(crate) poll_trigger: Notify,
+    /// Wakes the source monitor.
+    pub(crate) standby_opened: Notify,
     pub(crate) binlog: Mutex<LiveBinlog>,
     pub(crate) state: Mutex<MysqldRuntimeState>,
     /// Held while enabling or disabling source-side semi-sync.
@@ -56,6 +59,7 @@ impl RunningMysqld {
             events_session: tokio::sync::Mutex::new(Session::lazy(login.clone())),
             login,
             poll_trigger: Notify::new(),
+            standby_opened: Notify::new(),
             binlog: Mutex::default(),
             state: Mutex::new(MysqldRuntimeState {
                 read_only: true,
@@ -71,6 +75,7 @@ impl RunningMysqld {
 
 /// What the agent tracks in memory about a running mysqld.
 #[derive(Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(crate) struct MysqldRuntimeState {
     /// mysqld has accepted a connection and passed the startup checks.
     pub(crate) startup_complete: bool,
@@ -78,6 +83,12 @@ pub(crate) struct MysqldRuntimeState {
     pub(crate) read_only: bool,
     /// Set while this server is the writable primary.
     pub(crate) serving: Option<WritablePrimary>,
+    /// Set while it is open as a standby. Changed to or from `None` only with the command session.
+    pub(crate) source: Option<SourceLink>,
+    /// The exact lag behind the source.
+    pub(crate) source_lag_seconds: Option<u64>,
+    /// The agent turned off the event scheduler for a standby.
+    pub(crate) is_scheduler_suspended: bool,
     /// Peers with unlocked accounts. All others are locked and disconnected. `None` during a change
     /// or after a failed one.
     pub(crate) peers: Option<Vec<String>>,
@@ -107,9 +118,14 @@ pub(crate) struct MysqldRuntimeState {
 }
 
 impl MysqldRuntimeState {
-    /// Whether the agent has enabled writes and not disabled them since.
-    pub(crate) fn is_writable_primary(&self) -> bool {
+    /// Whether the agent has opened this server, for clients or as a standby, and not closed it.
+    pub(crate) fn is_open_primary(&self) -> bool {
         self.serving.is_some() && !self.read_only
+    }
+
+    /// Whether this is an open primary that accepts client writes.
+    pub(crate) fn is_writable_primary(&self) -> bool {
+        self.is_open_primary() && self.source.is_none()
     }
 
     /// Time since the receiver last got anything. `None` without a replication source.
@@ -165,6 +181,7 @@ impl Agent {
             MysqldState::Running { server } => {
                 server.unlocked_peers != runtime.peers
                     || server.drift != runtime.drift
+                    || server.source != runtime.source
                     || server.external_replica_accounts != runtime.locked_external_accounts
                     || server.clients != runtime.clients
                     || (server.app_ready && runtime.app.is_none())
@@ -176,9 +193,11 @@ impl Agent {
     /// Numbers a poll before it starts, so that concurrent polls can be ordered.
     pub(crate) fn begin_observation(&self, running: &RunningMysqld) -> PollStart {
         let as_of = *lock(&self.last_executed);
+        let is_standby = crate::standby::is_recorded(self);
         PollStart {
             number: running.observations.fetch_add(1, Ordering::SeqCst) + 1,
             as_of,
+            is_standby,
             unlocked_peers: lock(&running.state).peers.clone(),
         }
     }
@@ -224,6 +243,7 @@ impl Agent {
             .filter(|open| runtime.peers.as_ref() == Some(open));
         runtime.applier_recovery.hide_transient_stop(&mut server);
         server.clients = runtime.clients;
+        server.source.clone_from(&runtime.source);
         server.drift.clone_from(&runtime.drift);
         server
             .external_replica_accounts

@@ -79,16 +79,18 @@ fn check(options: &Options) -> io::Result<ImageCheckResult> {
     Ok(ImageCheckResult { version, error })
 }
 
-/// Parses `mysqld  Ver 9.7.4-2 for Linux`. Must run before the reaper starts.
+/// Parses `mysqld  Ver 9.7.4-2 for Linux`.
+pub(crate) fn parse_version(output: &str) -> Option<String> {
+    let (_, rest) = output.split_once(" Ver ")?;
+    rest.split([' ', '-']).next().map(str::to_owned)
+}
+
+/// Must run before the reaper starts.
 fn read_version(options: &Options) -> io::Result<String> {
     let output = Command::new(&options.mysqld)
         .args(["--no-defaults", "--version"])
         .output()?;
-    let text = String::from_utf8_lossy(&output.stdout);
-    let version = text
-        .split_once(" Ver ")
-        .and_then(|(_, rest)| rest.split([' ', '-']).next());
-    version.map(str::to_owned).ok_or_else(|| {
+    parse_version(&String::from_utf8_lossy(&output.stdout)).ok_or_else(|| {
         let stderr = String::from_utf8_lossy(&output.stderr);
         io::Error::other(format!("{} {}", output.status, stderr.trim()))
     })

@@ -16,6 +16,7 @@ use crate::semisync::external_replicas;
 use crate::semisync::strictness::WritablePrimary;
 use crate::sql::accounts::{from_client_sessions, kill_clients};
 use crate::sql::session::column_text;
+use crate::standby;
 
 const LOCK_WAIT_TIMEOUT: u16 = 1205;
 /// Extra time allowed beyond a server-side timeout.
@@ -36,7 +37,8 @@ pub(crate) fn require_not_fenced(
     }
 }
 
-/// Enables writes and client access on the primary.
+/// Enables writes and client access on the primary. On a standby, only the source's applier may
+/// write.
 pub(crate) async fn enable_writes(
     context: &mut CommandSession<'_>,
     stamp: RecordRevision,
@@ -67,10 +69,18 @@ pub(crate) async fn enable_writes(
     if k == 0 {
         context.agent.try_record_ack_violation(serving)?;
     }
+    let is_standby = standby::is_recorded(context.agent);
+    match is_standby {
+        true => standby::enter(context).await?,
+        false => standby::leave(context).await?,
+    }
     {
         let mut runtime = lock(&context.running.state);
         runtime.serving = Some(serving);
         runtime.read_only = false;
+    }
+    if is_standby {
+        context.running.standby_opened.notify_one();
     }
     // Disabling `super_read_only` leaves `read_only` on, so that is disabled separately.
     context
@@ -82,7 +92,10 @@ pub(crate) async fn enable_writes(
         external_replicas::block_before_enabling_writes(context.agent, &mut context.session)
             .await?;
     }
-    context.session.execute("SET GLOBAL read_only=OFF").await?;
+    match is_standby {
+        true => standby::reject_writes(&mut context.session).await?,
+        false => context.session.execute("SET GLOBAL read_only=OFF").await?,
+    }
     context
         .session
         .execute("SET GLOBAL offline_mode=OFF")
@@ -165,6 +178,10 @@ pub(crate) async fn set_super_read_only(
     context: &mut CommandSession<'_>,
     bound: Duration,
 ) -> Result<(), CommandError> {
+    if lock(&context.running.state).source.is_some() {
+        // The applier ignores read-only mode.
+        standby::channel::remove(context).await?;
+    }
     let seconds = bound.as_millis().div_ceil(2000).max(1);
     let set_timeout = format!("SET SESSION lock_wait_timeout={seconds}");
     context.session.execute(&set_timeout).await?;
@@ -178,7 +195,8 @@ pub(crate) async fn set_super_read_only(
         .await;
     match result {
         Ok(()) => {
-            lock(&context.running.state).read_only = true;
+            let mut runtime = lock(&context.running.state);
+            (runtime.read_only, runtime.source) = (true, None);
             Ok(restored?)
         }
         // After any server error the primary keeps serving, and the operator may abort.

@@ -135,7 +135,7 @@ impl Credentials {
 
 /// Quotes and escapes a value so that `#`, spaces and backslashes are preserved (MySQL manual,
 /// "Using Option Files").
-fn quote_option_value(value: &str) -> String {
+pub(crate) fn quote_option_value(value: &str) -> String {
     let mut quoted = String::from("\"");
     for c in value.chars() {
         match c {
@@ -214,7 +214,7 @@ pub(crate) async fn ensure(
 ) -> Result<CommandOutcome, CommandError> {
     let app = Credentials::read(&context.agent.options.app_dir)?;
     let server = context.observe().await?;
-    if server.read_only || server.offline {
+    if server.read_only || server.offline || lock(&context.running.state).source.is_some() {
         return Err(CommandError::wrong_state(
             "the instance is not a writable primary",
         ));

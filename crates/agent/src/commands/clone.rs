@@ -4,33 +4,28 @@
 //! becomes the data directory, and mysqld does not restart itself (exit code 16), which would
 //! bypass the start gate.
 
-use std::{fs, path::PathBuf, sync::Arc, time::Duration};
+use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use gtid::GtidSet;
 use mysql_async::{Conn, OptsBuilder, prelude::Queryable};
 use tokio::time::{sleep, timeout};
-use wire::{CommandOutcome, JobKind, MysqlEndpoint};
+use wire::{CommandOutcome, JobKind, MysqlEndpoint, layout};
 
 use super::initialize::{ensure_preinitialized_dir, install_datadir, require_empty_volume};
 use super::{CommandError, is_job_running, renew_incarnation, require_stopped};
 use crate::{
     agent::Agent,
     mysqld::{
-        child::ChildProcess, init_file, my_cnf, option_file::OptionFile, server_config::set_global,
-        settings,
+        my_cnf, option_file::OptionFile, server_config::set_global, temporary::TemporaryServer,
     },
     sql::{
-        accounts::{AGENT_USER, generate_password},
         quote,
-        session::{Login, Session, SqlError, column_text},
+        session::{Session, column_text},
     },
     volume::{durable, live_binlog::LiveBinlog},
 };
 
-const CONNECT_RETRY_INTERVAL: Duration = Duration::from_millis(50);
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
-/// The recipient is empty, so its startup involves no crash recovery.
-const RECIPIENT_START_TIMEOUT: Duration = Duration::from_mins(2);
 /// Retry interval while the donor is serving another clone.
 const DONOR_RETRY_INTERVAL: Duration = Duration::from_millis(250);
 const DONOR_QUERY_TIMEOUT: Duration = Duration::from_secs(5);
@@ -67,22 +62,56 @@ pub(crate) fn start_clone(
     Ok(CommandOutcome::Started)
 }
 
-async fn run_clone_job(agent: &Agent, donor: &MysqlEndpoint) -> Result<(), CommandError> {
+/// A server to clone, and how to log in to it.
+pub(crate) struct Donor {
+    pub(crate) host: String,
+    pub(crate) port: u16,
+    pub(crate) user: String,
+    pub(crate) password: String,
+    pub(crate) requires_tls: bool,
+    /// The values of `clone_ssl_ca`, `clone_ssl_cert` and `clone_ssl_key`, by suffix.
+    pub(crate) tls_files: Vec<(&'static str, PathBuf)>,
+    pub(crate) character_sets: CharacterSets,
+}
+
+async fn run_clone_job(agent: &Agent, instance: &MysqlEndpoint) -> Result<(), CommandError> {
+    ensure_preinitialized_dir(agent).await?;
+    agent.set_job_stage("verifying the donor's server UUID", None);
+    let files = [
+        ("ca", layout::TLS_CA),
+        ("cert", layout::TLS_CERT),
+        ("key", layout::TLS_KEY),
+    ];
+    let donor = Donor {
+        host: instance.host.clone(),
+        port: instance.port,
+        user: agent.options.replication_user(),
+        password: String::new(),
+        requires_tls: true,
+        tls_files: files
+            .map(|(name, file)| (name, agent.options.tls_path(file)))
+            .into(),
+        character_sets: verify_donor(agent, instance).await?,
+    };
+    clone_and_install(agent, &donor).await
+}
+
+/// Makes a clone of `donor` the data directory. The volume must be empty.
+pub(crate) async fn clone_and_install(agent: &Agent, donor: &Donor) -> Result<(), CommandError> {
     ensure_preinitialized_dir(agent).await?;
     // The recipient modifies the directory, so it cannot be reused even if the clone fails.
     let mut preinitialized = agent.preinitialized.lock().await;
     *preinitialized = false;
-    agent.set_job_stage("verifying the donor's server UUID", None);
-    let character_sets = verify_donor(agent, donor).await?;
     let io = |operation| move |source| CommandError::Io { operation, source };
     let incoming = agent.options.clone_staging_dir();
     durable::remove_directory(&incoming).map_err(io("remove an incomplete clone"))?;
     agent.set_job_stage("starting the clone recipient", None);
-    let (child, login) = start_recipient(agent)?;
-    let received =
-        clone_into_directory(agent, &child, &login, donor, &character_sets, &incoming).await;
+    let argument = |(name, path): &(_, PathBuf)| format!("--clone-ssl-{name}={}", path.display());
+    let arguments: Vec<String> = donor.tls_files.iter().map(argument).collect();
+    let recipient = TemporaryServer::start(agent, &arguments)?;
+    let received = clone_into_directory(agent, &recipient, donor, &incoming).await;
     // SIGKILL is safe: the recipient's own data directory is disposable.
-    child.kill().await;
+    recipient.child.kill().await;
     received?;
     agent.set_job_stage("syncing cloned data to disk", None);
     renew_incarnation(agent)?;
@@ -97,9 +126,9 @@ async fn run_clone_job(agent: &Agent, donor: &MysqlEndpoint) -> Result<(), Comma
 }
 
 /// The donor's values of variables that `CLONE` requires to be equal on the recipient.
-struct CharacterSets {
-    collation_server: String,
-    filesystem: String,
+pub(crate) struct CharacterSets {
+    pub(crate) collation_server: String,
+    pub(crate) filesystem: String,
 }
 
 /// Checks that the donor has the server UUID given in the command.
@@ -143,40 +172,15 @@ async fn verify_donor(agent: &Agent, donor: &MysqlEndpoint) -> Result<CharacterS
     )))
 }
 
-fn start_recipient(agent: &Agent) -> Result<(ChildProcess, Login), CommandError> {
-    let io = |operation| move |source| CommandError::Io { operation, source };
-    let login = Login {
-        socket: agent.options.run_dir.join("recipient.sock"),
-        user: AGENT_USER.to_owned(),
-        password: generate_password(),
-    };
-    let file: PathBuf = agent.options.run_dir.join("recipient.sql");
-    init_file::write(&file, &init_file::account_statements(&login.password, &[]))
-        .map_err(io("write the init file"))?;
-    let mut command = settings::clone_recipient_command(&agent.options, &login.socket, &file);
-    let child = agent
-        .children
-        .spawn_server(&login.socket, &mut command)
-        .map_err(io("start the clone recipient"))?;
-    Ok((child, login))
-}
-
 async fn clone_into_directory(
     agent: &Agent,
-    child: &ChildProcess,
-    login: &Login,
-    donor: &MysqlEndpoint,
-    character_sets: &CharacterSets,
+    recipient: &TemporaryServer,
+    donor: &Donor,
     incoming: &std::path::Path,
 ) -> Result<(), CommandError> {
-    let mut session = connect_to_recipient(child, login).await?;
-    let mut progress = Session::open(login.clone()).await?;
-    fs::remove_file(agent.options.run_dir.join("recipient.sql")).map_err(|source| {
-        CommandError::Io {
-            operation: "remove the init file",
-            source,
-        }
-    })?;
+    let mut session = recipient.connect().await?;
+    let mut progress = Session::open(recipient.login.clone()).await?;
+    let character_sets = &donor.character_sets;
     let address = format!("{}:{}", donor.host, donor.port);
     for (name, value) in [
         ("clone_valid_donor_list", &address),
@@ -187,18 +191,17 @@ async fn clone_into_directory(
     }
     apply_clone_settings(agent, &mut session).await;
     let statement = format!(
-        "CLONE INSTANCE FROM {}:{} IDENTIFIED BY '' DATA DIRECTORY={} REQUIRE SSL",
-        quote::account(&agent.options.replication_user(), &donor.host),
+        "CLONE INSTANCE FROM {}:{} IDENTIFIED BY {} DATA DIRECTORY={} REQUIRE {}",
+        quote::account(&donor.user, &donor.host),
         donor.port,
-        quote::literal(&incoming.to_string_lossy())
+        quote::literal(&donor.password),
+        quote::literal(&incoming.to_string_lossy()),
+        if donor.requires_tls { "SSL" } else { "NO SSL" }
     );
     tokio::select! {
         done = clone_with_retry(agent, &mut session, &statement) => done,
         stalled = watch_progress(agent, &mut progress) => Err(stalled),
-        exit_status = child.wait() => Err(CommandError::Failed(format!(
-            "the clone recipient exited ({exit_status}): {}",
-            child.log.last_error().unwrap_or_default()
-        ))),
+        exit_status = recipient.child.wait() => Err(recipient.exit_error(exit_status)),
     }
 }
 
@@ -235,28 +238,6 @@ async fn clone_with_retry(
             }
             other => return Ok(other.map(drop)?),
         }
-    }
-}
-
-async fn connect_to_recipient(
-    child: &ChildProcess,
-    login: &Login,
-) -> Result<Session, CommandError> {
-    let connecting = async {
-        loop {
-            match Session::open(login.clone()).await {
-                Ok(session) => return session,
-                Err(_) => sleep(CONNECT_RETRY_INTERVAL).await,
-            }
-        }
-    };
-    tokio::select! {
-        session = connecting => Ok(session),
-        exit_status = child.wait() => Err(CommandError::Failed(format!(
-            "the clone recipient exited ({exit_status}): {}",
-            child.log.last_error().unwrap_or_default()
-        ))),
-        () = sleep(RECIPIENT_START_TIMEOUT) => Err(SqlError::LoginTimeout.into()),
     }
 }
 

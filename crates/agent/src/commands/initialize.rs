@@ -1,5 +1,6 @@
 //! Creates a new data directory. It is initialized in advance under a temporary name, fsynced and
-//! then renamed, so a partial directory is never used. Data from a restore Job takes its place.
+//! then renamed, so a partial directory is never used. Data from a restore Job or from a
+//! standby's source takes its place.
 
 use std::{fs, sync::Arc};
 
@@ -9,6 +10,7 @@ use super::{CommandError, is_job_running, require_stopped};
 use crate::{
     agent::Agent,
     mysqld::{my_cnf, settings},
+    standby,
     volume::{durable, live_binlog::LiveBinlog, on_disk::write_new_server_uuid},
 };
 
@@ -60,6 +62,10 @@ async fn initialize_datadir(agent: &Agent) -> Result<(), CommandError> {
              Delete the MySQLCluster and its PVCs, and create it again"
                 .to_owned(),
         ));
+    }
+    if standby::is_recorded(agent) {
+        standby::seed::seed(agent).await;
+        return Ok(());
     }
     ensure_preinitialized_dir(agent).await?;
     let mut preinitialized = agent.preinitialized.lock().await;

@@ -4,7 +4,7 @@
 use wire::{instance_of_peer, peer_name};
 
 use super::{CommandError, CommandSession};
-use crate::{agent::Agent, lock, sql::accounts};
+use crate::{agent::Agent, lock, sql::accounts, standby};
 
 /// A clone or a former primary has enabled events.
 const RUNNABLE_EVENTS_QUERY: &str = "SELECT 1 FROM information_schema.events \
@@ -53,6 +53,7 @@ async fn write_accounts(
 ) -> Result<(), CommandError> {
     let accounts = context.agent.replication_accounts(&peers);
     let server = context.observe().await?;
+    standby::allow_account_changes(context.running, &mut context.session).await?;
     let variable = context
         .session
         .query("SELECT @@global.super_read_only AS fenced")

@@ -237,7 +237,7 @@ impl AccountMonitor<'_> {
         let mut context = CommandSession::acquire(self.agent, self.running).await?;
         // A writable primary does not change `super_read_only`, and its commits may be stalled
         // until the replication accounts are restored.
-        let is_writable = lock(&self.running.state).is_writable_primary();
+        let is_writable = lock(&self.running.state).is_open_primary();
         if !is_writable
             && (is_applier_busy
                 || last_server_state(self.agent).is_none_or(|server| may_block_read_only(&server)))

@@ -28,7 +28,7 @@ const HAS_NO_KEY: &str = "(table_schema, table_name) NOT IN (SELECT table_schema
 /// A writable primary may replicate from an external source.
 const EXTRA_CHANNELS_QUERY: &str = "SELECT channel_name AS name \
      FROM performance_schema.replication_connection_configuration \
-     WHERE channel_name <> '' AND @@global.read_only";
+     WHERE channel_name NOT IN ('', 'katazuke_source') AND @@global.read_only";
 
 pub(super) async fn run(agent: &Agent, running: &RunningMysqld) {
     let mut session = Session::lazy(running.login.clone());

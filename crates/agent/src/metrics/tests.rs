@@ -51,6 +51,7 @@ fn render_agent_metrics(state: AgentState) -> String {
         operator_disconnected: Duration::ZERO,
         certificate_expiry: Some(1_800_000_000),
         fsync_latency: Some(Duration::from_micros(1500)),
+        source_lag_seconds: Some(3),
     };
     add_agent_metrics(&mut text, &metrics);
     text.to_string()

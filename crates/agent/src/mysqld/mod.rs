@@ -14,4 +14,5 @@ pub(crate) mod settings;
 pub(crate) mod slow_log;
 pub(crate) mod supervisor;
 mod system_tables;
+pub(crate) mod temporary;
 pub(crate) mod tls_reload;

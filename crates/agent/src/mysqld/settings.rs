@@ -129,12 +129,9 @@ fn temporary_server_command(options: &Options) -> Command {
     command
 }
 
-fn add_tls_arguments(command: &mut Command, options: &Options, prefix: &str, files: [&str; 3]) {
+fn add_tls_arguments(command: &mut Command, options: &Options, files: [&str; 3]) {
     for (name, file) in ["ca", "cert", "key"].into_iter().zip(files) {
-        command.arg(format!(
-            "--{prefix}-{name}={}",
-            options.tls_path(file).display()
-        ));
+        command.arg(format!("--ssl-{name}={}", options.tls_path(file).display()));
     }
 }
 
@@ -175,7 +172,7 @@ pub(crate) fn server_command(
         ))
         .arg(format!("--init-file={}", init_file.display()));
     let tls_files = options.server_tls_files();
-    add_tls_arguments(&mut command, options, "ssl", tls_files);
+    add_tls_arguments(&mut command, options, tls_files);
     if tls_files.contains(&layout::TLS_SERVER_CERT) {
         // `ssl_ca` does not verify a user-supplied certificate; see `tls_reload`.
         command.arg("--tls-certificates-enforced-validation=OFF");
@@ -214,12 +211,8 @@ pub(crate) fn validate_config_command(options: &Options, my_cnf: &Path) -> Comma
     command
 }
 
-/// Builds the command for the temporary clone recipient, which does not listen on TCP.
-pub(crate) fn clone_recipient_command(
-    options: &Options,
-    socket: &Path,
-    init_file: &Path,
-) -> Command {
+/// Builds the command for the temporary recipient of a clone or dump, which does not listen on TCP.
+pub(super) fn recipient_command(options: &Options, socket: &Path, init_file: &Path) -> Command {
     let mut command = temporary_server_command(options);
     command
         .args(PLUGINS.map(|plugin| format!("--plugin-load-add={plugin}")))
@@ -244,7 +237,5 @@ pub(crate) fn clone_recipient_command(
             options.run_dir.join("recipient.pid").display()
         ))
         .arg(format!("--init-file={}", init_file.display()));
-    let client_files = [layout::TLS_CA, layout::TLS_CERT, layout::TLS_KEY];
-    add_tls_arguments(&mut command, options, "clone-ssl", client_files);
     command
 }

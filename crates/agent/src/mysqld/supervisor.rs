@@ -264,6 +264,7 @@ async fn complete_startup(
             detail: error.to_string(),
         })?;
     }
+    crate::standby::channel::remove_stopped(&mut session).await?;
     persist_purged_gtids(agent, &mut session).await?;
     lock(&running.state).locked_external_accounts =
         external_replicas::locked_accounts(&mut session).await?;

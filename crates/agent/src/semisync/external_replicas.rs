@@ -110,6 +110,7 @@ pub(crate) fn spawn_account_lock(
         };
         let result = async {
             if !replicas.is_empty() {
+                crate::standby::allow_account_changes(&running, &mut session).await?;
                 lock_and_disconnect(&mut session, &replicas, &application).await?;
             }
             locked_accounts(&mut session).await

@@ -19,6 +19,7 @@ use wire::{BinlogPosition, ServerState};
 use crate::agent::RunningMysqld;
 use crate::semisync::strictness::WritablePrimary;
 use crate::sql::session::{Session, SqlError, column_text};
+use crate::standby::channel::is_source_channel;
 
 /// How long commits must wait, with replicas connected and no new writes, before a no-op.
 const NOOP_DELAY: Duration = Duration::from_millis(700);
@@ -109,7 +110,8 @@ pub(crate) fn spawn_disable_semi_sync(running: &Arc<RunningMysqld>) {
 /// promoted server: promotion resets replication before it enables semi-sync.
 async fn disable_source_semi_sync(running: &RunningMysqld) -> Result<(), SqlError> {
     let mut session = Session::open(running.login.clone()).await?;
-    if session.query("SHOW REPLICA STATUS").await?.is_empty() {
+    let channels = session.query("SHOW REPLICA STATUS").await?;
+    if channels.iter().all(is_source_channel) {
         return Ok(());
     }
     let off = session

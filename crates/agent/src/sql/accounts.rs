@@ -49,7 +49,10 @@ impl ReplicationAccount {
                 "CREATE USER IF NOT EXISTS {account} \
                  IDENTIFIED WITH caching_sha2_password AS '' ACCOUNT LOCK"
             ),
-            format!("GRANT REPLICATION SLAVE, BACKUP_ADMIN, CONNECTION_ADMIN ON *.* TO {account}"),
+            format!(
+                "GRANT REPLICATION SLAVE, REPLICATION CLIENT, BACKUP_ADMIN, CONNECTION_ADMIN \
+                 ON *.* TO {account}"
+            ),
             format!(
                 "ALTER USER {account} IDENTIFIED WITH caching_sha2_password AS '' \
                  REQUIRE SUBJECT {subject} {OWN_CONNECTION_LIMIT} \

@@ -2,6 +2,7 @@
 
 pub(crate) mod accounts;
 pub(crate) mod connection_reserve;
+mod lag;
 pub(crate) mod observe;
 pub(crate) mod probe;
 pub(crate) mod session;

@@ -13,8 +13,10 @@ use wire::{
 use super::{
     accounts::from_client_sessions,
     connection_reserve::Limits,
+    lag,
     session::{NO_TIMEOUT, STATEMENT_TIMEOUT, Session, SqlError, column_text},
 };
+use crate::standby::channel::is_source_channel;
 use crate::{mysqld::settings::is_dynamic, volume::live_binlog::LiveBinlog};
 
 const VARIABLES_QUERY: &str = "SELECT @@global.server_uuid AS server_uuid, @@global.version AS version, \
@@ -34,13 +36,6 @@ const STATUS_QUERY: &str = "SHOW GLOBAL STATUS WHERE Variable_name IN ('Connecti
 const REPLICA_QUERY: &str = "SHOW REPLICA STATUS";
 const HEARTBEATS_QUERY: &str = "SELECT count_received_heartbeats AS heartbeats \
      FROM performance_schema.replication_connection_status WHERE channel_name=''";
-
-/// Replication lag above which the applier's lock waits are queried.
-const LAG_THRESHOLD_SECONDS: u64 = 10;
-const APPLIER_WAITS_QUERY: &str = "SELECT processlist_state AS lock_waited_for \
-     FROM performance_schema.threads \
-     WHERE name IN ('thread/sql/replica_worker', 'thread/sql/replica_sql') \
-     AND processlist_state LIKE 'Waiting for % lock' LIMIT 1";
 
 const BINLOG_RETRIES: u32 = 5;
 const BINLOG_RETRY_INTERVAL: Duration = Duration::from_millis(5);
@@ -93,6 +88,8 @@ pub(crate) struct PollStart {
     pub(crate) as_of: RecordRevision,
     /// Peers with unlocked replication accounts, or `None` during a change.
     pub(crate) unlocked_peers: Option<Vec<String>>,
+    /// The cluster is a standby.
+    pub(crate) is_standby: bool,
 }
 
 /// How long to wait for each query.
@@ -124,7 +121,7 @@ pub(crate) async fn query_rows(
 }
 
 /// Returns the first column of the first row.
-async fn query_text(
+pub(super) async fn query_text(
     session: &mut Session,
     statement: &str,
     query_timeout: QueryTimeout,
@@ -146,7 +143,7 @@ pub(crate) async fn received_gtids(
         (EXECUTED, "executed"),
     ] {
         let rows = query_rows(session, statement, query_timeout).await?;
-        if let Some(row) = rows.first() {
+        if let Some(row) = rows.iter().find(|row| !is_source_channel(row)) {
             received = received.union(&ResultRow { statement, row }.gtids(column)?);
         }
     }
@@ -191,20 +188,14 @@ pub(crate) async fn observe(
     // Read after `gtid_executed`, so that a waiting commit is in at least one of the sets.
     let (binlog_end, last_binlog_gtids) = binlog_end(datadir, binlog).await?;
     let (mut heartbeat, mut filter, mut replication) = (None, None, None);
-    if let Some(row) = replica.first() {
+    if let Some(row) = replica.iter().find(|row| !is_source_channel(row)) {
         let result_row = ResultRow {
             statement: REPLICA_QUERY,
             row,
         };
         filter = replication_filter(&result_row);
         let mut replica_status = parse_replica_status(&result_row, &variables, &status)?;
-        if replica_status
-            .lag_seconds
-            .is_some_and(|lag| lag > LAG_THRESHOLD_SECONDS)
-        {
-            replica_status.applier_waits =
-                query_text(session, APPLIER_WAITS_QUERY, query_timeout).await?;
-        }
+        lag::refine(session, query_timeout, &poll_start, &mut replica_status).await?;
         let count = query_text(session, HEARTBEATS_QUERY, query_timeout).await?;
         heartbeat = Some(SourceHeartbeat {
             connected: replica_status.receiver == ReceiverState::Yes,
@@ -233,6 +224,7 @@ pub(crate) async fn observe(
         clients: 0,
         app_ready: false,
         unlocked_peers: poll_start.unlocked_peers,
+        source: None,
     };
     Ok(ServerObservation {
         number: poll_start.number,
@@ -374,7 +366,7 @@ fn replication_filter(row: &ResultRow<'_>) -> Option<String> {
 
 /// Removes "This was attempt 7/0, …" from a receiver error. The changing counter would trigger a
 /// reconciliation on every retry.
-fn strip_attempt_count(error: String) -> String {
+pub(crate) fn strip_attempt_count(error: String) -> String {
     let counted = error.split_once(" This was attempt ");
     let parts = counted.and_then(|(before, rest)| {
         let (_, after) = rest.split_once(" between attempts.")?;

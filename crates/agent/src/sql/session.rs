@@ -235,8 +235,9 @@ async fn read_results<const N: usize>(
 fn redact_password(statement: &str) -> String {
     // Unicode case mapping would change byte offsets.
     let upper = statement.to_ascii_uppercase();
-    match upper.find(" BY '") {
-        Some(at) => format!("{} BY …", &statement[..at]),
+    let find = |keyword: &'static str| Some((upper.find(&format!("{keyword}'"))?, keyword));
+    match [" BY ", " PASSWORD="].into_iter().filter_map(find).min() {
+        Some((at, keyword)) => format!("{}{keyword}…", &statement[..at]),
         None => statement.to_owned(),
     }
 }
@@ -251,6 +252,15 @@ pub(crate) fn column_text(row: &Row, column: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn redacts_replication_password() {
+        let statement = "START REPLICA USER='copy' PASSWORD='a BY ''b' FOR CHANNEL 'c'";
+        assert_eq!(
+            redact_password(statement),
+            "START REPLICA USER='copy' PASSWORD=…"
+        );
+    }
 
     #[test]
     fn redacts_password_after_non_ascii_text() {

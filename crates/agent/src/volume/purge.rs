@@ -129,7 +129,7 @@ impl BinlogPurger {
             return Ok(());
         }
         // `PURGE` can hang behind stalled commits (fact 8).
-        let is_serving = lock(&running.state).is_writable_primary() && !server.semi_sync.stalled;
+        let is_serving = lock(&running.state).is_open_primary() && !server.semi_sync.stalled;
         let stored = self.agent.state().last_topology;
         let Some(stored) = stored.filter(|_| is_serving || server.is_replica()) else {
             return Ok(());

@@ -20,6 +20,7 @@ fn member(ordinal: u32) -> Member {
 
 fn stored_topology() -> StoredTopology {
     StoredTopology {
+        standby: false,
         version: 7,
         epoch: 2,
         instances: 3,

@@ -23,6 +23,10 @@ impl Render for TransientState {
             }
             Self::AwaitingPrimary => "is waiting for the primary to become reachable.".to_owned(),
             Self::NoPrimary => "is waiting for a primary to be chosen.".to_owned(),
+            Self::AheadOfStandbyPrimary => "has transactions from the source that the primary \
+                 lacks. It rejoins when the primary has received them. If the source no longer has \
+                 them, rebuild the instance."
+                .to_owned(),
             Self::ComparingGtids => "is being checked for errant transactions.".to_owned(),
             Self::Connecting {
                 error,

@@ -50,6 +50,7 @@ pub(super) fn parse_spec(tokens: &Tokens) -> Result<Spec> {
         keep_old_volume_seconds: tokens.milliseconds("keep-old-volume")?.unwrap_or(0) / 1000,
         keep_archive_seconds: tokens.milliseconds("keep-archive")?.unwrap_or(0) / 1000,
         adopts: tokens.has("adopts"),
+        source: super::source::parse_request(tokens)?,
         mode,
     })
 }

@@ -260,6 +260,7 @@ fn parse_record(tokens: &Tokens) -> Result<Record> {
             .into_iter()
             .map(expand_uuids)
             .collect(),
+        standby: tokens.has("standby"),
         adopted: tokens
             .get("adopted")
             .map(str::parse)

@@ -178,6 +178,7 @@ pub(super) fn format_record(record: &Record) -> String {
     for handled in &record.handled_consents {
         tokens.push(format!("consented=\"{handled}\""));
     }
+    tokens.extend(record.standby.then(|| "standby".to_owned()));
     if let Some(version) = record.adopted {
         tokens.push(format!("adopted={version}"));
     }

@@ -53,6 +53,9 @@ pub(super) fn write_server(
         line.value("outsider", account);
     }
     line.flag_if(!server.app_ready, "no-app");
+    if let Some(link) = &server.source {
+        super::source::write_link(line, link);
+    }
     match &server.unlocked_accounts {
         None => line.value("open-to", "unknown"),
         Some(unlocked) if unlocked == ordinals => {}
@@ -151,6 +154,7 @@ pub(super) fn format_stored_record(stored: &StoredRecord) -> Option<String> {
     line.value("ackers", ackers.join(","));
     line.gtids("watermark", &topology.watermark);
     line.value_if("transition", topology.transition.as_ref());
+    line.flag_if(topology.standby, "standby");
     line.flag_if(*enforce == DurabilityLevel::Fsynced, "fsynced");
     Some(line.to_string())
 }

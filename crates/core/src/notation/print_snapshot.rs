@@ -169,6 +169,7 @@ fn spec_line(spec: &Spec) -> LineBuilder {
         keep_old_volume_seconds,
         keep_archive_seconds,
         adopts,
+        source,
         mode,
     } = spec;
     let mut line = LineBuilder::default();
@@ -187,6 +188,7 @@ fn spec_line(spec: &Spec) -> LineBuilder {
         line.milliseconds(key, Some(seconds.saturating_mul(1000)), Some(0));
     }
     line.flag_if(*adopts, "adopts");
+    line.value_if("source", source.map(super::source::request_keyword));
     match mode {
         OperatingMode::Run => {}
         OperatingMode::Paused => line.value("mode", "paused"),

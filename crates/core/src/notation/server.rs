@@ -52,6 +52,7 @@ pub(super) fn parse_server(
             .collect(),
         app_ready: !tokens.has("no-app"),
         unlocked_accounts: parse_unlocked_accounts(tokens)?,
+        source: super::source::parse_link(tokens)?,
     })
 }
 

@@ -27,6 +27,7 @@ pub(super) fn parse_stored_record(tokens: &Tokens, seen_version: u64) -> Result<
             .collect::<Result<_>>()?,
         watermark: tokens.gtids("watermark")?,
         transition: tokens.get("transition").map(str::to_owned),
+        standby: tokens.has("standby"),
     };
     let enforce = match tokens.has("fsynced") {
         true => DurabilityLevel::Fsynced,

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::SourceRequest;
 use crate::record::{DurabilityLevel, Ordinal};
 
 /// How long each condition in [`crate::waits`] has held. A new leader starts from zero.
@@ -54,6 +55,8 @@ pub struct Spec {
     pub keep_archive_seconds: u64,
     /// Whether `spec.adopt` or the `adopt-volumes` annotation names a deleted cluster whose volumes are reused.
     pub adopts: bool,
+    /// `spec.source`, if set.
+    pub source: Option<SourceRequest>,
     /// The operating mode.
     pub mode: OperatingMode,
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use gtid::{GtidSet, Uuid};
 
-use super::SettingDrift;
+use super::{SettingDrift, SourceLink};
 use crate::reason::PromotionBlocker;
 use crate::record::Ordinal;
 
@@ -46,6 +46,9 @@ pub struct Server {
     /// The instances whose replication accounts are unlocked, if known. Confirmed before the other
     /// fields were read: all other instances are locked out and disconnected.
     pub unlocked_accounts: Option<BTreeSet<Ordinal>>,
+    /// Set on an open standby primary. Its access is `Writes`, but only the source's transactions
+    /// are written.
+    pub source: Option<SourceLink>,
 }
 
 /// The access that a server grants to clients.
@@ -135,6 +138,11 @@ impl Server {
     /// commits, which are always in the last binlog.
     pub fn written(&self) -> GtidSet {
         self.executed.union(&self.last_binlog)
+    }
+
+    /// Whether the application account must be written. A standby has only the source's accounts.
+    pub(crate) fn needs_app_account(&self) -> bool {
+        !self.app_ready && self.source.is_none()
     }
 
     /// The error that stopped the applier.

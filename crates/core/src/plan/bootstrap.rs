@@ -37,6 +37,7 @@ fn begin(observed: &Observed) -> Option<Record> {
     all_empty.then(|| Record {
         acknowledge: observed.spec.acknowledge,
         enforce: observed.spec.acknowledge,
+        standby: observed.spec.source.is_some(),
         bootstrap: Some(Bootstrap {
             instance: INITIAL_PRIMARY,
             volume: pvc.uid.clone(),

@@ -12,6 +12,7 @@ use crate::replication::semisync::{
     active_ackers, attached_ackers, desired_acks, has_received_all, is_any_replica_connecting,
     is_fully_replicated, min_ackers_to_raise_acks,
 };
+use crate::replication::standby;
 use crate::replication::unlogged_gtids::missing_unlogged_gtids;
 use crate::replication::uuid_renewal::{UuidRenewalStep, uuid_renewal_step};
 use crate::situation::degraded_reasons::is_acker_lagging;
@@ -250,7 +251,8 @@ pub(super) fn maintain_primary(observed: &Observed) -> PlanBuilder {
     let needs_report =
         super::reconfigure::needs_command(observed) || super::adopt::needs_command(observed);
     // Every command carries the list of unlocked replication accounts (section 14).
-    let opens = server.access != ClientAccess::Writes && may_enable_writes(observed, server);
+    let opens = (server.access != ClientAccess::Writes && may_enable_writes(observed, server))
+        || (standby::is_promoting(observed) && desired == record.k);
     // A writable primary with an old version would put a `notStrict` mark on the wrong epoch.
     let behind = observed
         .agent(primary.ordinal)
@@ -263,17 +265,15 @@ pub(super) fn maintain_primary(observed: &Observed) -> PlanBuilder {
             primary.ordinal,
             AgentCommand::SemiSync { k: desired },
         );
+    } else if opens {
+        steps.send(
+            observed,
+            primary.ordinal,
+            AgentCommand::Open { k: record.k },
+        );
     } else if server.access != ClientAccess::Writes {
-        if opens {
-            steps.send(
-                observed,
-                primary.ordinal,
-                AgentCommand::Open { k: record.k },
-            );
-        } else {
-            apply_read_policy(observed, server, &mut steps);
-        }
-    } else if !server.app_ready && attached_ackers(observed).len() >= record.k as usize {
+        apply_read_policy(observed, server, &mut steps);
+    } else if server.needs_app_account() && attached_ackers(observed).len() >= record.k as usize {
         steps.send(observed, primary.ordinal, AgentCommand::EnsureApp);
     } else {
         super::empty_transactions::plan(observed, primary.ordinal, server, &mut steps);

@@ -12,6 +12,8 @@ pub enum TransientState {
     AwaitingPrimary,
     NoPrimary,
     ComparingGtids,
+    /// The instance has transactions from the source that the standby primary still lacks.
+    AheadOfStandbyPrimary,
     Connecting {
         error: Option<String>,
         logins_blocked: bool,

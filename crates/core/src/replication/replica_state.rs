@@ -2,6 +2,7 @@
 //! plan and the status. Errant transactions are rolled back only if they are proven unacknowledged
 //! (re-3) or an administrator approves (re-4).
 
+mod comparison;
 mod errors;
 mod faults;
 mod proof;
@@ -27,6 +28,7 @@ use crate::requests::manual_fence;
 use crate::storage::disk_space::DiskSpace;
 use crate::waits::{is_draining, should_retry_applier};
 
+use comparison::{comparison_wait, is_primary_report_stale};
 pub(crate) use errors::pod_problem;
 use errors::purged_binlogs_error;
 pub use errors::{is_disk_full_error, is_handshake_timeout, is_relay_log_error};
@@ -272,10 +274,8 @@ fn classify_stopped(
     if errant.is_empty() {
         return ReplicaState::NeedsStart;
     }
-    if agent.unchanged_milliseconds < COMPARISON_DELAY_MILLISECONDS
-        || is_primary_report_stale(observed)
-    {
-        return ReplicaState::Busy(TransientState::ComparingGtids);
+    if let Some(wait) = comparison_wait(observed, agent, &errant) {
+        return ReplicaState::Busy(wait);
     }
     let (epoch, justification) = match prove_unacknowledged(observed, &errant, agent, Some(data)) {
         // They are only in the relay logs, which are reset after starting without the applier.
@@ -369,10 +369,8 @@ fn classify_detached(
     if receives {
         return ReplicaState::NeedsDetach;
     }
-    if agent.unchanged_milliseconds < COMPARISON_DELAY_MILLISECONDS
-        || is_primary_report_stale(observed)
-    {
-        return ReplicaState::Busy(TransientState::ComparingGtids);
+    if let Some(wait) = comparison_wait(observed, agent, &errant) {
+        return ReplicaState::Busy(wait);
     }
     match prove_unacknowledged(observed, &errant, agent, None) {
         Ok(_) if errant.intersect(&server.executed).is_empty() => {
@@ -383,12 +381,6 @@ fn classify_detached(
         Err(_) if approved_discard(observed, ordinal, &errant).is_some() => ReplicaState::NeedsKill,
         Err(reason) => errant_unproven(observed, ordinal, errant, reason),
     }
-}
-
-/// Whether the primary's report is too old for a comparison, because mysqld is not responding.
-fn is_primary_report_stale(observed: &Observed) -> bool {
-    let is_old = |primary| observed.is_unresponsive_for(primary, COMPARISON_DELAY_MILLISECONDS);
-    observed.record.primary_ordinal().is_some_and(is_old)
 }
 
 /// The errant GTIDs of a running replica. Excludes those that the primary may have written or

@@ -1,6 +1,6 @@
 //! The reasons why a serving cluster is degraded.
 
-use crate::observed::{Observed, Pod};
+use crate::observed::{Observed, Pod, Server};
 use crate::reason::{
     ExternalChange, InstanceReason, LagEffect, PendingChange, Reason, RemovalReason, RemovalWait,
     ServingReason, StorageReason,
@@ -168,7 +168,7 @@ fn member_removal_note(observed: &Classified<'_>, ordinal: Ordinal) -> Option<Re
 fn pending_setup_reason(observed: &Observed) -> Option<PendingChange> {
     if observed
         .primary_server()
-        .is_some_and(|server| !server.app_ready)
+        .is_some_and(Server::needs_app_account)
     {
         return Some(PendingChange::AppAccount);
     }

@@ -5,13 +5,16 @@ use std::fmt;
 
 use super::{Diagnosis, Situation, join_blockers};
 use crate::observed::{ClientAccess, Observed, ReadPolicy, ReplicaShortagePolicy, Server};
-use crate::reason::{OpeningReason, PrimaryReason, Reason, ServingReason, StorageReason};
+use crate::reason::{
+    OpeningReason, PrimaryReason, Reason, ServingReason, StandbyReason, StorageReason,
+};
 use crate::record::Ordinal;
 use crate::replication::classified::Classified;
 use crate::replication::semisync::{
     active_ackers, attached_ackers, desired_acks, is_fully_replicated, may_have_enough_ackers,
     min_ackers_to_raise_acks, responsive_ackers,
 };
+use crate::replication::standby;
 use crate::replication::switchover::{needs_disk_full_switchover, switchover_blocker};
 use crate::situation::degraded_reasons;
 use crate::storage::fsync_latency::fsync_stalls_commits;
@@ -191,20 +194,26 @@ pub(super) fn judge_running_primary(observed: &Classified<'_>) -> Diagnosis {
     if let Some(diagnosis) = judge_missing_acks(observed, server) {
         return diagnosis;
     }
-    match degraded_reasons::first_degraded_reason(observed) {
-        Some(reasons) => {
-            let unprotected = semi_sync_off_warning(observed).map(Reason::from);
-            Diagnosis {
-                situation: Situation::Degraded,
-                reasons: unprotected.into_iter().chain(reasons).collect(),
-            }
-        }
-        None => Diagnosis::new(
-            Situation::Healthy,
-            ServingReason::Healthy {
-                connected: attached,
-            },
-        ),
+    judge_serving(observed, attached)
+}
+
+/// Classifies a cluster whose primary completes commits.
+fn judge_serving(observed: &Classified<'_>, connected: usize) -> Diagnosis {
+    let source = standby::degraded_reasons(observed).into_iter().flatten();
+    let others = degraded_reasons::first_degraded_reason(observed);
+    let reasons: Vec<Reason> = source
+        .map(Reason::from)
+        .chain(others.into_iter().flatten())
+        .collect();
+    if reasons.is_empty() {
+        let standby = observed.record.standby.then_some(StandbyReason::Healthy);
+        return Diagnosis::new(Situation::Healthy, ServingReason::Healthy { connected })
+            .with(standby);
+    }
+    let unprotected = semi_sync_off_warning(observed).map(Reason::from);
+    Diagnosis {
+        situation: Situation::Degraded,
+        reasons: unprotected.into_iter().chain(reasons).collect(),
     }
 }
 

@@ -108,6 +108,7 @@ pub(super) fn start_mysqld(agent: &mut Agent) {
         filtered: None,
         external_replica_accounts: Vec::new(),
         app_ready: false,
+        source: None,
         unlocked_accounts: None,
     });
 }

@@ -95,6 +95,7 @@ fn copy_spec(source: &MySQLClusterSpec, restore: RestoreSpec) -> MySQLClusterSpe
         failover: source.failover,
         restore: Some(restore),
         adopt: None,
+        source: None,
         game_days: None,
         offline: false,
         paused: false,

@@ -55,6 +55,7 @@ pub(crate) fn from_status(stored: Option<&HaRecord>) -> Result<Record, RecordPar
         handled_requests,
         handled_consents,
         adopted,
+        standby,
         not_strict,
     } = stored;
     Ok(Record {
@@ -96,6 +97,7 @@ pub(crate) fn from_status(stored: Option<&HaRecord>) -> Result<Record, RecordPar
         handled_requests: handled_requests.clone(),
         handled_consents: handled_consents.clone(),
         adopted: *adopted,
+        standby: *standby,
         not_strict: *not_strict,
     })
 }
@@ -119,6 +121,7 @@ pub(crate) fn to_status(record: &Record) -> HaRecord {
         handled_requests,
         handled_consents,
         adopted,
+        standby,
         not_strict,
     } = record;
     HaRecord {
@@ -153,6 +156,7 @@ pub(crate) fn to_status(record: &Record) -> HaRecord {
         handled_requests: handled_requests.clone(),
         handled_consents: handled_consents.clone(),
         adopted: *adopted,
+        standby: *standby,
         not_strict: *not_strict,
     }
 }
@@ -428,6 +432,7 @@ mod tests {
             handled_requests: vec!["r-1".into(), "r-2".into()],
             handled_consents: vec!["rebuild instance=shop-1 volume=u".into()],
             adopted: Some(7),
+            standby: true,
             not_strict: Some(3),
         }
     }

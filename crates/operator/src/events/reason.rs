@@ -119,6 +119,8 @@ pub enum EventReason {
     Unprotected,
     /// The durability level changed.
     DurabilityChanged,
+    /// The promotion of a standby was recorded.
+    StandbyPromoted,
     /// The primary serves reads while writes are still disabled.
     ReadsLetThrough,
     /// An agent rejected a command.
@@ -216,6 +218,7 @@ impl EventReason {
             | Self::InstanceCloned
             | Self::CertificateRenewed
             | Self::DurabilityChanged
+            | Self::StandbyPromoted
             | Self::ErrantReconciled
             | Self::TailKept
             | Self::TailDropped
@@ -346,6 +349,7 @@ impl EventReason {
             Self::DiskFull => "DiskFull",
             Self::Unprotected => "Unprotected",
             Self::DurabilityChanged => "DurabilityChanged",
+            Self::StandbyPromoted => "StandbyPromoted",
             Self::ReadsLetThrough => "ReadsLetThrough",
             Self::OrderRefused => "OrderRefused",
             Self::ActionFailed => "ActionFailed",

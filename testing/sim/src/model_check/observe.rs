@@ -37,6 +37,7 @@ impl ModelState {
                 keep_old_volume_seconds: 0,
                 keep_archive_seconds: 0,
                 adopts: false,
+                source: None,
                 mode: OperatingMode::Run,
                 when_short: ReplicaShortagePolicy::Block,
                 reads: ReadPolicy::Strict,
@@ -183,6 +184,7 @@ impl ModelState {
             filtered: None,
             external_replica_accounts: Vec::new(),
             app_ready: true,
+            source: None,
             unlocked_accounts: Some(
                 (0..NODE_COUNT)
                     .filter(|n| body.peers & (1 << n) != 0)

@@ -413,6 +413,7 @@ impl Cluster {
             members.push(self.member(*ordinal).await);
         }
         let topology = Topology {
+            standby: false,
             instances: u32::try_from(self.instances.len()).unwrap(),
             primary: Some(self.member(primary).await),
             k,

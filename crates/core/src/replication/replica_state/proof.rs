@@ -6,6 +6,7 @@ use gtid::{GtidSet, Uuid};
 use crate::observed::{Agent, DataDirState, Observed};
 use crate::reason::RollbackBlocker;
 use crate::record::{FormerPrimary, Ordinal};
+use crate::replication::standby;
 
 /// Proves every errant GTID unacknowledged and returns the latest epoch involved. This also covers
 /// a replica that received them from a former primary.
@@ -17,6 +18,13 @@ pub(super) fn prove_unacknowledged(
 ) -> Result<u64, RollbackBlocker> {
     let mut epoch = 0;
     for uuid in errant.uuids() {
+        // A standby confirms no commit to a client.
+        if standby::is_from_source(observed, uuid)
+            && standby::may_roll_back(observed, &errant.only(uuid))
+        {
+            epoch = observed.record.epoch;
+            continue;
+        }
         let former = strict_former_primary(observed, uuid)?;
         if !errant.only(uuid).intersect(&former.kept).is_empty() {
             return Err(RollbackBlocker::KeptAtFailover {

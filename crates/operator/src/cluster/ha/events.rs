@@ -13,9 +13,11 @@ mod situations;
 use std::collections::BTreeMap;
 
 use katazuke_core::conditions::InstanceReport;
+use katazuke_core::observed::SourceState;
 use katazuke_core::record::{
     Ordinal, Record, Transition, TransitionPhase, TransitionType, request_id,
 };
+use katazuke_core::replication::standby::source_link;
 use katazuke_core::replication::switchover::switchover_cause;
 use katazuke_core::storage::terminating_pvc::has_data_on_terminating_pvc;
 use katazuke_core::{Judgement, Observed};
@@ -98,9 +100,22 @@ pub(super) fn record_update_events(
     }
     events.extend(approvals::applied_approval_events(before, after));
     events.extend(durability_change_event(before, after));
+    events.extend(promotion_event(observed, after));
     events.extend(pending_deletion_events(observed, after));
     events.extend(acker_change_events(observed, judgement, before, after));
     events
+}
+
+fn promotion_event(observed: &Observed, after: &Record) -> Option<HaEvent> {
+    let link = source_link(observed).filter(|_| observed.record.standby && !after.standby)?;
+    let message = match link.state == SourceState::CaughtUp {
+        true => "The standby was promoted with all transactions of its read-only source.",
+        false => {
+            "The standby was promoted by force. It may lack transactions of its source. Make sure \
+             that no application still writes to the source."
+        }
+    };
+    Some(cluster_event(EventReason::StandbyPromoted, message))
 }
 
 fn durability_change_event(before: &Record, after: &Record) -> Option<HaEvent> {

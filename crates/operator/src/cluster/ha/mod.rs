@@ -16,6 +16,7 @@ mod observe;
 mod priority;
 mod reconcile;
 mod requeue;
+mod standby;
 mod status;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -150,6 +150,7 @@ fn convert_spec(cluster: &MySQLCluster, replicas: u32) -> Spec {
         keep_archive_seconds: api::parse_duration_seconds(&spec.rebuild.keep_archive_for)
             .unwrap_or(0),
         adopts: is_adoption_requested(cluster),
+        source: spec.source.as_ref().map(super::standby::convert_request),
         mode,
     }
 }

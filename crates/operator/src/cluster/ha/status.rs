@@ -118,6 +118,7 @@ pub(super) fn build_status(
             .or_else(|| previous.on_deletion.clone()),
         backup: backup.backup.clone(),
         restore: backup.restore.clone(),
+        source: super::standby::source_status(observed, previous.source.as_ref()),
     }
 }
 
@@ -275,7 +276,7 @@ fn status_message(inputs: &StatusInputs<'_>) -> String {
 }
 
 /// Returns the name of the primary if it accepts writes.
-fn writable_primary_name(observed: &Observed) -> Option<String> {
+pub(super) fn writable_primary_name(observed: &Observed) -> Option<String> {
     let primary = observed.record.primary_ordinal()?;
     let server = observed.primary_server()?;
     (server.access == ClientAccess::Writes).then(|| observed.name(primary))

@@ -19,6 +19,7 @@ use super::error::ReconcileError;
 use super::fetch::OwnedObjects;
 use super::secrets::{certificate_and_key, check_ownership, fetch_secret, key_pair, secret_value};
 use super::server_certificate::{self, ServerTls};
+use super::source::SourceFiles;
 use super::{ResourceReconciler, ValidatedSpec, game_days};
 use crate::cluster::pvc_usage::own_and_adopted_uids;
 use crate::context::object_reference;
@@ -33,6 +34,8 @@ pub(super) struct Issuer<'a> {
     pub ca: &'a CertificateAndKey,
     /// The user-supplied certificate and CAs to distribute with the issued certificates.
     pub server: &'a ServerTls,
+    /// A standby's connection to its source, which is distributed with the instance certificates.
+    pub source: &'a SourceFiles,
     /// The time of issue.
     pub now: OffsetDateTime,
 }
@@ -89,7 +92,7 @@ impl CertificateSubject<'_> {
         cluster: &ValidatedCluster,
         issuer: Issuer<'_>,
     ) -> Result<CertificateAndKey, PkiError> {
-        let Issuer { ca, now, server: _ } = issuer;
+        let Issuer { ca, now, .. } = issuer;
         match self {
             Self::Instance {
                 ordinal,
@@ -246,6 +249,9 @@ async fn apply_certificate_secret(
     server_certificate::add_trust(&mut desired, issuer.server, issuer.ca);
     if let CertificateSubject::Instance { .. } = subject {
         server_certificate::add_certificate(&mut desired, issuer.server);
+        for (key, text) in issuer.source {
+            server_certificate::insert(&mut desired, key, text);
+        }
     }
     let applied = match cached {
         Some(stored) if has_unwanted_game_day_certificate(&stored, &desired) => {

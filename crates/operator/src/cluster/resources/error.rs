@@ -47,6 +47,12 @@ pub(super) enum ReconcileError {
          Secret"
     )]
     InvalidServerCertificate { secret: String, problem: String },
+    /// The Secret in `spec.source.secretName` cannot be used.
+    #[error(
+        "Secret {secret} in spec.source.secretName {problem}. The standby keeps its previous \
+         connection settings, and cannot connect without any. Correct the Secret"
+    )]
+    InvalidSourceSecret { secret: String, problem: String },
     /// The certificate in `spec.tls.secretName` is valid but not in use yet.
     #[error(
         "the certificate in Secret {secret} is not in use yet, because {reason}. No action is needed"
@@ -210,6 +216,7 @@ impl ReconcileError {
             Self::SettingsWait { .. }
             | Self::Certificate { .. }
             | Self::InvalidServerCertificate { .. }
+            | Self::InvalidSourceSecret { .. }
             | Self::ServerCertificatePending { .. }
             | Self::CaExpired { .. }
             | Self::MissingSecretKeys { .. }
@@ -243,6 +250,7 @@ impl ReconcileError {
             | Self::SettingsWait { .. }
             | Self::Certificate { .. }
             | Self::InvalidServerCertificate { .. }
+            | Self::InvalidSourceSecret { .. }
             | Self::ServerCertificatePending { .. }
             | Self::CaExpired { .. }
             | Self::MissingSecretKeys { .. }
@@ -263,6 +271,7 @@ impl ReconcileError {
             Self::SettingsWait { .. } => "SettingsWait",
             Self::Certificate { .. } => "CertificateFailed",
             Self::InvalidServerCertificate { .. } => "ServerCertificateInvalid",
+            Self::InvalidSourceSecret { .. } => "SourceSecretInvalid",
             Self::ServerCertificatePending { .. } => "ServerCertificatePending",
             Self::CaExpired { .. } => "AuthorityExpired",
             Self::MissingSecretKeys { .. } | Self::MissingUserSecretKeys { .. } => {

@@ -32,6 +32,7 @@ mod secrets;
 mod server_certificate;
 mod services;
 mod sidecars;
+mod source;
 mod spec_review;
 mod update_loops;
 mod validated_spec;
@@ -246,7 +247,9 @@ impl ResourceReconciler {
     }
 
     fn requeue_delay(&self, cluster: &MySQLCluster, errors: &[ReconcileError]) -> Duration {
-        let polls = !self.missing_secrets.is_empty() || cluster.spec.config_map_ref.is_some();
+        let polls = !self.missing_secrets.is_empty()
+            || cluster.spec.config_map_ref.is_some()
+            || source::active_source(cluster).is_some();
         errors
             .iter()
             .map(ReconcileError::retry_delay)
@@ -369,9 +372,13 @@ impl ResourceReconciler {
         let application = self
             .reconcile_app_secret(resource, valid_spec, objects, &server.trust_bundle(ca))
             .await;
+        let (source, source_result) = self
+            .plan_source_files(resource, &valid_spec.cluster, objects)
+            .await;
         let issuer = certificates::Issuer {
             ca,
             server: &server,
+            source: &source,
             now,
         };
         let certificates_result = self
@@ -384,6 +391,7 @@ impl ResourceReconciler {
             ca_validity,
             repaired,
             server_result,
+            source_result,
         ];
         results.into_iter().filter_map(Result::err).collect()
     }

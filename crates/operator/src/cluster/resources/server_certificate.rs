@@ -228,7 +228,7 @@ pub(super) fn add_certificate(secret: &mut Secret, server: &ServerTls) {
     }
 }
 
-fn insert(secret: &mut Secret, key: &str, text: &str) {
+pub(super) fn insert(secret: &mut Secret, key: &str, text: &str) {
     let data = secret.data.get_or_insert_default();
     data.insert(key.to_owned(), ByteString(text.as_bytes().to_vec()));
 }

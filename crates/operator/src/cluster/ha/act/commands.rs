@@ -103,6 +103,7 @@ fn build_topology(cluster: &ClusterIdentity<'_>, observed: &Observed) -> Topolog
         ackers: record.ackers.iter().map(member).collect(),
         watermark: record.watermark.clone(),
         transition: record.transition.as_ref().map(|active| active.id.clone()),
+        standby: record.standby,
     }
 }
 
@@ -240,6 +241,7 @@ mod tests {
                 ackers: vec![member(&record.ackers[0], "shop-1")],
                 watermark: record.watermark.clone(),
                 transition: record.transition.as_ref().map(|active| active.id.clone()),
+                standby: record.standby,
             })
         );
     }

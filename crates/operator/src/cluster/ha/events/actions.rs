@@ -152,6 +152,10 @@ fn command_event(
             EventReason::PrimaryPromoted,
             format!("Promoted to primary (required acknowledgements per commit: {k})."),
         )),
+        AgentCommand::Open { .. } if observed.record.standby => Some((
+            EventReason::PrimaryOpened,
+            "The standby primary now serves reads and replicates from the source.".to_owned(),
+        )),
         AgentCommand::Open { .. } => Some((
             EventReason::PrimaryOpened,
             "The primary now accepts writes.".to_owned(),

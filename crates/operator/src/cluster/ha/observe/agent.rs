@@ -13,6 +13,7 @@ use wire::instance_of_peer;
 
 use super::stored_topology;
 use crate::agents::ReachableAgent;
+use crate::cluster::ha::standby;
 use crate::cluster::ordinal::parse_ordinal;
 
 /// Returns the GTIDs that the agent reports on its volume.
@@ -193,6 +194,7 @@ fn convert_server(cluster: &str, server: &wire::ServerState) -> Server {
         filtered: server.filtered.clone(),
         external_replica_accounts: server.external_replica_accounts.clone(),
         app_ready: server.app_ready,
+        source: server.source.as_ref().map(standby::convert_link),
         unlocked_accounts: server.unlocked_peers.as_ref().map(|open| {
             // Ignore names outside this cluster. Names from an older volume generation still count,
             // because a server running on that volume could acknowledge.

@@ -42,6 +42,7 @@ fn convert_topology(
         ackers,
         watermark,
         transition,
+        standby,
     } = topology;
     let member = |member: &wire::TopologyMember| {
         Some(Member {
@@ -63,5 +64,6 @@ fn convert_topology(
         ackers: ackers.iter().map(member).collect::<Option<_>>()?,
         watermark: watermark.clone(),
         transition: transition.clone(),
+        standby: *standby,
     })
 }

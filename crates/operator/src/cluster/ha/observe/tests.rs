@@ -376,6 +376,7 @@ fn stored_topology_must_be_valid_and_match_cluster() {
     };
     let own = StoredRecord::Record {
         topology: Box::new(katazuke_core::autonomous::StoredTopology {
+            standby: false,
             version: 4,
             epoch: 1,
             instances: 2,

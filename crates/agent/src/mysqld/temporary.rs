@@ -1,0 +1,75 @@
+//! A temporary server without networking, which runs on the pre-initialized directory. It receives
+//! a clone or a dump.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::child::{ChildExitStatus, ChildProcess};
+use super::{init_file, settings};
+use crate::agent::Agent;
+use crate::commands::CommandError;
+use crate::sql::accounts::{AGENT_USER, generate_password};
+use crate::sql::session::{Login, Session, SqlError};
+use crate::volume::durable;
+
+const CONNECT_RETRY_INTERVAL: Duration = Duration::from_millis(50);
+/// The directory is empty, so the startup involves no crash recovery.
+const START_TIMEOUT: Duration = Duration::from_mins(2);
+
+/// The caller must stop `child`.
+pub(crate) struct TemporaryServer {
+    pub(crate) child: ChildProcess,
+    pub(crate) login: Login,
+}
+
+impl TemporaryServer {
+    /// The caller must hold the lock of the pre-initialized directory, and mark it as used.
+    pub(crate) fn start(agent: &Agent, arguments: &[String]) -> Result<Self, CommandError> {
+        let io = |operation| move |source| CommandError::Io { operation, source };
+        let login = Login {
+            socket: agent.options.run_dir.join("recipient.sock"),
+            user: AGENT_USER.to_owned(),
+            password: generate_password(),
+        };
+        let file = login.socket.with_extension("sql");
+        init_file::write(&file, &init_file::account_statements(&login.password, &[]))
+            .map_err(io("write the init file"))?;
+        let mut command = settings::recipient_command(&agent.options, &login.socket, &file);
+        let child = agent
+            .children
+            .spawn_server(&login.socket, command.args(arguments))
+            .map_err(io("start a temporary server"))?;
+        Ok(Self { child, login })
+    }
+
+    /// Waits for the startup, then removes the init file with its password.
+    pub(crate) async fn connect(&self) -> Result<Session, CommandError> {
+        let connecting = async {
+            loop {
+                match Session::open(self.login.clone()).await {
+                    Ok(session) => return session,
+                    Err(_) => sleep(CONNECT_RETRY_INTERVAL).await,
+                }
+            }
+        };
+        let session = tokio::select! {
+            session = connecting => session,
+            exit_status = self.child.wait() => return Err(self.exit_error(exit_status)),
+            () = sleep(START_TIMEOUT) => return Err(SqlError::LoginTimeout.into()),
+        };
+        let removed = durable::remove_file(&self.login.socket.with_extension("sql"));
+        removed.map_err(|source| CommandError::Io {
+            operation: "remove the init file",
+            source,
+        })?;
+        Ok(session)
+    }
+
+    pub(crate) fn exit_error(&self, exit_status: ChildExitStatus) -> CommandError {
+        let error = self.child.log.last_error().unwrap_or_default();
+        CommandError::Failed(format!(
+            "the temporary server exited ({exit_status}): {error}"
+        ))
+    }
+}

@@ -1,0 +1,42 @@
+//! Adds the details of a replica's lag, which are queried only while it lags.
+
+use wire::ReplicationStatus;
+
+use super::observe::{PollStart, QueryTimeout, query_text};
+use super::session::{Session, SqlError};
+
+/// Replication lag above which the applier's lock waits are queried.
+const LAG_THRESHOLD_SECONDS: u64 = 10;
+const APPLIER_WAITS_QUERY: &str = "SELECT processlist_state AS lock_waited_for \
+     FROM performance_schema.threads \
+     WHERE name IN ('thread/sql/replica_worker', 'thread/sql/replica_sql') \
+     AND processlist_state LIKE 'Waiting for % lock' LIMIT 1";
+/// The time since the primary committed the newest transaction that the applier has started.
+const LAG_BEHIND_PRIMARY_QUERY: &str = "SELECT GREATEST(0, FLOOR(UNIX_TIMESTAMP(NOW(6)) - GREATEST( \
+     MAX(UNIX_TIMESTAMP(applying_transaction_immediate_commit_timestamp)), \
+     MAX(UNIX_TIMESTAMP(last_applied_transaction_immediate_commit_timestamp))))) \
+     FROM performance_schema.replication_applier_status_by_worker WHERE channel_name=''";
+
+pub(super) async fn refine(
+    session: &mut Session,
+    query_timeout: QueryTimeout,
+    poll_start: &PollStart,
+    status: &mut ReplicationStatus,
+) -> Result<(), SqlError> {
+    let Some(lag) = &mut status.lag_seconds else {
+        return Ok(());
+    };
+    if poll_start.is_standby && *lag > 0 {
+        // Seconds_Behind_Source includes the standby primary's own lag, which must not delay a
+        // switchover or failover.
+        let behind = query_text(session, LAG_BEHIND_PRIMARY_QUERY, query_timeout).await?;
+        *lag = behind
+            .and_then(|it| it.parse().ok())
+            .unwrap_or(*lag)
+            .min(*lag);
+    }
+    if *lag > LAG_THRESHOLD_SECONDS {
+        status.applier_waits = query_text(session, APPLIER_WAITS_QUERY, query_timeout).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,131 @@
+//! The connection to a standby's source. Only read-only statements are sent.
+
+use std::{fs, io, path::PathBuf, time::Duration};
+
+use gtid::GtidSet;
+use mysql_async::{Conn, OptsBuilder, Row, SslOpts, prelude::Queryable};
+use tokio::time::timeout;
+use wire::source::{SOURCE_CA_FILE, SOURCE_CONFIG_FILE, SourceConfig, SourceTls};
+
+use crate::commands::CommandError;
+use crate::options::Options;
+use crate::sql::session::column_text;
+
+const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
+const SESSION_SETTINGS: &str = "SET SESSION autocommit=1, SESSION sql_mode='', \
+     SESSION sql_select_limit=18446744073709551615, NAMES utf8mb4";
+
+/// The source's connection settings, as the operator mounted them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Source {
+    pub(super) config: SourceConfig,
+    /// The CA file, if the TLS mode verifies the certificate.
+    pub(super) ca: Option<PathBuf>,
+}
+
+impl Source {
+    pub(super) fn read(options: &Options) -> Result<Self, CommandError> {
+        let config: SourceConfig = match fs::read(options.tls_path(SOURCE_CONFIG_FILE)) {
+            // The parser's message could quote the password.
+            Ok(json) => serde_json::from_slice(&json)
+                .map_err(|_| CommandError::Failed(format!("{SOURCE_CONFIG_FILE} is invalid")))?,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                return Err(CommandError::Failed(
+                    "the source's connection settings have not reached the Pod yet".to_owned(),
+                ));
+            }
+            Err(source) => {
+                let operation = "read the source's connection settings";
+                return Err(CommandError::Io { operation, source });
+            }
+        };
+        let ca =
+            (config.tls == SourceTls::VerifyIdentity).then(|| options.tls_path(SOURCE_CA_FILE));
+        Ok(Self { config, ca })
+    }
+
+    pub(super) async fn connect(&self) -> Result<SourceSession, CommandError> {
+        let config = &self.config;
+        let tls = SslOpts::default()
+            .with_root_certs(self.ca.iter().map(|path| path.clone().into()).collect())
+            .with_disable_built_in_roots(self.ca.is_some())
+            .with_danger_accept_invalid_certs(self.ca.is_none());
+        let options = OptsBuilder::default()
+            .ip_or_hostname(config.host.clone())
+            .tcp_port(config.port)
+            .user(Some(&config.user))
+            .pass(Some(&config.password))
+            .prefer_socket(false)
+            .init(vec![SESSION_SETTINGS])
+            .ssl_opts((config.tls != SourceTls::Disabled).then_some(tls));
+        let name = format!("{config:?}");
+        let conn = with_timeout("connect to", &name, QUERY_TIMEOUT, Conn::new(options)).await?;
+        Ok(SourceSession { conn, name })
+    }
+}
+
+/// An open connection. It must be dropped after an error.
+pub(super) struct SourceSession {
+    conn: Conn,
+    name: String,
+}
+
+impl SourceSession {
+    pub(super) async fn query(&mut self, statement: &str) -> Result<Vec<Row>, CommandError> {
+        self.query_with_timeout(statement, QUERY_TIMEOUT).await
+    }
+
+    pub(super) async fn query_with_timeout(
+        &mut self,
+        statement: &str,
+        bound: Duration,
+    ) -> Result<Vec<Row>, CommandError> {
+        with_timeout("query", &self.name, bound, self.conn.query(statement)).await
+    }
+
+    /// Returns the first column of each row.
+    pub(super) async fn query_texts(
+        &mut self,
+        statement: &str,
+    ) -> Result<Vec<String>, CommandError> {
+        Ok(first_columns(&self.query(statement).await?))
+    }
+
+    /// Reads `gtid_executed` or `gtid_purged`.
+    pub(super) async fn query_gtids(&mut self, variable: &str) -> Result<GtidSet, CommandError> {
+        let rows = self
+            .query(&format!("SELECT @@global.{variable} AS gtids"))
+            .await?;
+        let text = rows.first().and_then(|row| column_text(row, "gtids"));
+        let gtids = text.and_then(|text| text.parse().ok());
+        gtids.ok_or_else(|| CommandError::Failed(format!("{} has no valid {variable}", self.name)))
+    }
+}
+
+pub(super) fn first_columns(rows: &[Row]) -> Vec<String> {
+    rows.iter().filter_map(|row| row.get_opt(0)?.ok()).collect()
+}
+
+async fn with_timeout<T>(
+    verb: &str,
+    name: &str,
+    bound: Duration,
+    request: impl Future<Output = Result<T, mysql_async::Error>>,
+) -> Result<T, CommandError> {
+    let cause = match timeout(bound, request).await {
+        Ok(Ok(value)) => return Ok(value),
+        Ok(Err(mysql_async::Error::Server(error))) => error.to_string(),
+        Ok(Err(error)) => root_cause(&error),
+        Err(_) => format!("no response within {} s", bound.as_secs()),
+    };
+    Err(CommandError::Failed(format!(
+        "failed to {verb} {name}: {cause}"
+    )))
+}
+
+fn root_cause(error: &(dyn std::error::Error + 'static)) -> String {
+    match error.downcast_ref::<io::Error>().map(io::Error::kind) {
+        Some(io::ErrorKind::UnexpectedEof) => "the source closed the connection".to_owned(),
+        Some(_) | None => error.source().map_or_else(|| error.to_string(), root_cause),
+    }
+}

@@ -1,0 +1,158 @@
+//! Copies a source's accounts, password hashes and grants. mysqldump cannot, because the grant
+//! tables differ between MySQL series.
+
+use super::preflight::global_privileges;
+use super::source::SourceSession;
+use crate::commands::CommandError;
+use crate::sql::accounts::{ADMIN_USER, AGENT_USER, is_replication_account};
+use crate::sql::quote;
+use crate::sql::session::{Session, SqlError, column_text};
+
+/// The privileges that replace `SET_USER_ID` since MySQL 8.2.
+const DEFINER_PRIVILEGES: &str = "SET_ANY_DEFINER,ALLOW_NONEXISTENT_DEFINER";
+
+struct Account {
+    /// `user@host`, for messages.
+    name: String,
+    /// Contains the password hash.
+    create: String,
+    grants: Vec<String>,
+}
+
+pub(super) struct SourceAccounts {
+    accounts: Vec<Account>,
+    /// Descriptions of what the target rejected.
+    skipped: Vec<String>,
+}
+
+impl SourceAccounts {
+    /// Reads all accounts except those of MySQL and Katazuke, and the local root account.
+    pub(super) async fn query(source: &mut SourceSession) -> Result<Self, CommandError> {
+        let reserved = [
+            "mysql.sys",
+            "mysql.session",
+            "mysql.infoschema",
+            AGENT_USER,
+            ADMIN_USER,
+        ];
+        let query = format!(
+            "SELECT user AS user, host AS host FROM mysql.user WHERE user NOT IN ({}, {}) \
+             AND NOT (user='root' AND host='localhost') AND NOT ({}) ORDER BY 1, 2",
+            quote::literals(reserved),
+            quote::literal(wire::backup::BACKUP_USER),
+            is_replication_account()
+        );
+        source
+            .query("SET SESSION print_identified_with_as_hex=ON")
+            .await?;
+        let mut accounts = Vec::new();
+        for row in source.query(&query).await? {
+            let [user, host] = ["user", "host"].map(|it| column_text(&row, it).unwrap_or_default());
+            let account = quote::account(&user, &host);
+            accounts.push(Account {
+                name: format!("{user}@{host}"),
+                create: source
+                    .query_texts(&format!("SHOW CREATE USER {account}"))
+                    .await?
+                    .concat(),
+                grants: source
+                    .query_texts(&format!("SHOW GRANTS FOR {account}"))
+                    .await?,
+            });
+        }
+        let skipped = Vec::new();
+        Ok(Self { accounts, skipped })
+    }
+
+    /// Creates the accounts. Those with a default role follow their roles.
+    pub(super) async fn create(&mut self, target: &mut Session) -> Result<(), CommandError> {
+        let mut accounts = std::mem::take(&mut self.accounts);
+        accounts.sort_by_key(|account| account.create.contains(" DEFAULT ROLE "));
+        for account in accounts {
+            match execute(target, &account.create).await? {
+                Ok(()) => self.accounts.push(account),
+                Err(code) => self
+                    .skipped
+                    .push(format!("{} (error {code})", account.name)),
+            }
+        }
+        Ok(())
+    }
+
+    /// Grants the privileges and returns what was skipped. A failed partial revoke is an error,
+    /// because it would leave an account with more privileges than on the source.
+    pub(super) async fn grant(mut self, target: &mut Session) -> Result<Vec<String>, CommandError> {
+        for Account { name, grants, .. } in &self.accounts {
+            for statement in grants {
+                let Err(code) = execute(target, statement).await? else {
+                    continue;
+                };
+                if !statement.starts_with("GRANT ") {
+                    return Err(CommandError::Failed(format!(
+                        "`{statement}` failed with error {code}"
+                    )));
+                }
+                let parts = split_global_grant(statement);
+                if parts.is_empty() {
+                    self.skipped.push(format!("{statement} (error {code})"));
+                }
+                for (privilege, part) in parts {
+                    if execute(target, &part).await?.is_err() {
+                        self.skipped.push(format!("{privilege} of {name}"));
+                    }
+                }
+            }
+        }
+        Ok(self.skipped)
+    }
+}
+
+/// The inner error is the server's error number. Neither error quotes the statement.
+async fn execute(target: &mut Session, statement: &str) -> Result<Result<(), u16>, CommandError> {
+    let result = target.query_without_timeout(statement).await;
+    match result.as_ref().map_err(SqlError::code) {
+        Ok(_) => Ok(Ok(())),
+        Err(Some(code)) => Ok(Err(code)),
+        Err(None) => Err(CommandError::Failed(
+            "lost the connection to the temporary server while copying accounts".to_owned(),
+        )),
+    }
+}
+
+/// Returns one statement per privilege, so that an unknown one does not prevent the others.
+fn split_global_grant(statement: &str) -> Vec<(String, String)> {
+    let grantee = statement
+        .split_once(" ON *.* TO ")
+        .map_or("", |(_, rest)| rest);
+    let split = |privilege: String| {
+        let granted = match privilege.as_str() {
+            "SET_USER_ID" => DEFINER_PRIVILEGES,
+            other => other,
+        };
+        let statement = format!("GRANT {granted} ON *.* TO {grantee}");
+        (privilege, statement)
+    };
+    global_privileges(statement)
+        .into_iter()
+        .map(split)
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn splits_a_global_grant_and_replaces_set_user_id() {
+        let grant = "GRANT ROLE_ADMIN,SET_USER_ID ON *.* TO `a`@`%` WITH GRANT OPTION";
+        let statements = split_global_grant(grant).into_iter().map(|(_, it)| it);
+        assert_eq!(
+            statements.collect::<Vec<_>>(),
+            [
+                "GRANT ROLE_ADMIN ON *.* TO `a`@`%` WITH GRANT OPTION",
+                "GRANT SET_ANY_DEFINER,ALLOW_NONEXISTENT_DEFINER ON *.* TO `a`@`%` WITH GRANT OPTION",
+            ]
+        );
+        assert_eq!(split_global_grant("GRANT SELECT ON `a`.* TO `a`@`%`"), []);
+    }
+}

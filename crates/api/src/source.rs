@@ -1,0 +1,145 @@
+//! `spec.source` and `status.source`, with their CEL validation rules.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::rules::{CelRule, SizeLimit, rule};
+
+/// An external MySQL server to replicate from.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct SourceSpec {
+    /// DNS name or IPv4 address of the source. For another MySQLCluster, use its primary Service.
+    pub host: String,
+    /// TCP port of the source.
+    #[serde(default = "default_port")]
+    pub port: i32,
+    /// Secret in the same namespace with the keys user and password, and ca.crt if tls is VerifyIdentity.
+    pub secret_name: String,
+    /// Transport security, as in the mysql client's --ssl-mode: VerifyIdentity, Required or Disabled.
+    #[serde(default)]
+    pub tls: SourceTlsMode,
+    /// How the initial data is copied. Clone: the clone plugin, within one MySQL series. Logical: mysqldump. Auto: Clone if possible. Ignored if spec.restore supplies the data.
+    #[serde(default)]
+    pub seed: SeedPolicy,
+    /// Ends replication and enables writes, which cannot be undone. WhenCaughtUp: waits until the source is read-only and all its transactions are applied. Force: does not wait for the source, and permanently loses the transactions not yet received.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub promote: Option<PromotionPolicy>,
+}
+
+const fn default_port() -> i32 {
+    3306
+}
+
+/// The transport security of connections to the source.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum SourceTlsMode {
+    /// Verifies the certificate chain and the host name.
+    #[default]
+    VerifyIdentity,
+    /// Encrypts without verification.
+    Required,
+    /// Does not encrypt.
+    Disabled,
+}
+
+/// The method of the initial copy.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum SeedPolicy {
+    /// Clone if possible, otherwise Logical.
+    #[default]
+    Auto,
+    /// The clone plugin.
+    Clone,
+    /// mysqldump.
+    Logical,
+}
+
+/// When a standby is promoted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum PromotionPolicy {
+    /// Once the source is read-only and all its transactions are applied.
+    WhenCaughtUp,
+    /// Regardless of the source.
+    Force,
+}
+
+/// The state of replication from spec.source.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct SourceStatus {
+    /// Seeding, Waiting (for the primary), Connecting, Following, Unreachable, Stopped, Diverged, CatchingUp, CaughtUp, Promoting or Promoted. status.why has the details.
+    pub phase: SourcePhase,
+    /// Replication lag, rounded down to 0, 10, 20, 40, 80 and so on. The exact value is a metric.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lag_seconds: Option<u64>,
+}
+
+/// The phase of a standby.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum SourcePhase {
+    /// The first instance has no data yet.
+    Seeding,
+    /// No primary is ready to replicate from the source.
+    Waiting,
+    /// Replication is starting.
+    Connecting,
+    /// Replicating from a source that accepts writes.
+    Following,
+    /// The source cannot be queried.
+    Unreachable,
+    /// The source responds, but replication is not running.
+    Stopped,
+    /// The cluster has transactions that the source rolled back.
+    Diverged,
+    /// Applying the last transactions of a read-only source.
+    CatchingUp,
+    /// All transactions of a read-only source are applied.
+    CaughtUp,
+    /// The promotion is recorded, and writes are being enabled.
+    Promoting,
+    /// The cluster no longer uses the source.
+    Promoted,
+}
+
+pub(crate) const SIZE_LIMITS: &[SizeLimit] = &[
+    SizeLimit::Length("spec.source.host", 253),
+    SizeLimit::Length("spec.source.secretName", 253),
+];
+
+pub(crate) fn rules() -> [CelRule; 6] {
+    [
+        rule(
+            "spec.source.host",
+            "self.matches(r'^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$')",
+            "must be a DNS name or an IPv4 address, without a port",
+        ),
+        rule(
+            "spec.source.port",
+            "self >= 1 && self <= 65535",
+            "must be between 1 and 65535",
+        ),
+        rule(
+            "spec.source.secretName",
+            "self.matches(r'^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')",
+            "must be the name of a Secret in the same namespace",
+        ),
+        rule(
+            "spec",
+            "!has(self.source) || !has(self.restore) || !has(self.restore.databases)",
+            "source replicates every database; remove restore.databases",
+        ),
+        // Transition rules: they are not evaluated on creation.
+        rule(
+            "spec",
+            "!has(self.source) || has(oldSelf.source)",
+            "source can only be added at creation; create a new MySQLCluster",
+        ),
+        rule(
+            "",
+            "has(self.spec.source) || !has(oldSelf.spec.source) || (has(oldSelf.status) && has(oldSelf.status.source) && oldSelf.status.source.phase == 'Promoted')",
+            "spec.source: cannot be removed from a standby; first run kubectl katazuke promote, \
+             or set spec.source.promote",
+        ),
+    ]
+}

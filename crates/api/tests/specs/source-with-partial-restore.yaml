@@ -1,0 +1,10 @@
+# refused: source replicates every database
+# at: spec
+apiVersion: mysql.katazuke.dev/v1alpha1
+kind: MySQLCluster
+metadata: {name: shop, namespace: default}
+spec:
+  image: mysql:9.7
+  storage: {size: 20Gi}
+  source: {host: old.example.com, secretName: old}
+  restore: {store: {url: "pvc://backups"}, cluster: db/old, databases: [shop]}

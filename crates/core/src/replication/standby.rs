@@ -1,0 +1,107 @@
+//! Rules for a standby cluster, whose primary replicates from an external source (section 18).
+
+use gtid::{GtidSet, Uuid};
+
+use crate::observed::{Observed, SourceLink, SourceRequest, SourceState};
+use crate::reason::StandbyReason;
+use crate::waits::{CONTINUE_AFTER_MILLISECONDS, lacks_ackers_for};
+
+/// The source as reported by the primary, while that is open as a standby.
+pub fn source_link(observed: &Observed) -> Option<&SourceLink> {
+    observed.primary_server()?.source.as_ref()
+}
+
+/// Whether the promotion is recorded but the primary still rejects client writes.
+pub fn is_promoting(observed: &Observed) -> bool {
+    !observed.record.standby && source_link(observed).is_some()
+}
+
+/// Whether a requested promotion has not finished.
+pub(crate) fn is_promotion_pending(observed: &Observed) -> bool {
+    let is_requested = matches!(
+        observed.spec.source,
+        Some(SourceRequest::Promote | SourceRequest::ForcePromote)
+    );
+    (observed.record.standby && is_requested) || is_promoting(observed)
+}
+
+/// Whether the promotion may be recorded now (sb-3). `CaughtUp` covers only committed transactions,
+/// which k members hold, so a later failover keeps them.
+pub(crate) fn may_promote(observed: &Observed) -> bool {
+    let Some(link) = source_link(observed).filter(|_| observed.record.standby) else {
+        return false;
+    };
+    match observed.spec.source {
+        Some(SourceRequest::Promote) => link.state == SourceState::CaughtUp,
+        Some(SourceRequest::ForcePromote) => true,
+        Some(SourceRequest::Follow) | None => false,
+    }
+}
+
+/// Whether a standby's transactions with this UUID came from the source.
+pub(crate) fn is_from_source(observed: &Observed, uuid: Uuid) -> bool {
+    let mut agents = observed
+        .instances
+        .keys()
+        .filter_map(|it| observed.agent(*it));
+    observed.record.standby
+        && observed.record.former_primary(uuid).is_none()
+        && !agents.any(|agent| agent.uuid() == Some(uuid))
+}
+
+/// Whether the primary is expected to receive some of these transactions from the source, so that
+/// the instance which has them only needs to wait (sb-2).
+pub(crate) fn awaits_source(observed: &Observed, errant: &GtidSet) -> bool {
+    let can_receive = match source_link(observed).map(|link| &link.state) {
+        None => !needs_rollback_to_open(observed),
+        Some(SourceState::Connecting | SourceState::Following | SourceState::CatchingUp) => true,
+        Some(
+            SourceState::Unreachable(_)
+            | SourceState::Stopped(_)
+            | SourceState::Diverged(_)
+            | SourceState::CaughtUp,
+        ) => false,
+    };
+    can_receive && errant.uuids().any(|uuid| is_from_source(observed, uuid))
+}
+
+/// Whether the source's transactions may be rolled back on a replica (sb-2). The primary cannot
+/// receive them before it opens, and it cannot open without this replica.
+pub(crate) fn may_roll_back(observed: &Observed, gtids: &GtidSet) -> bool {
+    needs_rollback_to_open(observed) && gtids.intersect(&observed.record.watermark).is_empty()
+}
+
+fn needs_rollback_to_open(observed: &Observed) -> bool {
+    source_link(observed).is_none() && lacks_ackers_for(observed, CONTINUE_AFTER_MILLISECONDS)
+}
+
+/// The problem with the source or the state of the promotion, if any.
+pub(crate) fn degraded_reasons(observed: &Observed) -> Option<Vec<StandbyReason>> {
+    let link = source_link(observed)?;
+    if !observed.record.standby {
+        return Some(vec![StandbyReason::Promoting]);
+    }
+    let limit = observed.spec.max_replica_lag_seconds;
+    let is_lagging = limit > 0 && link.lag_seconds > limit;
+    let problem = match &link.state {
+        SourceState::Connecting => Some(StandbyReason::Connecting),
+        SourceState::Unreachable(error) => Some(StandbyReason::Unreachable(error.clone())),
+        SourceState::Stopped(cause) => Some(StandbyReason::Stopped(cause.clone())),
+        SourceState::Diverged(gtids) => Some(StandbyReason::Diverged(gtids.clone())),
+        SourceState::Following | SourceState::CatchingUp | SourceState::CaughtUp => {
+            is_lagging.then_some(StandbyReason::Lagging(link.lag_seconds))
+        }
+    };
+    let promotion = is_promotion_pending(observed).then(|| match &link.state {
+        _ if may_promote(observed) => StandbyReason::Promoting,
+        SourceState::Following => StandbyReason::PromotionAwaitsReadOnlySource,
+        SourceState::Connecting | SourceState::CatchingUp | SourceState::CaughtUp => {
+            StandbyReason::PromotionAwaitsTransactions
+        }
+        SourceState::Unreachable(_) | SourceState::Stopped(_) | SourceState::Diverged(_) => {
+            StandbyReason::PromotionNeedsForce
+        }
+    });
+    let reasons: Vec<_> = problem.into_iter().chain(promotion).collect();
+    (!reasons.is_empty()).then_some(reasons)
+}

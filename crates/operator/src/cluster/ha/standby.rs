@@ -1,0 +1,92 @@
+//! Converts a standby's source between the API, the agent protocol and core.
+
+use api::{PromotionPolicy, SourcePhase, SourceSpec, SourceStatus};
+use katazuke_core::Observed;
+use katazuke_core::observed::{SourceLink, SourceRequest, SourceState};
+use katazuke_core::replication::standby::{is_promoting, source_link};
+use wire::source as reported;
+
+pub(super) fn convert_request(source: &SourceSpec) -> SourceRequest {
+    match source.promote {
+        None => SourceRequest::Follow,
+        Some(PromotionPolicy::WhenCaughtUp) => SourceRequest::Promote,
+        Some(PromotionPolicy::Force) => SourceRequest::ForcePromote,
+    }
+}
+
+pub(super) fn convert_link(link: &reported::SourceLink) -> SourceLink {
+    let state = match link.state.clone() {
+        reported::SourceState::Connecting => SourceState::Connecting,
+        reported::SourceState::Unreachable { message } => SourceState::Unreachable(message),
+        reported::SourceState::Stopped { message } => SourceState::Stopped(message),
+        reported::SourceState::Diverged { gtids } => SourceState::Diverged(gtids),
+        reported::SourceState::Following => SourceState::Following,
+        reported::SourceState::CatchingUp => SourceState::CatchingUp,
+        reported::SourceState::CaughtUp => SourceState::CaughtUp,
+    };
+    SourceLink {
+        state,
+        lag_seconds: link.lag_seconds,
+    }
+}
+
+/// Builds `status.source`. `Promoted` requires a primary that has been seen without its source.
+pub(super) fn source_status(
+    observed: &Observed,
+    previous: Option<&SourceStatus>,
+) -> Option<SourceStatus> {
+    observed.spec.source?;
+    let (record, link) = (&observed.record, source_link(observed));
+    let was_promoted = previous.is_some_and(|it| it.phase == SourcePhase::Promoted);
+    let is_open = super::status::writable_primary_name(observed).is_some();
+    let phase = match link.map(|link| &link.state) {
+        _ if record.primary.is_none() => SourcePhase::Seeding,
+        _ if is_promoting(observed) => SourcePhase::Promoting,
+        None if record.standby => SourcePhase::Waiting,
+        None if is_open || was_promoted => SourcePhase::Promoted,
+        None => SourcePhase::Promoting,
+        Some(SourceState::Connecting) => SourcePhase::Connecting,
+        Some(SourceState::Unreachable(_)) => SourcePhase::Unreachable,
+        Some(SourceState::Stopped(_)) => SourcePhase::Stopped,
+        Some(SourceState::Diverged(_)) => SourcePhase::Diverged,
+        Some(SourceState::Following) => SourcePhase::Following,
+        Some(SourceState::CatchingUp) => SourcePhase::CatchingUp,
+        Some(SourceState::CaughtUp) => SourcePhase::CaughtUp,
+    };
+    let has_lag = matches!(
+        phase,
+        SourcePhase::Following | SourcePhase::CatchingUp | SourcePhase::CaughtUp
+    );
+    let lag_seconds = link.filter(|_| has_lag).map(|link| link.lag_seconds);
+    Some(SourceStatus { phase, lag_seconds })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn phase_is_promoted_only_after_the_primary_has_enabled_writes() {
+        use SourcePhase::{Following, Promoted, Promoting, Waiting};
+        for (record, primary, previous, expected) in [
+            ("standby", "writes source=following", Waiting, Following),
+            ("standby", "", Following, Waiting),
+            ("", "writes source=caught-up", Following, Promoting),
+            ("", "", Promoting, Promoting),
+            ("", "writes", Promoting, Promoted),
+            ("", "", Promoted, Promoted),
+        ] {
+            let snapshot = format!(
+                "spec: replicas=1 source=promote\nrecord: v=3 e=1 primary=0/a k=0 {record}\n\
+                 shop-0: running=a executed=a:1 {primary}\n"
+            );
+            let observed = katazuke_core::notation::parse_snapshot(&snapshot).unwrap();
+            let previous = SourceStatus {
+                phase: previous,
+                lag_seconds: None,
+            };
+            let status = source_status(&observed, Some(&previous)).unwrap();
+            assert_eq!(status.phase, expected, "{snapshot}");
+        }
+    }
+}

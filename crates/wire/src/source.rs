@@ -1,0 +1,96 @@
+//! The external source of a standby cluster (section 18).
+
+use std::fmt;
+
+use gtid::GtidSet;
+use serde::{Deserialize, Serialize};
+
+/// The replication channel from the source. It exists only on an open standby primary.
+pub const SOURCE_CHANNEL: &str = "katazuke_source";
+/// The key of an instance's TLS Secret that holds a [`SourceConfig`] as JSON.
+pub const SOURCE_CONFIG_FILE: &str = "source.json";
+/// The key of an instance's TLS Secret that holds the CAs of the source's certificate.
+pub const SOURCE_CA_FILE: &str = "source-ca.crt";
+
+/// How to connect to the source and copy its data.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SourceConfig {
+    /// DNS name or IPv4 address.
+    pub host: String,
+    /// TCP port.
+    pub port: u16,
+    /// MySQL user name.
+    pub user: String,
+    /// The user's password.
+    pub password: String,
+    /// The required transport security.
+    pub tls: SourceTls,
+    /// The method of the initial copy; `None` prefers a clone.
+    pub seed: Option<SeedMethod>,
+}
+
+impl fmt::Debug for SourceConfig {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}@{}:{}", self.user, self.host, self.port)
+    }
+}
+
+/// The equivalent of the mysql client's `--ssl-mode`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SourceTls {
+    /// No encryption.
+    Disabled,
+    /// Encryption without verification.
+    Required,
+    /// Also verifies the certificate against [`SOURCE_CA_FILE`], and the host name.
+    VerifyIdentity,
+}
+
+/// How the first instance gets the source's data.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SeedMethod {
+    /// The clone plugin.
+    Clone,
+    /// mysqldump.
+    Logical,
+}
+
+/// What an open standby primary reports about its source.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SourceLink {
+    /// The result of the last comparison.
+    pub state: SourceState,
+    /// Replication lag, rounded down so that it changes rarely.
+    #[serde(default)]
+    pub lag_seconds: u64,
+}
+
+/// The state of replication from the source.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind")]
+pub enum SourceState {
+    /// Replication has not started yet.
+    #[default]
+    Connecting,
+    /// The source cannot be queried.
+    Unreachable {
+        /// The connection error.
+        message: String,
+    },
+    /// The source responds, but replication is not running.
+    Stopped {
+        /// The obstacles or the replication error.
+        message: String,
+    },
+    /// The standby has applied transactions that the source has rolled back.
+    Diverged {
+        /// Their GTIDs.
+        gtids: GtidSet,
+    },
+    /// Replication is running, and the source can commit more transactions.
+    Following,
+    /// The source is read-only, but not yet confirmed to have nothing more to send.
+    CatchingUp,
+    /// The source is read-only, and the standby has committed all its transactions.
+    CaughtUp,
+}
