@@ -17,6 +17,7 @@ mod mysql_objects;
 mod shared_cluster;
 mod situations;
 mod sql;
+mod standalone;
 
 pub use alerts::{AlertWatcher, SIMULATED_ALERTS};
 pub use clients::{BackgroundClient, ClientConfig, http_get, python_program, scripts_directory};
@@ -24,6 +25,7 @@ pub use helm::{HelmRelease, chart_directory, conda_program, helm_command};
 pub use idle::audit_log_position;
 pub use shared_cluster::{SharedCluster, Topology, Undo};
 pub use situations::create_unhealthy_clusters;
+pub use standalone::StandaloneServer;
 
 use std::sync::{Mutex, OnceLock, PoisonError};
 

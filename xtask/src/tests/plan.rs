@@ -39,6 +39,7 @@ const QUICK_CLUSTER_TESTS: Filters = &[
     "platform::customized_cluster_loses_no_write",
     "real_clients::",
     "real_game_days::a_run_of_one_drill_passes",
+    "standby::moves_8_4_in_by_clone",
     "storage::changes_class_and_shrinks_under_load",
 ];
 
@@ -159,6 +160,7 @@ fn full(tier: Tier) -> Vec<Step> {
             step("restricted platforms and TLS", 30, e2e(&["platform::"], 1)),
             step("log space and storage changes", 40, e2e(&["storage::"], 1)),
             step("backup and restore", 30, e2e(&["backup::"], 1)),
+            step("migrations and standbys", 30, e2e(&["standby::"], 1)),
             step("MySQL 8.4 image", 15, e2e(&["mysql_image::"], 1)),
         ],
         Tier::Install => quick_and(&installation_steps()),

@@ -187,3 +187,30 @@ fn has_failed_restore(snapshot: &StatusSnapshot) -> bool {
     let restore = status.and_then(|status| status.restore.as_ref());
     restore.is_some_and(|restore| restore.phase == RestorePhase::Failed)
 }
+
+#[test]
+fn a_standby_starts_from_a_backup_and_is_backed_up_itself() {
+    let _store = ObjectStore::start(&test_bed().cluster).unwrap();
+    let source = backed_up_cluster("standby-seed-source", 1);
+    // The account can neither clone nor dump.
+    source.admin_sql(&crate::standby::create_account(""));
+    source.admin_sql("CREATE TABLE app.t (id INT PRIMARY KEY)");
+    let standby = restricted_namespace("standby-seed");
+    apply_credentials(&standby, SECRET_ACCESS_KEY);
+    let mut spec = restore_spec(&source);
+    spec["source"] = crate::standby::cluster_as_source(&source, &standby);
+    spec["backup"] = json!({"store": store()});
+    standby.apply_spec(&spec);
+    wait_until_restored(&standby);
+    source.admin_sql("INSERT INTO app.t VALUES (7)");
+    let tables = "SELECT COUNT(*) FROM information_schema.tables WHERE table_schema='app'";
+    standby.poll_until("the new row", || {
+        let query = |sql| standby.admin_sql_on("shop-0", sql);
+        query(tables) == "1" && query("SELECT id FROM app.t") == "7"
+    });
+    standby.wait_until("a verified backup of the standby", |status| {
+        [ARCHIVING, BACKED_UP, VERIFIED]
+            .iter()
+            .all(|kind| status.is_condition_true(kind))
+    });
+}

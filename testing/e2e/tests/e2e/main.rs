@@ -30,5 +30,6 @@ mod protection;
 mod real_clients;
 mod real_game_days;
 mod rollout;
+mod standby;
 mod storage;
 mod upgrade;

@@ -21,7 +21,8 @@ pub(super) const SWITCH: &str = "kz-sw";
 pub(super) const CONTROL_PLANE: &str = "kz-cp";
 /// The cgroup of a running `cluster up` command.
 pub(super) const STARTUP_CGROUP: &str = "kz-up";
-pub(crate) const CLIENT_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 10, 0, 9);
+/// The address of the client host.
+pub const CLIENT_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 10, 0, 9);
 pub(super) const CONTROL_PLANE_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 10, 0, 10);
 pub(super) const POD_RANGE: &str = "10.244.0.0/16";
 pub(super) const SERVICE_RANGE: &str = "10.96.0.0/16";

@@ -38,7 +38,7 @@ pub use faults::{LinkCut, Node};
 pub use handle::{ApiProxyConfig, Cluster};
 pub use kernel::prepare_kernel;
 pub use latency::delay_packets;
-pub(crate) use layout::CLIENT_ADDRESS;
+pub use layout::CLIENT_ADDRESS;
 pub use layout::{CLIENT_NAMESPACE, NODES_MAX, STORAGE_CLASS};
 pub use leftovers::{HostSnapshot, Leftovers, leftovers};
 pub use limits::{limit_memory, limit_write_iops};
