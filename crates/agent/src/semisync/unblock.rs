@@ -108,7 +108,22 @@ pub(crate) fn spawn_disable_semi_sync(running: &Arc<RunningMysqld>) {
 /// Requires the semi-sync lock. Does nothing without a replication source, which excludes a
 /// promoted server: promotion resets replication before it enables semi-sync.
 async fn disable_source_semi_sync(running: &RunningMysqld) -> Result<(), SqlError> {
-    let mut session = Session::open(running.login.clone()).await?;
+    match Session::open(running.login.clone()).await {
+        Ok(mut session) => disable_on_replica(running, &mut session).await,
+        // An account statement in the applier blocks logins until semi-sync is disabled (fact 7).
+        // Waiting for the command connection could deadlock with a promotion.
+        Err(SqlError::LoginTimeout) => match running.command_session.try_lock() {
+            Ok(mut session) => disable_on_replica(running, &mut session).await,
+            Err(_) => Err(SqlError::LoginTimeout),
+        },
+        Err(error) => Err(error),
+    }
+}
+
+async fn disable_on_replica(
+    running: &RunningMysqld,
+    session: &mut Session,
+) -> Result<(), SqlError> {
     if session.query("SHOW REPLICA STATUS").await?.is_empty() {
         return Ok(());
     }

@@ -81,6 +81,17 @@ async fn switch_over(cluster: &Cluster, old: usize, new: usize) {
     cluster.enable_writes(new, 1).await;
 }
 
+/// The former primary applies the statement while its source-side semi-sync is still enabled.
+#[tokio::test(flavor = "multi_thread")]
+async fn account_statement_right_after_a_switchover_does_not_block_the_former_primary() {
+    let cluster = Cluster::start_writable(2).await;
+    switch_over(&cluster, 0, 1).await;
+    run(&mut admin(&cluster, 1).await, "CREATE USER early").await;
+    wait_for_replica(&cluster, 0, 1).await;
+    let created = "SELECT user FROM mysql.user WHERE user = 'early'";
+    wait_for_rows(&mut admin(&cluster, 0).await, created, &["early"]).await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn system_accounts_connect_when_applications_use_all_connections() {
     let cluster = Cluster::start_writable_with(2, &["max_connections=40"]).await;
