@@ -5522,3 +5522,460 @@ spec:
     storage: true
     subresources:
       status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: mysqldatabases.mysql.katazuke.dev
+spec:
+  group: mysql.katazuke.dev
+  names:
+    kind: MySQLDatabase
+    plural: mysqldatabases
+    shortNames:
+    - mydb
+    singular: mysqldatabase
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - description: The cluster that holds the database
+      jsonPath: .spec.cluster
+      name: Cluster
+      type: string
+    - description: Name in MySQL
+      jsonPath: .spec.name
+      name: Database
+      type: string
+    - description: Whether MySQL matches the spec
+      jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - description: Reason of the Ready condition
+      jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    - description: Message of the Ready condition
+      jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Message
+      priority: 1
+      type: string
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: A database in a MySQLCluster. By default, deleting the resource retains the database.
+        properties:
+          spec:
+            description: The desired state of a database.
+            properties:
+              adopt:
+                default: false
+                description: Manage a database of this name that no MySQLDatabase created.
+                type: boolean
+              characterSet:
+                description: Default character set for new tables, such as utf8mb4. If unset, a new database gets the server's default and an existing one is unchanged.
+                maxLength: 64
+                type: string
+              cluster:
+                description: MySQLCluster in this namespace. Immutable.
+                maxLength: 40
+                type: string
+                x-kubernetes-validations:
+                - message: must be the name of a MySQLCluster in the same namespace
+                  rule: self.matches(r'^[a-z]([a-z0-9-]*[a-z0-9])?$')
+                - message: cannot be changed; create another resource
+                  rule: self == oldSelf
+              collation:
+                description: Default collation for new tables, such as utf8mb4_bin. Requires characterSet.
+                maxLength: 64
+                type: string
+              deletionPolicy:
+                default: Retain
+                description: 'Retain: the database outlives this resource. Delete: deleting this resource drops the database and all its data.'
+                enum:
+                - Retain
+                - Delete
+                type: string
+              initSQL:
+                description: A script that runs once, with privileges on this database only.
+                properties:
+                  attempt:
+                    default: 1
+                    description: Increase this number to run the script again from its first statement.
+                    format: int64
+                    maximum: 4294967295.0
+                    minimum: 1.0
+                    type: integer
+                  configMapKeyRef:
+                    description: 'ConfigMap key with the script: at most 256 KiB of UTF-8, without mysql client commands such as DELIMITER.'
+                    properties:
+                      key:
+                        description: Key that holds the value.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      name:
+                        description: Name of the object, in the same namespace.
+                        maxLength: 253
+                        pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                        type: string
+                    required:
+                    - key
+                    - name
+                    type: object
+                  secretKeyRef:
+                    description: Secret key with the script. If it fails, the status shows only MySQL's error number.
+                    properties:
+                      key:
+                        description: Key that holds the value.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      name:
+                        description: Name of the object, in the same namespace.
+                        maxLength: 253
+                        pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                        type: string
+                    required:
+                    - key
+                    - name
+                    type: object
+                type: object
+                x-kubernetes-validations:
+                - message: set either configMapKeyRef or secretKeyRef
+                  rule: has(self.configMapKeyRef) != has(self.secretKeyRef)
+              name:
+                description: Name of the database in MySQL. Immutable.
+                maxLength: 64
+                type: string
+                x-kubernetes-validations:
+                - message: cannot be changed; create another resource
+                  rule: self == oldSelf
+                - message: must not be empty, begin or end with a space, or contain control characters or emoji
+                  rule: self.matches(r'^[\x{20}-\x{7E}\x{A0}-\x{FFFF}]+$') && !self.startsWith(' ') && !self.endsWith(' ')
+                - message: must not be a MySQL system database
+                  rule: '!self.matches(r''^(?i)(mysql|sys|information_schema|performance_schema)$'')'
+            required:
+            - cluster
+            - name
+            type: object
+            x-kubernetes-validations:
+            - message: collation requires characterSet
+              rule: '!has(self.collation) || has(self.characterSet)'
+          status:
+            default:
+              conditions:
+              - lastTransitionTime: 1970-01-01T00:00:00Z
+                message: 'The operator has not reconciled this resource yet. If this persists, check that it is running and watches this namespace: kubectl get deployments,pods --all-namespaces -l app.kubernetes.io/name=katazuke'
+                reason: Unseen
+                status: Unknown
+                type: Ready
+              observedGeneration: 0
+            description: The observed state of a MySQLDatabase or MySQLUser.
+            properties:
+              claimed:
+                description: This resource holds spec.name in its cluster. Others with the same name report a conflict.
+                type: boolean
+              conditions:
+                description: Ready is True if MySQL matches the spec. Otherwise its message has the cause, including MySQL's error.
+                items:
+                  description: Condition contains details for one aspect of the current state of this API Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: lastTransitionTime is the last time the condition transitioned from one status to another. This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      maxLength: 1572864
+                      type: string
+                    message:
+                      description: message is a human readable message indicating details about the transition. This may be an empty string.
+                      maxLength: 1572864
+                      type: string
+                    observedGeneration:
+                      description: observedGeneration represents the .metadata.generation that the condition was set based upon. For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date with respect to the current state of the instance.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: reason contains a programmatic identifier indicating the reason for the condition's last transition. Producers of specific condition types may define expected values and meanings for this field, and whether the values are considered a guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      maxLength: 1572864
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      maxLength: 1572864
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      maxLength: 1572864
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 65536
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              observedGeneration:
+                description: Spec generation that this status reflects.
+                format: int64
+                type: integer
+            type: object
+        required:
+        - spec
+        title: MySQLDatabase
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: mysqlusers.mysql.katazuke.dev
+spec:
+  group: mysql.katazuke.dev
+  names:
+    kind: MySQLUser
+    plural: mysqlusers
+    shortNames:
+    - myuser
+    singular: mysqluser
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - description: The cluster that holds the account
+      jsonPath: .spec.cluster
+      name: Cluster
+      type: string
+    - description: User name in MySQL
+      jsonPath: .spec.name
+      name: User
+      type: string
+    - description: Whether MySQL matches the spec
+      jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - description: Reason of the Ready condition
+      jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    - description: Message of the Ready condition
+      jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Message
+      priority: 1
+      type: string
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: An account in a MySQLCluster. Its credentials are published in the Secret `<metadata.name>-connection`. Deleting the resource drops the account.
+        properties:
+          spec:
+            description: The desired state of an account.
+            properties:
+              adopt:
+                default: false
+                description: Manage an account of this name that no MySQLUser created. This replaces its password, privileges and roles, and drops it when this resource is deleted.
+                type: boolean
+              cluster:
+                description: MySQLCluster in this namespace. Immutable.
+                maxLength: 40
+                type: string
+                x-kubernetes-validations:
+                - message: must be the name of a MySQLCluster in the same namespace
+                  rule: self.matches(r'^[a-z]([a-z0-9-]*[a-z0-9])?$')
+                - message: cannot be changed; create another resource
+                  rule: self == oldSelf
+              globalPrivileges:
+                description: 'Privileges on the whole server: PROCESS, REPLICATION CLIENT, REPLICATION SLAVE or SHOW DATABASES.'
+                items:
+                  maxLength: 32
+                  type: string
+                  x-kubernetes-validations:
+                  - message: must be one of PROCESS, REPLICATION CLIENT, REPLICATION SLAVE, SHOW DATABASES
+                    rule: self in ['PROCESS', 'REPLICATION CLIENT', 'REPLICATION SLAVE', 'SHOW DATABASES']
+                maxItems: 8
+                type: array
+              grants:
+                description: Privileges on databases and tables. All others are revoked. The first entry's database is the one in the connection Secret.
+                items:
+                  description: Privileges on one database or table.
+                  properties:
+                    database:
+                      description: 'Name of a database, which need not exist. It is not a pattern: %, _ and * match only themselves.'
+                      maxLength: 64
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must not be empty, begin or end with a space, or contain control characters or emoji
+                        rule: self.matches(r'^[\x{20}-\x{7E}\x{A0}-\x{FFFF}]+$') && !self.startsWith(' ') && !self.endsWith(' ')
+                      - message: must not be a MySQL system database
+                        rule: '!self.matches(r''^(?i)(mysql|sys|information_schema|performance_schema)$'')'
+                    privileges:
+                      description: Privilege names in upper case, such as SELECT, or ALL.
+                      items:
+                        maxLength: 32
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be one of ALL, ALTER, ALTER ROUTINE, CREATE, CREATE ROUTINE, CREATE TEMPORARY TABLES, CREATE VIEW, DELETE, DROP, EVENT, EXECUTE, INDEX, INSERT, LOCK TABLES, REFERENCES, SELECT, SHOW VIEW, TRIGGER, UPDATE
+                          rule: self in ['ALL', 'ALTER', 'ALTER ROUTINE', 'CREATE', 'CREATE ROUTINE', 'CREATE TEMPORARY TABLES', 'CREATE VIEW', 'DELETE', 'DROP', 'EVENT', 'EXECUTE', 'INDEX', 'INSERT', 'LOCK TABLES', 'REFERENCES', 'SELECT', 'SHOW VIEW', 'TRIGGER', 'UPDATE']
+                      maxItems: 20
+                      minItems: 1
+                      type: array
+                    table:
+                      description: Name of an existing table or view. If unset, the privileges apply to the whole database.
+                      maxLength: 64
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must not be empty, begin or end with a space, or contain control characters or emoji
+                        rule: self.matches(r'^[\x{20}-\x{7E}\x{A0}-\x{FFFF}]+$') && !self.startsWith(' ') && !self.endsWith(' ')
+                  required:
+                  - database
+                  - privileges
+                  type: object
+                maxItems: 64
+                type: array
+              maxConnections:
+                default: 0
+                description: Limit on simultaneous connections to each instance. With 0, the server's max_user_connections applies.
+                format: int64
+                maximum: 100000.0
+                minimum: 0.0
+                type: integer
+              name:
+                description: User name in MySQL. The account's host is %. Immutable.
+                maxLength: 32
+                type: string
+                x-kubernetes-validations:
+                - message: cannot be changed; create another resource
+                  rule: self == oldSelf
+                - message: must not be empty, begin or end with a space, or contain control characters or emoji
+                  rule: self.matches(r'^[\x{20}-\x{7E}\x{A0}-\x{FFFF}]+$') && !self.startsWith(' ') && !self.endsWith(' ')
+                - message: 'is reserved: root and names that begin with mysql., katazuke_ or kz_ are system accounts'
+                  rule: '!self.matches(r''^(root$|mysql[.]|katazuke_|kz_)'')'
+              password:
+                default:
+                  gracePeriod: 1h
+                  rotation: 0
+                description: The source and rotation of the password.
+                properties:
+                  gracePeriod:
+                    default: 1h
+                    description: How long the old password stays valid after the connection Secret has the new one.
+                    maxLength: 16
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a duration in s, m, h or d, such as 1h
+                      rule: self.matches(r'^[0-9]{1,5}[smhd]$')
+                  rotation:
+                    default: 0
+                    description: Increase this number to replace a generated password.
+                    format: int64
+                    maximum: 4294967295.0
+                    minimum: 0.0
+                    type: integer
+                  secretKeyRef:
+                    description: Secret key with the password. Changing its value starts a rotation. If unset, the operator generates a password.
+                    properties:
+                      key:
+                        description: Key that holds the value.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      name:
+                        description: Name of the object, in the same namespace.
+                        maxLength: 253
+                        pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                        type: string
+                    required:
+                    - key
+                    - name
+                    type: object
+                type: object
+              requireTLS:
+                default: false
+                description: Reject connections without TLS.
+                type: boolean
+            required:
+            - cluster
+            - name
+            type: object
+          status:
+            default:
+              conditions:
+              - lastTransitionTime: 1970-01-01T00:00:00Z
+                message: 'The operator has not reconciled this resource yet. If this persists, check that it is running and watches this namespace: kubectl get deployments,pods --all-namespaces -l app.kubernetes.io/name=katazuke'
+                reason: Unseen
+                status: Unknown
+                type: Ready
+              observedGeneration: 0
+            description: The observed state of a MySQLDatabase or MySQLUser.
+            properties:
+              claimed:
+                description: This resource holds spec.name in its cluster. Others with the same name report a conflict.
+                type: boolean
+              conditions:
+                description: Ready is True if MySQL matches the spec. Otherwise its message has the cause, including MySQL's error.
+                items:
+                  description: Condition contains details for one aspect of the current state of this API Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: lastTransitionTime is the last time the condition transitioned from one status to another. This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      maxLength: 1572864
+                      type: string
+                    message:
+                      description: message is a human readable message indicating details about the transition. This may be an empty string.
+                      maxLength: 1572864
+                      type: string
+                    observedGeneration:
+                      description: observedGeneration represents the .metadata.generation that the condition was set based upon. For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date with respect to the current state of the instance.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: reason contains a programmatic identifier indicating the reason for the condition's last transition. Producers of specific condition types may define expected values and meanings for this field, and whether the values are considered a guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      maxLength: 1572864
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      maxLength: 1572864
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      maxLength: 1572864
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 65536
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              observedGeneration:
+                description: Spec generation that this status reflects.
+                format: int64
+                type: integer
+            type: object
+        required:
+        - spec
+        title: MySQLUser
+        type: object
+        x-kubernetes-validations:
+        - message: metadata.name must have at most 200 characters, because Secrets are named after it
+          rule: size(self.metadata.name) <= 200
+    served: true
+    storage: true
+    subresources:
+      status: {}

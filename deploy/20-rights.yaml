@@ -47,6 +47,23 @@ rules:
   verbs:
   - patch
 - apiGroups:
+  - mysql.katazuke.dev
+  resources:
+  - mysqldatabases
+  - mysqlusers
+  verbs:
+  - get
+  - list
+  - watch
+  - patch
+- apiGroups:
+  - mysql.katazuke.dev
+  resources:
+  - mysqldatabases/status
+  - mysqlusers/status
+  verbs:
+  - patch
+- apiGroups:
   - batch
   resources:
   - jobs
@@ -236,6 +253,8 @@ rules:
   - mysqlclusters
   - mysqlclusters/scale
   - mysqlbackups
+  - mysqldatabases
+  - mysqlusers
   verbs:
   - get
   - list
@@ -257,6 +276,8 @@ rules:
   - mysqlclusters
   - mysqlclusters/scale
   - mysqlbackups
+  - mysqldatabases
+  - mysqlusers
   verbs:
   - create
   - delete

@@ -7,6 +7,7 @@ use crate::pod_template::EMBEDDED_POD_FIELDS;
 use crate::rules::{self, CelRule, SIZE_LIMITS, SizeLimit};
 use crate::spec::MySQLCluster;
 use crate::{BackupPhase, MySQLBackup, RunPhase, backup_rules, game_day_rules};
+use crate::{MySQLDatabase, MySQLUser, sql_object};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
     CustomResourceDefinition, JSON, JSONSchemaProps, JSONSchemaPropsOrArray, JSONSchemaPropsOrBool,
     ValidationRule,
@@ -40,6 +41,30 @@ pub fn backup_crd() -> CustomResourceDefinition {
         &backup_rules::for_backup(),
         &json!({"phase": BackupPhase::Pending, "message": NO_OPERATOR_MESSAGE}),
     )
+}
+
+/// Returns the [`MySQLDatabase`] CRD as installed.
+pub fn database_crd() -> CustomResourceDefinition {
+    complete_crd(
+        MySQLDatabase::crd(),
+        sql_object::DATABASE_SIZE_LIMITS,
+        &sql_object::database_rules(),
+        &default_sql_object_status(),
+    )
+}
+
+/// Returns the [`MySQLUser`] CRD as installed.
+pub fn user_crd() -> CustomResourceDefinition {
+    complete_crd(
+        MySQLUser::crd(),
+        sql_object::USER_SIZE_LIMITS,
+        &sql_object::user_rules(),
+        &default_sql_object_status(),
+    )
+}
+
+fn default_sql_object_status() -> Value {
+    json!({"observedGeneration": 0, "conditions": [unreconciled_condition(NO_OPERATOR_MESSAGE)]})
 }
 
 /// Returns the optional [`GameDay`] and [`GameDayRun`] CRDs.
@@ -266,6 +291,16 @@ mod tests {
                 game_day_limits,
             ),
             (schema(&run), game_day_rules::for_run(), limits),
+            (
+                schema(&database_crd()),
+                sql_object::database_rules(),
+                sql_object::DATABASE_SIZE_LIMITS.to_vec(),
+            ),
+            (
+                schema(&user_crd()),
+                sql_object::user_rules(),
+                sql_object::USER_SIZE_LIMITS.to_vec(),
+            ),
         ]
     }
 

@@ -8,6 +8,7 @@ mod backup;
 mod backup_rules;
 mod backup_status;
 mod crd;
+mod database;
 mod display;
 mod duration;
 mod game_day;
@@ -21,7 +22,9 @@ mod pod_template;
 mod rules;
 mod settings;
 mod spec;
+mod sql_object;
 mod status;
+mod user;
 
 pub use backup::{
     BackupSpec, EncryptionType, MySQLBackup, MySQLBackupSpec, RestoreSpec, ScratchSpec,
@@ -32,7 +35,8 @@ pub use backup_status::{
     RESTORED, RestorePhase, RestoreResult, RestoreStatus, StoredBackup, VERIFIED,
     VerificationResult, VerificationStatus,
 };
-pub use crd::{backup_crd, crd, game_day_crds};
+pub use crd::{backup_crd, crd, database_crd, game_day_crds, user_crd};
+pub use database::{DatabaseDeletionPolicy, InitSqlSpec, MySQLDatabase, MySQLDatabaseSpec};
 pub use duration::parse_duration_seconds;
 pub use game_day::{
     ApprovalMode, CrashPoint, Drill, DrillTarget, ExpectedPrimary, GameDay, GameDayRun,
@@ -58,10 +62,12 @@ pub use spec::{
     DurabilitySpec, FailoverSpec, GameDayLimits, InsufficientReplicasPolicy, MySQLCluster,
     MySQLClusterSpec, ReadPolicy, RebuildPolicy, RebuildSpec, ScaleDownPolicy, StorageSpec,
 };
+pub use sql_object::{DATABASE_PRIVILEGES, GLOBAL_PRIVILEGES, KeyRef, SqlObjectStatus};
 pub use status::{
     ClusterWarning, InstanceStatus, MySQLClusterStatus, PrimaryChangeStatus, RetainedVolume, Role,
     RollbackArchiveStatus, RollbackArchiveSummary, has_negative_polarity,
 };
+pub use user::{GrantSpec, MySQLUser, MySQLUserSpec, PasswordSpec};
 
 /// The API group.
 pub const GROUP: &str = "mysql.katazuke.dev";

@@ -102,6 +102,18 @@ fn backup_validation_matches_case_headers() {
     assert_eq!(table::uncovered_messages(&schema, &cases), [""; 0]);
 }
 
+#[test]
+fn database_and_user_validation_matches_case_headers() {
+    for (crd, folder) in [
+        (api::database_crd(), "databases"),
+        (api::user_crd(), "users"),
+    ] {
+        let (schema, cases) = (table::schema(&crd), table::cases(folder));
+        table::assert_cases(&schema, &cases, |_| None);
+        assert_eq!(table::uncovered_messages(&schema, &cases), [""; 0]);
+    }
+}
+
 /// Not a case file, because the API server ignores the status of an applied document.
 #[test]
 fn restore_can_be_removed_only_after_it_succeeded() {

@@ -26,6 +26,8 @@ pub enum FieldManager {
     Disruption,
     /// The archiver's Deployment, backup and restore Jobs, and MySQLBackups.
     Backups,
+    /// MySQLDatabases, MySQLUsers and their Secrets.
+    SqlObjects,
     /// The status of MySQLCluster.
     Status,
 }
@@ -67,6 +69,7 @@ impl FieldManager {
             Self::Config => "katazuke/config",
             Self::Disruption => "katazuke/disruption",
             Self::Backups => "katazuke/backups",
+            Self::SqlObjects => "katazuke/sql-objects",
             Self::Status => "katazuke/status",
         }
     }
@@ -240,6 +243,24 @@ pub const OWNED_FIELDS: &[OwnedFields] = &[
         kind: "MySQLBackup",
         fields: &[META[0], META[1], META[2], ".spec", ".status"],
         configured_in: "the MySQLCluster: spec.backup.schedule; in a MySQLBackup that you create, only the status is written",
+    },
+    OwnedFields {
+        manager: FieldManager::SqlObjects,
+        kind: "Secret",
+        fields: &[META[0], META[1], META[2], ".data", ".type"],
+        configured_in: "the MySQLUser that owns it; other values are overwritten",
+    },
+    OwnedFields {
+        manager: FieldManager::SqlObjects,
+        kind: "MySQLDatabase",
+        fields: &[".metadata.finalizers", ".status"],
+        configured_in: "the MySQLDatabase: spec.deletionPolicy; other finalizers and conditions are preserved",
+    },
+    OwnedFields {
+        manager: FieldManager::SqlObjects,
+        kind: "MySQLUser",
+        fields: &[".metadata.finalizers", ".status"],
+        configured_in: "no field; other finalizers and conditions are preserved",
     },
     OwnedFields {
         manager: FieldManager::Status,

@@ -22,6 +22,7 @@ mod server_id;
 mod service;
 #[cfg(test)]
 mod tests;
+pub mod user;
 mod validate;
 
 pub use config::{ResolvedConfig, resolve_config};

@@ -89,34 +89,45 @@ pub fn backup_tls_secret(cluster: &ValidatedCluster, client: &KeyPair) -> Secret
 
 /// Builds the Secret with the application's connection details.
 pub fn app_secret(cluster: &ValidatedCluster, credentials: &AppCredentials, trust: &str) -> Secret {
-    let AppCredentials {
-        user,
-        password,
-        database,
-    } = credentials;
-    let host = names::primary_host(&cluster.namespace, &cluster.name);
-    let port = layout::MYSQL_PORT;
-    let uri = format!(
-        "mysql://{}:{}@{host}:{port}/{}",
-        percent_encode(user),
-        percent_encode(password),
-        percent_encode(database)
-    );
+    let data = connection_data(&cluster.namespace, &cluster.name, credentials, trust);
     secret(
         cluster,
         names::app_secret(&cluster.name),
         self::credential_labels(cluster),
         "Opaque",
-        [
-            ("host", host.as_str()),
-            ("port", port.to_string().as_str()),
-            ("user", user),
-            ("password", password),
-            ("database", database),
-            ("uri", &uri),
-            (layout::TLS_CA, trust),
-        ],
+        data.each_ref().map(|(key, value)| (*key, value.as_str())),
     )
+}
+
+/// The keys and values with which a client connects to the primary.
+pub(crate) fn connection_data(
+    namespace: &str,
+    cluster: &str,
+    credentials: &AppCredentials,
+    trust: &str,
+) -> [(&'static str, String); 7] {
+    let AppCredentials {
+        user,
+        password,
+        database,
+    } = credentials.clone();
+    let host = names::primary_host(namespace, cluster);
+    let port = layout::MYSQL_PORT;
+    let uri = format!(
+        "mysql://{}:{}@{host}:{port}/{}",
+        percent_encode(&user),
+        percent_encode(&password),
+        percent_encode(&database)
+    );
+    [
+        ("host", host),
+        ("port", port.to_string()),
+        ("user", user),
+        ("password", password),
+        ("database", database),
+        ("uri", uri),
+        (layout::TLS_CA, trust.to_owned()),
+    ]
 }
 
 fn credential_labels(cluster: &ValidatedCluster) -> Labels {

@@ -72,6 +72,8 @@ pub fn files() -> Result<Vec<GeneratedFile>, GenerateError> {
     for (name, definition) in [
         ("mysqlcluster.md", api::crd()),
         ("mysqlbackup.md", api::backup_crd()),
+        ("mysqldatabase.md", api::database_crd()),
+        ("mysqluser.md", api::user_crd()),
         ("gameday.md", game_day),
         ("gamedayrun.md", run),
     ] {

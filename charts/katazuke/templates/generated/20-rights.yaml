@@ -49,6 +49,23 @@ rules:
   verbs:
   - patch
 - apiGroups:
+  - mysql.katazuke.dev
+  resources:
+  - mysqldatabases
+  - mysqlusers
+  verbs:
+  - get
+  - list
+  - watch
+  - patch
+- apiGroups:
+  - mysql.katazuke.dev
+  resources:
+  - mysqldatabases/status
+  - mysqlusers/status
+  verbs:
+  - patch
+- apiGroups:
   - batch
   resources:
   - jobs
@@ -242,6 +259,8 @@ rules:
   - mysqlclusters
   - mysqlclusters/scale
   - mysqlbackups
+  - mysqldatabases
+  - mysqlusers
   verbs:
   - get
   - list
@@ -265,6 +284,8 @@ rules:
   - mysqlclusters
   - mysqlclusters/scale
   - mysqlbackups
+  - mysqldatabases
+  - mysqlusers
   verbs:
   - create
   - delete

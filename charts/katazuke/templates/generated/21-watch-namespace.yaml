@@ -41,6 +41,23 @@ rules:
   verbs:
   - patch
 - apiGroups:
+  - mysql.katazuke.dev
+  resources:
+  - mysqldatabases
+  - mysqlusers
+  verbs:
+  - get
+  - list
+  - watch
+  - patch
+- apiGroups:
+  - mysql.katazuke.dev
+  resources:
+  - mysqldatabases/status
+  - mysqlusers/status
+  verbs:
+  - patch
+- apiGroups:
   - batch
   resources:
   - jobs

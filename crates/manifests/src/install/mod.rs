@@ -52,6 +52,8 @@ pub fn install_for_architectures(
     let crd = vec![
         to_value(protection::protected_crd())?,
         to_value(api::backup_crd())?,
+        to_value(api::database_crd())?,
+        to_value(api::user_crd())?,
     ];
     let namespace = vec![to_value(namespace())?];
     let rbac = vec![

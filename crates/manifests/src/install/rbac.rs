@@ -123,6 +123,17 @@ fn namespaced_rules() -> Vec<PolicyRule> {
         // The operator creates scheduled backups and limits their history.
         rule(api::GROUP, &["mysqlbackups"], &CREATE_AND_DELETE_VERBS),
         rule(api::GROUP, &["mysqlbackups/status"], &["patch"]),
+        // The operator patches only its finalizer.
+        rule(
+            api::GROUP,
+            &["mysqldatabases", "mysqlusers"],
+            &["get", "list", "watch", "patch"],
+        ),
+        rule(
+            api::GROUP,
+            &["mysqldatabases/status", "mysqlusers/status"],
+            &["patch"],
+        ),
         // Backup and restore Jobs, and the binlog archiver.
         rule("batch", &["jobs"], &CREATE_AND_DELETE_VERBS),
         rule("apps", &["deployments"], &MANAGE_VERBS),
@@ -200,7 +211,13 @@ fn role_ref(kind: &str, name: &str) -> RoleRef {
     }
 }
 
-const CLUSTER_RESOURCES: [&str; 3] = ["mysqlclusters", "mysqlclusters/scale", "mysqlbackups"];
+const CLUSTER_RESOURCES: [&str; 5] = [
+    "mysqlclusters",
+    "mysqlclusters/scale",
+    "mysqlbackups",
+    "mysqldatabases",
+    "mysqlusers",
+];
 /// Built-in roles with read access.
 pub(super) const READER_ROLES: [&str; 3] = ["view", "edit", "admin"];
 /// Built-in roles with write access.

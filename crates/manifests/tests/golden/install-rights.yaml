@@ -46,6 +46,23 @@ rules:
   verbs:
   - patch
 - apiGroups:
+  - mysql.katazuke.dev
+  resources:
+  - mysqldatabases
+  - mysqlusers
+  verbs:
+  - get
+  - list
+  - watch
+  - patch
+- apiGroups:
+  - mysql.katazuke.dev
+  resources:
+  - mysqldatabases/status
+  - mysqlusers/status
+  verbs:
+  - patch
+- apiGroups:
   - batch
   resources:
   - jobs
@@ -235,6 +252,8 @@ rules:
   - mysqlclusters
   - mysqlclusters/scale
   - mysqlbackups
+  - mysqldatabases
+  - mysqlusers
   verbs:
   - get
   - list
@@ -256,6 +275,8 @@ rules:
   - mysqlclusters
   - mysqlclusters/scale
   - mysqlbackups
+  - mysqldatabases
+  - mysqlusers
   verbs:
   - create
   - delete

@@ -121,6 +121,12 @@ fn validates_backup_fixtures() {
 }
 
 #[test]
+fn validates_database_and_user_fixtures() {
+    check_fixtures("databases", "deploy/00-crd.yaml", 2);
+    check_fixtures("users", "deploy/00-crd.yaml", 2);
+}
+
+#[test]
 fn validates_game_day_fixtures() {
     let definitions = "deploy/game-days/00-crds.yaml";
     check_fixtures("game_days", definitions, 11);

@@ -146,8 +146,10 @@ mod tests {
         let crds = [
             "mysqlclusters.mysql.katazuke.dev",
             "mysqlbackups.mysql.katazuke.dev",
+            "mysqldatabases.mysql.katazuke.dev",
+            "mysqlusers.mysql.katazuke.dev",
         ];
-        assert_eq!(names, [crds, ["demo", "demo"]].concat());
+        assert_eq!(names, [crds.as_slice(), &["demo", "demo"]].concat());
         let read = ["get", "list", "watch"];
         let nodes = json!([{"apiGroups": [""], "resources": ["nodes"], "verbs": read}]);
         assert_eq!(of_kind("ClusterRole")["rules"], nodes);

@@ -1,0 +1,6 @@
+# refused: collation requires characterSet
+# at: spec
+apiVersion: mysql.katazuke.dev/v1alpha1
+kind: MySQLDatabase
+metadata: {name: orders, namespace: default}
+spec: {cluster: shop, name: orders, collation: utf8mb4_bin}

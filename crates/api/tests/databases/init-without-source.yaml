@@ -1,0 +1,6 @@
+# refused: set either
+# at: spec.initSQL
+apiVersion: mysql.katazuke.dev/v1alpha1
+kind: MySQLDatabase
+metadata: {name: orders, namespace: default}
+spec: {cluster: shop, name: orders, initSQL: {attempt: 1}}

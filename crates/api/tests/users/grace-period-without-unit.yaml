@@ -1,0 +1,6 @@
+# refused: must be a duration
+# at: spec.password.gracePeriod
+apiVersion: mysql.katazuke.dev/v1alpha1
+kind: MySQLUser
+metadata: {name: orders, namespace: default}
+spec: {cluster: shop, name: orders, password: {gracePeriod: "60"}}

@@ -1,0 +1,6 @@
+# refused: must not be empty
+# at: spec.name
+apiVersion: mysql.katazuke.dev/v1alpha1
+kind: MySQLUser
+metadata: {name: orders, namespace: default}
+spec: {cluster: shop, name: ""}
