@@ -1,6 +1,6 @@
 //! The agent's mutual TLS API. The client certificate selects the routes: commands, config
-//! validation, addresses and the watch stream for the operator, status for peers, and faults for the game day
-//! controller. All other clients are rejected.
+//! validation, addresses, databases, accounts and the watch stream for the operator, status for
+//! peers, and faults for the game day controller. All other clients are rejected.
 
 pub(crate) mod certificate;
 pub(crate) mod presence;
@@ -47,6 +47,7 @@ use crate::autonomous::local_peer_status;
 use crate::commands::dispatch;
 use crate::faults;
 use crate::mysqld::config_validation::validate_config;
+use crate::sql_objects;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(2);
@@ -76,6 +77,7 @@ pub(crate) async fn serve(
             .route(wire::PATH_HOSTS, post(handle_hosts))
             .route(wire::PATH_EXPEDITE, post(handle_expedite))
             .route(wire::PATH_CONFIG_VALIDATION, post(handle_config_validation))
+            .route(wire::sql_object::PATH, post(sql_objects::handle_request))
             .with_state(Arc::clone(&agent)),
         peers: Router::new()
             .route(wire::PATH_PEER, post(handle_peer_status))

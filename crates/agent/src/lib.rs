@@ -20,6 +20,7 @@ mod run;
 mod schedule;
 mod semisync;
 mod sql;
+mod sql_objects;
 mod terminate;
 mod volume;
 

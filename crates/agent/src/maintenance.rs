@@ -41,7 +41,7 @@ fn last_server_state(agent: &Agent) -> Option<Box<ServerState>> {
 }
 
 /// Whether this is a primary whose promotion has finished and whose commits complete.
-fn is_serving_writes(agent: &Agent, running: &RunningMysqld) -> bool {
+pub(crate) fn is_serving_writes(agent: &Agent, running: &RunningMysqld) -> bool {
     let is_writable = lock(&running.state).is_writable_primary();
     is_writable
         && last_server_state(agent)

@@ -17,6 +17,7 @@ pub mod operator_fault;
 mod peer;
 pub mod quote;
 mod rollback_archive;
+pub mod sql_object;
 mod state;
 pub mod variables;
 

@@ -22,6 +22,7 @@ use crate::semisync::unblock::NoopWriteTracker;
 use crate::sql::connection_reserve::ConnectionReserve;
 use crate::sql::observe::{PollStart, ServerObservation, SourceHeartbeat};
 use crate::sql::session::{Login, Session};
+use crate::sql_objects::SqlObjects;
 use crate::volume::live_binlog::LiveBinlog;
 
 /// A running mysqld process and its connections.
@@ -35,6 +36,7 @@ pub(crate) struct RunningMysqld {
     pub(crate) command_session: tokio::sync::Mutex<Session>,
     /// Connection for scheduled events, whose statements may wait for acknowledgements.
     pub(crate) events_session: tokio::sync::Mutex<Session>,
+    pub(crate) sql_objects: SqlObjects,
     /// Triggers an immediate poll.
     pub(crate) poll_trigger: Notify,
     pub(crate) binlog: Mutex<LiveBinlog>,
@@ -54,6 +56,7 @@ impl RunningMysqld {
             initial_peers,
             command_session: tokio::sync::Mutex::new(Session::lazy(login.clone())),
             events_session: tokio::sync::Mutex::new(Session::lazy(login.clone())),
+            sql_objects: SqlObjects::new(login.clone()),
             login,
             poll_trigger: Notify::new(),
             binlog: Mutex::default(),

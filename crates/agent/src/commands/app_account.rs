@@ -40,7 +40,7 @@ const UPDATE_RETRY_INTERVAL: Duration = Duration::from_mins(10);
 pub(crate) struct Credentials {
     pub(crate) user: String,
     password: String,
-    database: String,
+    pub(crate) database: String,
 }
 
 impl std::fmt::Debug for Credentials {

@@ -1,6 +1,7 @@
 //! The SQL of applications and administrators does not break the agent.
 
 mod accounts;
+mod declared;
 mod events;
 
 use std::time::Duration;

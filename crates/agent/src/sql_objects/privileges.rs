@@ -1,0 +1,258 @@
+//! Compares an account's privileges with the declared ones. Only the difference is granted or
+//! revoked, so that clients never lose a privilege that they keep.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mysql_async::Row;
+use wire::sql_object::{DATABASE_PRIVILEGES, GLOBAL_PRIVILEGES, Grant, User};
+
+use super::connection::{Connection, NameRules, Statement, text};
+use super::{Rejection, validate};
+use crate::sql::quote;
+
+/// The privileges that `ALL` includes on a database, but not on a table.
+const DATABASE_ONLY_PRIVILEGES: [&str; 6] = [
+    "ALTER ROUTINE",
+    "CREATE ROUTINE",
+    "CREATE TEMPORARY TABLES",
+    "EVENT",
+    "EXECUTE",
+    "LOCK TABLES",
+];
+const GRANT_OPTION: &str = "GRANT OPTION";
+
+/// Privileges by the `ON` clause that they apply to. Roles have an empty clause.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Privileges(BTreeMap<String, BTreeSet<String>>);
+
+fn on_global() -> String {
+    " ON *.*".to_owned()
+}
+
+fn on_database(pattern: &str) -> String {
+    format!(" ON {}.*", quote::identifier(pattern))
+}
+
+fn qualified_name(database: &str, name: &str) -> String {
+    let (database, name) = (quote::identifier(database), quote::identifier(name));
+    format!("{database}.{name}")
+}
+
+fn on_table(database: &str, table: &str) -> String {
+    format!(" ON {}", qualified_name(database, table))
+}
+
+fn require_allowed(privilege: &str, allowed: &[&str], level: &str) -> Result<(), Rejection> {
+    match allowed.contains(&privilege) {
+        true => Ok(()),
+        false => Err(Rejection::Forbidden(format!(
+            "the privilege {privilege} cannot be granted {level}"
+        ))),
+    }
+}
+
+impl Privileges {
+    /// Rejects every privilege that is not known to be safe.
+    pub(super) fn declared(user: &User, rules: NameRules) -> Result<Self, Rejection> {
+        let mut declared = Self::default();
+        for privilege in &user.global_privileges {
+            require_allowed(privilege, &GLOBAL_PRIVILEGES, "globally")?;
+            declared.insert(&on_global(), privilege);
+        }
+        for grant in &user.grants {
+            declared.add_grant(grant, rules)?;
+        }
+        Ok(declared)
+    }
+
+    fn add_grant(&mut self, grant: &Grant, rules: NameRules) -> Result<(), Rejection> {
+        validate::database(&grant.database)?;
+        let mut all = Vec::from(DATABASE_PRIVILEGES);
+        let clause = match &grant.table {
+            None => on_database(&rules.database_pattern(&grant.database)),
+            Some(table) => {
+                validate::table(table)?;
+                all.retain(|privilege| !DATABASE_ONLY_PRIVILEGES.contains(privilege));
+                on_table(
+                    &rules.stored_name(&grant.database),
+                    &rules.stored_name(table),
+                )
+            }
+        };
+        for privilege in &grant.privileges {
+            if privilege == "ALL" {
+                for privilege in &all {
+                    self.insert(&clause, privilege);
+                }
+            } else {
+                require_allowed(privilege, &all, clause.replacen(" ON", "on", 1).as_str())?;
+                self.insert(&clause, privilege);
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads everything that is granted to `user@'%'`.
+    pub(super) async fn read(
+        connection: &mut Connection<'_>,
+        user: &str,
+    ) -> Result<Self, Rejection> {
+        let mut actual = Self::default();
+        for query in queries(user) {
+            for row in connection.read("read the privileges", &query).await? {
+                actual.add_row(&row);
+            }
+        }
+        Ok(actual)
+    }
+
+    fn add_row(&mut self, row: &Row) {
+        let [level, parent, name, privilege] =
+            ["level", "parent", "name", "privilege"].map(|column| text(row, column));
+        let (clause, privileges) = match level.as_str() {
+            "GLOBAL" => (on_global(), vec![privilege]),
+            "DATABASE" => (on_database(&parent), vec![privilege]),
+            "TABLE" => (on_table(&parent, &name), vec![privilege]),
+            "COLUMN" => {
+                let column = quote::identifier(&text(row, "column_name"));
+                let privilege = format!("{privilege} ({column})");
+                (on_table(&parent, &name), vec![privilege])
+            }
+            "ROLE" => (String::new(), vec![quote::account(&name, &parent)]),
+            "PROXY" => (
+                format!(" ON {}", quote::account(&name, &parent)),
+                vec![level],
+            ),
+            routine_type => {
+                let privileges = privilege.to_uppercase().replace("GRANT", GRANT_OPTION);
+                (
+                    format!(" ON {routine_type} {}", qualified_name(&parent, &name)),
+                    privileges.split(',').map(str::to_owned).collect(),
+                )
+            }
+        };
+        for privilege in privileges.iter().filter(|it| *it != "USAGE") {
+            self.insert(&clause, privilege);
+        }
+        if text(row, "is_grantable") == "YES" {
+            self.insert(&clause, GRANT_OPTION);
+        }
+    }
+
+    fn insert(&mut self, clause: &str, privilege: &str) {
+        let privileges = self.0.entry(clause.to_owned()).or_default();
+        privileges.insert(privilege.to_owned());
+    }
+
+    /// Lists the privileges that `other` lacks, with their `ON` clauses.
+    fn missing_from(&self, other: &Self) -> Vec<String> {
+        let none = BTreeSet::new();
+        let lists = self.0.iter().filter_map(|(clause, privileges)| {
+            let missing = privileges.difference(other.0.get(clause).unwrap_or(&none));
+            let missing: Vec<&str> = missing.map(String::as_str).collect();
+            (!missing.is_empty()).then(|| format!("{}{clause}", missing.join(", ")))
+        });
+        lists.collect()
+    }
+
+    /// Grants before it revokes, in case a privilege moves between a database and a table.
+    pub(super) fn statements_to_reach(&self, declared: &Self, user: &str) -> Vec<Statement> {
+        let account = quote::account(user, "%");
+        let grants = declared.missing_from(self).into_iter().map(|list| {
+            Statement::new(
+                format!("grant {list}"),
+                format!("GRANT {list} TO {account}"),
+            )
+        });
+        let revokes = self.missing_from(declared).into_iter().map(|list| {
+            let sql = format!("REVOKE IF EXISTS {list} FROM {account}");
+            Statement::new(format!("revoke {list}"), sql)
+        });
+        grants.chain(revokes).collect()
+    }
+}
+
+fn queries(user: &str) -> [String; 7] {
+    // `information_schema` does not escape the grantee, and compares it case-insensitively.
+    let grantee = quote::literal(&format!("'{user}'@'%'"));
+    let from_view = |level: &str, columns: &str, view: &str| {
+        format!(
+            "SELECT '{level}' AS level, {columns} privilege_type AS privilege, \
+             is_grantable AS is_grantable FROM information_schema.{view}_privileges \
+             WHERE CAST(grantee AS BINARY) = {grantee}"
+        )
+    };
+    let (database, user) = ("table_schema AS parent,", quote::literal(user));
+    let table = format!("{database} table_name AS name,");
+    let column = format!("{table} column_name AS column_name,");
+    [
+        from_view("GLOBAL", "", "user"),
+        from_view("DATABASE", database, "schema"),
+        from_view("TABLE", &table, "table"),
+        from_view("COLUMN", &column, "column"),
+        format!(
+            "SELECT routine_type AS level, db AS parent, routine_name AS name, \
+             proc_priv AS privilege FROM mysql.procs_priv WHERE user = {user} AND host = '%'"
+        ),
+        format!(
+            "SELECT 'ROLE' AS level, from_host AS parent, from_user AS name \
+             FROM mysql.role_edges WHERE to_user = {user} AND to_host = '%'"
+        ),
+        format!(
+            "SELECT 'PROXY' AS level, proxied_host AS parent, proxied_user AS name \
+             FROM mysql.proxies_priv WHERE user = {user} AND host = '%'"
+        ),
+    ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn privileges(grants: &[(&str, Option<&str>, &str)], rules: NameRules) -> Privileges {
+        let mut all = Privileges::default();
+        for (database, table, privileges) in grants {
+            let grant = Grant {
+                database: (*database).to_owned(),
+                table: table.map(str::to_owned),
+                privileges: privileges.split(',').map(str::to_owned).collect(),
+            };
+            all.add_grant(&grant, rules).unwrap();
+        }
+        all
+    }
+
+    fn sql(actual: &Privileges, declared: &Privileges) -> Vec<String> {
+        let statements = actual.statements_to_reach(declared, "o'n").into_iter();
+        statements.map(|statement| statement.sql.0).collect()
+    }
+
+    #[test]
+    fn changes_only_the_difference() {
+        let rules = NameRules::default();
+        let actual = privileges(&[("a_%", None, "SELECT,DROP")], rules);
+        let declared = [("a_%", None, "SELECT"), ("a_%", Some("t`"), "DROP,INSERT")];
+        let declared = privileges(&declared, rules);
+        assert_eq!(
+            sql(&actual, &declared),
+            [
+                "GRANT DROP, INSERT ON `a_%`.`t``` TO 'o''n'@'%'",
+                r"REVOKE IF EXISTS DROP ON `a\_\%`.* FROM 'o''n'@'%'",
+            ]
+        );
+        assert_eq!(sql(&declared, &declared), [""; 0]);
+    }
+
+    #[test]
+    fn names_follow_the_server_settings() {
+        let rules = NameRules {
+            lower_case: true,
+            partial_revokes: true,
+        };
+        let declared = privileges(&[("A_b", None, "SELECT")], rules);
+        assert_eq!(
+            sql(&Privileges::default(), &declared),
+            ["GRANT SELECT ON `a_b`.* TO 'o''n'@'%'"]
+        );
+    }
+}

@@ -1,0 +1,296 @@
+//! Creates, updates and drops declared accounts. A user attribute holds the UID of the owning
+//! resource. Another resource takes over such an account without adoption, because resources get
+//! new UIDs after a restore and the operator lets only one of them claim a name.
+
+use mysql_async::Row;
+use tokio::task::block_in_place;
+use wire::sql_object::{Request, Response, Sensitive, User};
+
+use super::connection::{Connection, Statement, is_true, text};
+use super::privileges::Privileges;
+use super::{Rejection, password_hash, validate};
+use crate::commands::app_account::Credentials;
+use crate::sql::accounts::NO_PASSWORD_HISTORY;
+use crate::sql::quote;
+
+const OWNER_ATTRIBUTE: &str = "katazuke_user";
+
+/// A row of `mysql.user`.
+#[derive(Debug, Clone, Default)]
+struct Account {
+    /// Empty if no resource manages the account.
+    owner: String,
+    /// Empty if there is no password, or the account uses another plugin.
+    password_hash: Vec<u8>,
+    has_old_password: bool,
+    ssl_type: String,
+    max_connections: String,
+    is_locked: bool,
+}
+
+/// The accounts with one user name.
+struct Accounts {
+    /// The account with the host `%`.
+    any_host: Option<Account>,
+    /// Sessions of these accounts also get the database privileges of `any_host`.
+    other_hosts: usize,
+}
+
+async fn read_accounts(connection: &mut Connection<'_>, user: &str) -> Result<Accounts, Rejection> {
+    let query = format!(
+        "SELECT host = '%' AS any_host, user_attributes->>'$.metadata.{OWNER_ATTRIBUTE}' AS owner, \
+         IF(plugin = 'caching_sha2_password', CAST(authentication_string AS BINARY), '') AS hash, \
+         JSON_CONTAINS_PATH(user_attributes, 'one', '$.additional_password') AS has_old_password, \
+         ssl_type AS ssl_type, max_user_connections AS max_connections, \
+         account_locked = 'Y' AS is_locked FROM mysql.user WHERE user = {}",
+        quote::literal(user)
+    );
+    let rows = connection.read("read the account", &query).await?;
+    let (own, others): (Vec<Row>, _) = rows.into_iter().partition(|row| is_true(row, "any_host"));
+    let any_host = own.first().map(|row| Account {
+        owner: text(row, "owner"),
+        password_hash: row.get_opt("hash").and_then(Result::ok).unwrap_or_default(),
+        has_old_password: is_true(row, "has_old_password"),
+        ssl_type: text(row, "ssl_type"),
+        max_connections: text(row, "max_connections"),
+        is_locked: is_true(row, "is_locked"),
+    });
+    Ok(Accounts {
+        any_host,
+        other_hosts: others.len(),
+    })
+}
+
+/// Which of the request's passwords is the account's primary password.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum PrimaryPassword {
+    Desired,
+    Published,
+    Other,
+}
+
+fn primary_password(account: &Account, desired: &User) -> Result<PrimaryPassword, Rejection> {
+    let published = desired.published_password.as_ref();
+    if has_password(account, &desired.password)? {
+        Ok(PrimaryPassword::Desired)
+    } else if published.map_or(Ok(false), |password| has_password(account, password))? {
+        Ok(PrimaryPassword::Published)
+    } else {
+        Ok(PrimaryPassword::Other)
+    }
+}
+
+fn has_password(account: &Account, password: &Sensitive) -> Result<bool, Rejection> {
+    if account.password_hash.is_empty() {
+        return Ok(false);
+    }
+    // Hashing takes milliseconds by default, and seconds with the highest number of rounds.
+    let matches = block_in_place(|| password_hash::matches(&account.password_hash, &password.0));
+    matches.ok_or_else(|| {
+        Rejection::Failed(
+            "the account's password hash has an unknown format. Use the default \
+             caching_sha2_password_storage_format, and reset the password"
+                .to_owned(),
+        )
+    })
+}
+
+/// Returns the statement that creates the account, or corrects its password, options and owner.
+fn account_statement(
+    request: &Request,
+    desired: &User,
+    actual: Option<(&Account, PrimaryPassword)>,
+) -> Option<Statement> {
+    let name = quote::account(&request.name, "%");
+    let (requirement, ssl_type) = match desired.require_tls {
+        true => ("SSL", "ANY"),
+        false => ("NONE", ""),
+    };
+    let attribute = serde_json::json!({ OWNER_ATTRIBUTE: request.owner }).to_string();
+    let options = format!(
+        "REQUIRE {requirement} WITH MAX_USER_CONNECTIONS {} PASSWORD EXPIRE NEVER \
+         {NO_PASSWORD_HISTORY} ATTRIBUTE {}",
+        desired.max_connections,
+        quote::literal(&attribute)
+    );
+    let password = quote::literal(&desired.password.0);
+    let with_plugin = format!("IDENTIFIED WITH caching_sha2_password BY {password}");
+    let Some((account, primary)) = actual else {
+        let sql = format!("CREATE USER {name} {with_plugin} {options}");
+        return Some(Statement::new("create the account", sql).with_password(&desired.password));
+    };
+    let has_options = account.owner == request.owner
+        && account.ssl_type == ssl_type
+        && account.max_connections == desired.max_connections.to_string();
+    let authentication = match primary {
+        PrimaryPassword::Desired if has_options => return None,
+        PrimaryPassword::Desired => String::new(),
+        // MySQL cannot retain an empty password, or one of another plugin.
+        PrimaryPassword::Other if account.password_hash.is_empty() => with_plugin,
+        // The primary password was never published, so the secondary one stays.
+        PrimaryPassword::Other if desired.published_password.is_some() => {
+            format!("IDENTIFIED BY {password}")
+        }
+        // Without a connection Secret, as after an adoption, clients use the primary password.
+        PrimaryPassword::Published | PrimaryPassword::Other => {
+            format!("IDENTIFIED BY {password} RETAIN CURRENT PASSWORD")
+        }
+    };
+    let sql = format!("ALTER USER {name} {authentication} {options}");
+    Some(Statement::new("update the account", sql).with_password(&desired.password))
+}
+
+pub(super) async fn ensure(
+    connection: &mut Connection<'_>,
+    request: &Request,
+    desired: &User,
+    app: &Credentials,
+) -> Result<Response, Rejection> {
+    let user = &request.name;
+    validate::user(user)?;
+    if *user == app.user {
+        return Err(Rejection::Forbidden(format!(
+            "{user} is the cluster's application account"
+        )));
+    }
+    validate::password(&desired.password)?;
+    let declared = Privileges::declared(desired, connection.name_rules().await?)?;
+    let mut accounts = read_accounts(connection, user).await?;
+    let is_foreign = match &accounts.any_host {
+        Some(account) => account.owner.is_empty(),
+        None => accounts.other_hosts > 0,
+    };
+    if is_foreign && !desired.adopt {
+        return Err(Rejection::NotAdopted);
+    }
+    let actual = match &accounts.any_host {
+        Some(account) => Some((account, primary_password(account, desired)?)),
+        None => None,
+    };
+    if let Some(statement) = account_statement(request, desired, actual) {
+        connection.write(&statement).await?;
+        accounts = read_accounts(connection, user).await?;
+    }
+    let mut account = accounts.any_host.unwrap_or_default();
+    if account.has_old_password && desired.discard_old_password {
+        let name = quote::account(user, "%");
+        let sql = format!("ALTER USER {name} DISCARD OLD PASSWORD");
+        let statement = Statement::new("discard the old password", sql);
+        connection.write(&statement).await?;
+        account.has_old_password = false;
+    }
+    // The agent locks accounts that acknowledge commits, so it must not unlock any.
+    let locked = "the account is locked. Unlock it with ALTER USER … ACCOUNT UNLOCK";
+    let problem = update_privileges(connection, user, &declared).await?;
+    Ok(Response::User {
+        has_old_password: account.has_old_password,
+        problem: problem.or(account.is_locked.then(|| locked.to_owned())),
+    })
+}
+
+/// Returns the first error. A grant on a missing table does not hold up the other statements.
+async fn update_privileges(
+    connection: &mut Connection<'_>,
+    user: &str,
+    declared: &Privileges,
+) -> Result<Option<String>, Rejection> {
+    let actual = Privileges::read(connection, user).await?;
+    let mut first_error = None;
+    for statement in actual.statements_to_reach(declared, user) {
+        match connection.write(&statement).await {
+            Err(Rejection::Failed(message)) => first_error = first_error.or(Some(message)),
+            result => result?,
+        }
+    }
+    Ok(first_error)
+}
+
+pub(super) async fn check_password(
+    connection: &mut Connection<'_>,
+    user: &str,
+    password: &Sensitive,
+) -> Result<Response, Rejection> {
+    let account = read_accounts(connection, user).await?.any_host;
+    match has_password(&account.unwrap_or_default(), password)? {
+        true => Ok(Response::Done),
+        false => Err(Rejection::postponed(
+            "it has not applied the new password yet",
+        )),
+    }
+}
+
+pub(super) async fn drop_if_owned(
+    connection: &mut Connection<'_>,
+    request: &Request,
+    app: &Credentials,
+) -> Result<Response, Rejection> {
+    let user = &request.name;
+    if validate::user(user).is_err() || *user == app.user {
+        return Ok(Response::Done);
+    }
+    let account = read_accounts(connection, user).await?.any_host;
+    if account.is_some_and(|account| account.owner == request.owner) {
+        let sql = format!("DROP USER {}", quote::account(user, "%"));
+        let statement = Statement::new("drop the account", sql);
+        connection.write(&statement).await?;
+    }
+    connection.disconnect_dropped_user(user).await?;
+    Ok(Response::Done)
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::sql_object::Operation;
+
+    use super::PrimaryPassword::{Desired, Other, Published};
+    use super::*;
+
+    #[test]
+    fn keeps_the_password_that_clients_use() {
+        let request = Request {
+            cluster_uid: String::new(),
+            owner: "uid".to_owned(),
+            name: "web".to_owned(),
+            operation: Operation::CheckWritable,
+        };
+        let retain = Some("IDENTIFIED BY 'new' RETAIN CURRENT PASSWORD");
+        let change_plugin = Some("IDENTIFIED WITH caching_sha2_password BY 'new'");
+        for (owner, hash, primary, published, expected) in [
+            ("uid", "$A$", Desired, Some("old"), None),
+            ("restored", "$A$", Desired, None, Some("")),
+            ("uid", "$A$", Published, Some("old"), retain),
+            (
+                "uid",
+                "$A$",
+                Other,
+                Some("old"),
+                Some("IDENTIFIED BY 'new'"),
+            ),
+            ("", "$A$", Other, None, retain),
+            ("", "", Other, None, change_plugin),
+        ] {
+            let desired = User {
+                adopt: true,
+                password: Sensitive("new".to_owned()),
+                published_password: published.map(|it| Sensitive(it.to_owned())),
+                discard_old_password: false,
+                grants: Vec::new(),
+                global_privileges: Vec::new(),
+                max_connections: 0,
+                require_tls: false,
+            };
+            let account = Account {
+                owner: owner.to_owned(),
+                password_hash: hash.into(),
+                max_connections: "0".to_owned(),
+                ..Account::default()
+            };
+            let statement = account_statement(&request, &desired, Some((&account, primary)));
+            let clause = statement.as_ref().map(|statement| {
+                let rest = statement.sql.0.strip_prefix("ALTER USER 'web'@'%' ");
+                rest.unwrap().split_once(" REQUIRE").unwrap().0
+            });
+            assert_eq!(clause, expected, "{owner} {primary:?}");
+        }
+    }
+}
