@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use api::{MySQLBackup, MySQLCluster};
+use api::{MySQLBackup, MySQLCluster, MySQLDatabase, MySQLUser};
 use dial::Dialer;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::batch::v1::Job;
@@ -32,6 +32,7 @@ use crate::k8s::budget::ApiBudget;
 use crate::k8s::cache::{Cache, ClusterKey, key_by_label, key_by_name};
 use crate::metrics::Metrics;
 use crate::pass::PassCounter;
+use crate::sql_objects::key_by_cluster;
 
 /// Applies to the reconciliation of owned objects only. HA passes are not limited.
 const MAX_CONCURRENT_RECONCILES: usize = 16;
@@ -64,6 +65,10 @@ pub struct Caches {
     pub deployments: Arc<Cache<Deployment>>,
     /// The Pods of archivers and Jobs.
     pub backup_pods: Arc<Cache<Pod>>,
+    /// MySQLDatabase resources.
+    pub databases: Arc<Cache<MySQLDatabase>>,
+    /// MySQLUser resources.
+    pub users: Arc<Cache<MySQLUser>>,
 }
 
 impl Caches {
@@ -83,6 +88,8 @@ impl Caches {
             jobs: Cache::new(key_by_label),
             deployments: Cache::new(key_by_label),
             backup_pods: Cache::new(key_by_pod_label),
+            databases: Cache::new(key_by_cluster),
+            users: Cache::new(key_by_cluster),
         }
     }
 
@@ -99,11 +106,13 @@ impl Caches {
             pdbs,
             endpoint_slices: _,
             nodes: _,
-            // Failover must not depend on the CRD and permissions for backups.
+            // Failover must not depend on the CRDs and permissions of other controllers.
             backups: _,
             jobs: _,
             deployments: _,
             backup_pods: _,
+            databases: _,
+            users: _,
         } = self;
         clusters.is_synced()
             && pods.is_synced()

@@ -18,6 +18,7 @@ pub mod pass;
 pub mod pki;
 pub mod platform;
 mod run;
+mod sql_objects;
 mod watches;
 
 pub use run::{Dependencies, Options, main, run, run_with};

@@ -72,6 +72,7 @@ pub(crate) fn start_watches(
         trust_delete_events(),
     );
     start_backup_watches(&mut watches, caches);
+    start_sql_object_watches(&mut watches, caches);
     tasks.spawn(watch_nodes(
         context.clone(),
         client.clone(),
@@ -123,6 +124,13 @@ fn start_backup_watches(watches: &mut WatchSpawner<'_>, caches: &Caches) {
         |pod| pod.spec = pod.spec.take().map(strip_pod_spec),
         trust_delete_events(),
     );
+}
+
+/// These watches keep retrying if their CRD or permission is missing.
+fn start_sql_object_watches(watches: &mut WatchSpawner<'_>, caches: &Caches) {
+    let all = watcher::Config::default;
+    watches.add(&caches.databases, all(), |_| {}, trust_delete_events());
+    watches.add(&caches.users, all(), |_| {}, trust_delete_events());
 }
 
 /// Keeps only the fields that the operator reads: the node name, PVCs and images.

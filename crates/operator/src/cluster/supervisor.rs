@@ -21,6 +21,7 @@ use super::unreadable::report_unreadable_objects;
 use crate::cluster::ha::clusters_needing_cleanup;
 use crate::context::{Context, SharedClusterState};
 use crate::k8s::cache::ClusterKey;
+use crate::sql_objects::SqlObjectController;
 
 /// A new leader starts one cluster per interval while connection slots are free, so that waiting for
 /// a slot does not count as an agent's silence. A cluster whose objects change starts at once.
@@ -71,6 +72,7 @@ pub async fn run(
     ended: CancellationToken,
 ) {
     let mut changed = trigger.subscribe();
+    let mut sql_objects = SqlObjectController::start(context.clone());
     let mut clusters = ClusterSupervisor {
         context,
         tasks: BTreeMap::new(),
@@ -92,6 +94,7 @@ pub async fn run(
             key = changed.recv() => key,
         };
         let Some(key) = key else { break };
+        sql_objects.sync_task(&key);
         clusters.sync_tasks(key);
     }
     trigger.unsubscribe();
@@ -222,7 +225,7 @@ fn spawn_ha_task(
     AbortOnDropHandle::new(tokio::spawn(task))
 }
 
-async fn restart_on_panic<F: Future<Output = ()>>(
+pub(crate) async fn restart_on_panic<F: Future<Output = ()>>(
     name: String,
     metrics: Arc<crate::metrics::Metrics>,
     new_task: impl Fn() -> F,

@@ -50,6 +50,8 @@ fn unreadable_objects(caches: &Caches) -> Vec<UnreadableObject> {
     [
         caches.clusters.unreadable(),
         caches.backups.unreadable(),
+        caches.databases.unreadable(),
+        caches.users.unreadable(),
         caches.pods.unreadable(),
         caches.pvcs.unreadable(),
         caches.services.unreadable(),

@@ -185,6 +185,12 @@ pub enum EventReason {
     RestoreFailed,
     /// The restored data needs attention.
     RestoreWarning,
+    /// A MySQLUser's connection Secret has a new password.
+    PasswordRotated,
+    /// A MySQLDatabase or MySQLUser has a problem. Published with the condition's reason.
+    NotReady,
+    /// A MySQLDatabase or MySQLUser was deleted, but its object in MySQL was not dropped.
+    DropSkipped,
 }
 
 impl EventReason {
@@ -227,6 +233,7 @@ impl EventReason {
             | Self::ArchivingResumed
             | Self::RestoreStarted
             | Self::RestoreSucceeded
+            | Self::PasswordRotated
             | Self::ObjectDeleted => EventType::Normal,
             Self::PrimarySuspected
             | Self::WritersLed
@@ -281,6 +288,8 @@ impl EventReason {
             | Self::ArchivingFailed
             | Self::RestoreFailed
             | Self::RestoreWarning
+            | Self::NotReady
+            | Self::DropSkipped
             | Self::PrimaryResumedAlone => EventType::Warning,
         }
     }
@@ -379,6 +388,9 @@ impl EventReason {
             Self::ArchivingFailed => "ArchivingFailed",
             Self::RestoreFailed => "RestoreFailed",
             Self::RestoreWarning => "RestoreWarning",
+            Self::PasswordRotated => "PasswordRotated",
+            Self::NotReady => "NotReady",
+            Self::DropSkipped => "DropSkipped",
         }
     }
 }

@@ -135,6 +135,7 @@ pub(crate) enum ErrorStep {
     HaPass,
     Action,
     Backup,
+    SqlObjects,
     Watch,
 }
 
@@ -147,6 +148,7 @@ impl ErrorStep {
             Self::HaPass => "clustering",
             Self::Action => "act",
             Self::Backup => "backup",
+            Self::SqlObjects => "sql_objects",
             Self::Watch => "watch",
         }
     }

@@ -30,6 +30,7 @@ mod rollback_archives;
 mod secrets;
 mod settings;
 mod shards;
+mod sql_objects;
 mod stale_cache;
 mod storms;
 mod terminating_pvcs;

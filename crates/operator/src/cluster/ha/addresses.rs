@@ -28,7 +28,13 @@ pub(super) fn agent_addresses(
     all.collect()
 }
 
-fn agent_address(pod: &Pod, name: &str, key: &ClusterKey, uid: &str) -> Option<AgentAddress> {
+/// Returns `None` if the Pod has no IP or belongs to another cluster.
+pub(crate) fn agent_address(
+    pod: &Pod,
+    name: &str,
+    key: &ClusterKey,
+    uid: &str,
+) -> Option<AgentAddress> {
     let ip: IpAddr = pod.status.as_ref()?.pod_ip.as_ref()?.parse().ok()?;
     let names = InstanceName {
         instance: name,

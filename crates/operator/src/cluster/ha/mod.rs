@@ -44,6 +44,7 @@ use observe::role_labels::RoleLabelCache;
 use observe::wait_clock::WaitClock;
 use requeue::{API_ERROR_BACKOFF, MIN_PASS_INTERVAL, Requeue};
 
+pub(crate) use addresses::agent_address;
 pub(crate) use cleanup::clusters_needing_cleanup;
 
 /// Reconciles a cluster until it is deleted or leadership is lost, then cleans up.

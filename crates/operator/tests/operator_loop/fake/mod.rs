@@ -6,6 +6,7 @@ pub(crate) mod agent;
 pub(crate) mod images;
 pub(crate) mod log;
 pub(crate) mod operator_process;
+pub(crate) mod sql_objects;
 pub(crate) mod test_env;
 pub(crate) mod tls_env;
 

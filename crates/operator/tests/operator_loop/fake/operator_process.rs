@@ -227,6 +227,9 @@ impl SimulatedAgent {
             let body = Full::new(Bytes::from("null")).map_err(|never| match never {});
             return Ok(Response::new(body.boxed_unsync()));
         }
+        if request.uri().path() == wire::sql_object::PATH {
+            return self.handle_sql_request(request).await;
+        }
         let is_trial = request.uri().path() == wire::PATH_CONFIG_VALIDATION;
         let body = request.into_body().collect().await;
         let body = body.map_err(std::io::Error::other)?.to_bytes();
@@ -243,6 +246,35 @@ impl SimulatedAgent {
         Ok(Response::new(
             body.map_err(|never| match never {}).boxed_unsync(),
         ))
+    }
+
+    async fn handle_sql_request(
+        &self,
+        request: Request<Incoming>,
+    ) -> Result<Response<Body>, std::io::Error> {
+        let body = request.into_body().collect().await;
+        let body = body.map_err(std::io::Error::other)?.to_bytes();
+        let (instance, request) = (self.instance(), serde_json::from_slice(&body).unwrap());
+        let call = self
+            .crash_injector
+            .before_call(|| format!("SQL {instance}"))
+            .await;
+        let (status, body) = {
+            let sql = &mut self.simulation.lock().unwrap().sql;
+            match sql.is_outdated {
+                true => (404, Vec::new()),
+                false => (
+                    200,
+                    serde_json::to_vec(&sql.handle(&instance, request)).unwrap(),
+                ),
+            }
+        };
+        self.crash_injector.after_call(call).await;
+        let body = Full::from(body).map_err(|never| match never {});
+        Ok(Response::builder()
+            .status(status)
+            .body(body.boxed_unsync())
+            .unwrap())
     }
 
     fn instance(&self) -> String {

@@ -18,6 +18,7 @@ use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::images;
+use super::sql_objects::SqlModel;
 
 /// The sync interval of the simulated kubelets and controllers.
 const SYNC_INTERVAL: Duration = Duration::from_millis(25);
@@ -53,6 +54,8 @@ pub(crate) struct SimulationState {
     pub(crate) status_restored: BTreeSet<String>,
     /// The responses of archivers and Jobs to a status request.
     pub(crate) status_routes: BTreeMap<IpAddr, Value>,
+    /// The declared databases and accounts.
+    pub(crate) sql: SqlModel,
     /// The number of upcoming commands to reject.
     pub(crate) refuse_next: u32,
     /// Whether new operators start with game days disabled.

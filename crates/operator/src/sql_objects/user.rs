@@ -1,0 +1,193 @@
+//! Reconciles a MySQLUser: its password's source, then the account, then the connection Secret.
+
+use std::time::Duration;
+
+use api::MySQLUser;
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::Secret;
+use kube::ResourceExt;
+use manifests::names;
+use manifests::user::{
+    PASSWORD_KEY, ROTATED_AT_ANNOTATION, ROTATION_ANNOTATION, connection_secret,
+    connection_secret_name, password_secret, password_secret_name,
+};
+use wire::layout::TLS_CA;
+use wire::sql_object::{Grant, Operation, PASSWORD_BYTES_MAX, Response, Sensitive, User};
+
+use super::agents::{sql_error, unexpected_response};
+use super::readiness::{Problem, Readiness, Reason};
+use super::reconcile::Pass;
+use super::rotation::{self, Published, RotationStep};
+use super::secrets::{invalid_reference, secret_text};
+use crate::cluster::ordinal::parse_ordinal;
+use crate::events::{ClusterEvent, EventReason};
+
+pub(super) async fn ensure(pass: &mut Pass<'_>, user: &MySQLUser) -> Result<Readiness, Problem> {
+    let grace_period = grace_period(user)?;
+    let trust_bundle = trust_bundle(pass)?;
+    let name = connection_secret_name(&user.name_any());
+    let live = pass.read_owned_secret(user, &name).await?;
+    let published = live.as_ref().and_then(parse_connection_secret);
+    // An unusable source must not hold up changes to privileges or the end of a grace period.
+    let (desired, source_problem) = match (desired_password(pass, user).await, &published) {
+        (Ok(desired), _) => (desired, None),
+        (Err(problem), Some(published)) => (published.password.clone(), Some(problem)),
+        (Err(problem), None) => return Err(problem),
+    };
+    let step = rotation::next_step(&desired, published.as_ref(), grace_period, Timestamp::now());
+    let operation = Operation::EnsureUser(request(user, &step, published.as_ref()));
+    let Response::User {
+        has_old_password,
+        problem,
+    } = pass.agents.call_primary(user, operation).await?
+    else {
+        return Err(unexpected_response());
+    };
+    let is_rotation = published.is_some_and(|it| it.password != step.password);
+    if is_rotation
+        && let Some(replica) = pass.agents.find_lagging_replica(user, &step.password).await
+    {
+        let message = format!(
+            "Secret {name} keeps the old password until the replica {replica} has applied the \
+             new one. If this persists, check the replica's lag."
+        );
+        return Err(Problem::new(Reason::WaitingForReplicas, message));
+    }
+    let rotated_at = has_old_password.then_some(step.rotated_at);
+    let annotation = rotated_at.map(|time| time.to_string());
+    let secret = connection_secret(user, &step.password.0, &trust_bundle, annotation);
+    pass.apply_secret(secret, live.as_ref()).await?;
+    if is_rotation {
+        let message = format!("Published a new password in Secret {name}.");
+        pass.publish(
+            user,
+            ClusterEvent::new(EventReason::PasswordRotated, message),
+        );
+    }
+    let problem = source_problem.or(problem.map(|error| sql_error(user, &error)));
+    let expiry = rotated_at.map(|time| rotation::grace_period_end(time, grace_period));
+    let mut readiness = match problem {
+        Some(problem) => problem.into(),
+        None if step.password != desired => rotation_postponed(expiry).into(),
+        None => ready(user, expiry),
+    };
+    if let Some(expiry) = expiry {
+        let remaining = Duration::try_from(expiry.duration_since(Timestamp::now()));
+        readiness.recheck_after = readiness.recheck_after.min(remaining.unwrap_or_default());
+    }
+    Ok(readiness)
+}
+
+fn ready(user: &MySQLUser, expiry: Option<Timestamp>) -> Readiness {
+    let (account, secret) = (&user.spec.name, connection_secret_name(&user.name_any()));
+    let old_password = expiry.map(|time| format!(" The old password is valid until {time:.0}."));
+    Readiness::ready(format!(
+        "The account {account} matches the spec. Secret {secret} has its credentials.{}",
+        old_password.unwrap_or_default()
+    ))
+}
+
+fn rotation_postponed(expiry: Option<Timestamp>) -> Problem {
+    let time = expiry.map(|time| format!(" at {time:.0}"));
+    let message = format!(
+        "The new password waits until the previous rotation's grace period ends{}, because MySQL \
+         retains only one old password. To end it earlier, shorten spec.password.gracePeriod.",
+        time.unwrap_or_default()
+    );
+    Problem::new(Reason::RotationPostponed, message)
+}
+
+fn grace_period(user: &MySQLUser) -> Result<Duration, Problem> {
+    let seconds = api::parse_duration_seconds(&user.spec.password.grace_period);
+    let message = "spec.password.gracePeriod is not a duration. Set a value such as 1h.";
+    let seconds = seconds.ok_or_else(|| Problem::new(Reason::Forbidden, message))?;
+    Ok(Duration::from_secs(seconds))
+}
+
+/// The instances' TLS Secrets have the same CA certificates as the application Secret, which users
+/// may supply themselves.
+fn trust_bundle(pass: &Pass<'_>) -> Result<String, Problem> {
+    let (cluster, primary) = (&pass.key.name, pass.agents.primary()?);
+    let name = parse_ordinal(cluster, &primary).map(|it| names::tls_secret(cluster, it.0));
+    let secret = name.and_then(|name| pass.context.caches.secrets.get(pass.key, &name));
+    let bundle = secret.and_then(|secret| secret_text(&secret, TLS_CA));
+    bundle.ok_or_else(|| Problem::postponed(&format!("the TLS Secret of {primary} is missing")))
+}
+
+fn stored_password(secret: &Secret) -> Option<Sensitive> {
+    let text = secret_text(secret, PASSWORD_KEY);
+    text.filter(|text| is_valid_password(text)).map(Sensitive)
+}
+
+fn is_valid_password(text: &str) -> bool {
+    (1..=PASSWORD_BYTES_MAX).contains(&text.len()) && !text.contains(char::is_control)
+}
+
+fn parse_connection_secret(secret: &Secret) -> Option<Published> {
+    let rotated_at = secret.annotations().get(ROTATED_AT_ANNOTATION);
+    Some(Published {
+        password: stored_password(secret)?,
+        rotated_at: rotated_at.and_then(|time| time.parse().ok()),
+    })
+}
+
+/// A generated password is stored before MySQL gets it, so that a crash cannot lose it.
+async fn desired_password(pass: &Pass<'_>, user: &MySQLUser) -> Result<Sensitive, Problem> {
+    let name = password_secret_name(&user.name_any());
+    if let Some(reference) = &user.spec.password.secret_key_ref {
+        let text = pass.read_secret_key(reference).await?;
+        // Editors add a trailing newline.
+        let password = text.trim_end_matches(['\r', '\n']);
+        if !is_valid_password(password) {
+            let defect =
+                format!("must have 1 to {PASSWORD_BYTES_MAX} bytes and no control characters");
+            return Err(invalid_reference("Secret", reference, &defect));
+        }
+        if reference.name != name {
+            pass.delete_secret(user, &name).await?;
+        }
+        return Ok(Sensitive(password.to_owned()));
+    }
+    let live = pass.read_owned_secret(user, &name).await?;
+    let rotation = live.as_ref().and_then(|secret| {
+        let rotation = secret.annotations().get(ROTATION_ANNOTATION)?;
+        rotation.parse::<u32>().ok()
+    });
+    let stored = live.as_ref().and_then(stored_password);
+    let password = stored
+        .filter(|_| rotation.is_none_or(|rotation| rotation >= user.spec.password.rotation))
+        // The suffix satisfies `validate_password`, and needs no escaping in a URI or a shell.
+        .unwrap_or_else(|| Sensitive(format!("{}-Kz7", uuid::Uuid::new_v4().simple())));
+    let secret = password_secret(user, &password.0);
+    pass.apply_secret(secret, live.as_ref()).await?;
+    Ok(password)
+}
+
+fn request(user: &MySQLUser, step: &RotationStep, published: Option<&Published>) -> User {
+    let grants = user.spec.grants.iter().cloned().map(|grant| Grant {
+        database: grant.database,
+        table: grant.table,
+        privileges: grant.privileges,
+    });
+    User {
+        adopt: user.spec.adopt,
+        password: step.password.clone(),
+        published_password: published.map(|published| published.password.clone()),
+        discard_old_password: step.discard_old_password,
+        grants: grants.collect(),
+        global_privileges: user.spec.global_privileges.clone(),
+        max_connections: user.spec.max_connections,
+        require_tls: user.spec.require_tls,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::sql_object;
+
+    #[test]
+    fn the_crd_and_the_agent_allow_the_same_privileges() {
+        assert_eq!(api::GLOBAL_PRIVILEGES, sql_object::GLOBAL_PRIVILEGES);
+        assert_eq!(api::DATABASE_PRIVILEGES, sql_object::DATABASE_PRIVILEGES);
+    }
+}

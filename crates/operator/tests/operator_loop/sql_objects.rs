@@ -1,0 +1,282 @@
+//! MySQLDatabases and MySQLUsers: conflicts, readiness and cleanup.
+
+mod passwords;
+
+use std::time::Duration;
+
+use fake_api::fault::Fault;
+use manifests::user::DROP_FINALIZER;
+use serde_json::{Value, json};
+use wire::sql_object::{InitState, Response};
+
+use crate::clusters::{WAIT_TIMEOUT, assert_idle, event_messages, start_healthy_cluster};
+use crate::fake::operator_process::OperatorProcess;
+use crate::fake::sql_objects::SqlModel;
+use crate::fake::test_env::{GROUP, NAMESPACE, TestEnv};
+
+const USERS: &str = "mysqlusers";
+const DATABASES: &str = "mysqldatabases";
+
+async fn start(replicas: u32) -> (TestEnv, OperatorProcess) {
+    let env = TestEnv::new(90, &[("shop", replicas)]);
+    let operator = start_healthy_cluster(&env, "shop", replicas).await;
+    (env, operator)
+}
+
+/// The name in MySQL is `orders`, unless `spec` has another.
+fn create(env: &TestEnv, plural: &str, name: &str, mut spec: Value) {
+    spec["cluster"] = json!("shop");
+    spec["name"] = json!(spec["name"].as_str().unwrap_or("orders"));
+    let kind = if plural == USERS {
+        "MySQLUser"
+    } else {
+        "MySQLDatabase"
+    };
+    let metadata = json!({"name": name, "namespace": NAMESPACE});
+    let resource = json!({"apiVersion": GROUP, "kind": kind, "metadata": metadata, "spec": spec});
+    env.api.put(GROUP, plural, resource);
+}
+
+fn get(env: &TestEnv, plural: &str, name: &str) -> Value {
+    env.api.get(plural, NAMESPACE, name).unwrap_or_default()
+}
+
+fn with_mysql<T>(env: &TestEnv, access: impl FnOnce(&mut SqlModel) -> T) -> T {
+    access(&mut env.simulation.lock().unwrap().sql)
+}
+
+/// The names of the accounts and of the databases.
+fn objects(env: &TestEnv) -> (Vec<String>, Vec<String>) {
+    with_mysql(env, |sql| {
+        let accounts = sql.accounts.keys().cloned().collect();
+        (accounts, sql.databases.keys().cloned().collect())
+    })
+}
+
+/// Waits for a reason of the current generation, and returns its message.
+async fn wait_for_reason(env: &TestEnv, plural: &str, name: &str, reason: &str) -> String {
+    let condition = |env: &TestEnv| get(env, plural, name)["status"]["conditions"][0].clone();
+    let has_reason = |env: &TestEnv| {
+        let generation = &get(env, plural, name)["metadata"]["generation"];
+        condition(env)["reason"] == reason && condition(env)["observedGeneration"] == *generation
+    };
+    env.wait_until(&format!("{name} to be {reason}"), WAIT_TIMEOUT, has_reason)
+        .await;
+    assert_eq!(condition(env)["status"] == "True", reason == "Reconciled");
+    condition(env)["message"].as_str().unwrap().to_owned()
+}
+
+async fn delete(env: &TestEnv, plural: &str, name: &str) {
+    env.api.delete(plural, name);
+    let is_gone = |env: &TestEnv| get(env, plural, name).is_null();
+    env.wait_until(&format!("{name} to be gone"), WAIT_TIMEOUT, is_gone)
+        .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn deletion_drops_accounts_and_follows_the_database_policy() {
+    let (env, _operator) = start(1).await;
+    let dropped = json!({"name": "scratch", "deletionPolicy": "Delete"});
+    create(&env, USERS, "web", json!({}));
+    create(&env, DATABASES, "kept", json!({}));
+    create(&env, DATABASES, "dropped", dropped);
+    let all = [(USERS, "web"), (DATABASES, "kept"), (DATABASES, "dropped")];
+    for (plural, name) in all {
+        wait_for_reason(&env, plural, name, "Reconciled").await;
+    }
+    let finalizers =
+        all.map(|(plural, name)| get(&env, plural, name)["metadata"]["finalizers"].take());
+    let ours = json!([DROP_FINALIZER]);
+    assert_eq!(finalizers, [ours.clone(), Value::Null, ours]);
+    assert_idle(&env).await;
+
+    for (plural, name) in all {
+        delete(&env, plural, name).await;
+    }
+    assert_eq!(objects(&env), (vec![], vec!["orders".to_owned()]));
+    let has_no_secrets = |env: &TestEnv| {
+        let names = ["web-connection", "web-generated-password"];
+        names.iter().all(|name| get(env, "secrets", name).is_null())
+    };
+    env.wait_until("no Secrets", WAIT_TIMEOUT, has_no_secrets)
+        .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_second_claim_has_no_effect_until_the_first_is_deleted() {
+    let (env, _operator) = start(1).await;
+    create(&env, USERS, "web", json!({}));
+    wait_for_reason(&env, USERS, "web", "Reconciled").await;
+    let before = with_mysql(&env, |sql| sql.accounts.clone());
+    for rival in ["api", "batch"] {
+        create(&env, USERS, rival, json!({"adopt": true}));
+        let message = wait_for_reason(&env, USERS, rival, "Conflict").await;
+        assert!(message.starts_with("MySQLUser web already manages the account orders"));
+    }
+    assert_idle(&env).await;
+    delete(&env, USERS, "batch").await;
+    assert_eq!(with_mysql(&env, |sql| sql.accounts.clone()), before);
+    assert_eq!(get(&env, "secrets", "api-connection"), Value::Null);
+
+    delete(&env, USERS, "web").await;
+    wait_for_reason(&env, USERS, "api", "Reconciled").await;
+    let owner = with_mysql(&env, |sql| sql.accounts["orders"].owner.clone());
+    assert_eq!(get(&env, USERS, "api")["metadata"]["uid"], owner);
+}
+
+#[tokio::test(start_paused = true)]
+async fn finalizers_do_not_wait_for_a_cluster_that_cannot_drop() {
+    type Inject = fn(&TestEnv);
+    let causes: [(&str, Inject); 3] = [
+        ("the cluster is deleted", |env| {
+            env.api.delete("mysqlclusters", "shop");
+        }),
+        ("the cluster is offline", |env| {
+            env.api.change("mysqlclusters", "shop", |shop| {
+                shop["spec"]["offline"] = json!(true);
+            });
+        }),
+        ("the namespace is terminating", |env| {
+            env.api.set_faults(Some(Box::new(|call| {
+                let is_create = call.method == http::Method::POST && call.plural == "configmaps";
+                is_create.then_some(Fault::NamespaceTerminating)
+            })));
+        }),
+    ];
+    for (cause, inject) in causes {
+        let (env, _operator) = start(1).await;
+        create(&env, USERS, "web", json!({}));
+        create(&env, DATABASES, "data", json!({"deletionPolicy": "Delete"}));
+        wait_for_reason(&env, USERS, "web", "Reconciled").await;
+        wait_for_reason(&env, DATABASES, "data", "Reconciled").await;
+        let before = objects(&env);
+        inject(&env);
+        delete(&env, USERS, "web").await;
+        delete(&env, DATABASES, "data").await;
+        assert_eq!(objects(&env), before, "{cause}");
+        let is_reported = |env: &TestEnv| {
+            let messages = event_messages(env, "DropSkipped");
+            messages.iter().filter(|it| it.contains(cause)).count() == 2
+        };
+        env.wait_until(cause, WAIT_TIMEOUT, is_reported).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_postponed_drop_keeps_the_finalizer_and_honors_a_changed_policy() {
+    let (env, _operator) = start(1).await;
+    create(&env, DATABASES, "data", json!({"deletionPolicy": "Delete"}));
+    wait_for_reason(&env, DATABASES, "data", "Reconciled").await;
+    let message = "it is read-only".to_owned();
+    with_mysql(&env, |sql| {
+        sql.rejection = Some(Response::Postponed { message });
+    });
+    env.api.change(DATABASES, "data", |data| {
+        data["metadata"]["finalizers"] = json!([DROP_FINALIZER, "example.com/other"]);
+    });
+    env.api.delete(DATABASES, "data");
+    wait_for_reason(&env, DATABASES, "data", "Postponed").await;
+
+    // The operator's cache does not learn of the new policy.
+    env.api.silence_watches(0);
+    env.api.change(DATABASES, "data", |data| {
+        data["spec"]["deletionPolicy"] = json!("Retain");
+    });
+    with_mysql(&env, |sql| sql.rejection = None);
+    let is_released = |env: &TestEnv| {
+        get(env, DATABASES, "data")["metadata"]["finalizers"] == json!(["example.com/other"])
+    };
+    env.wait_until("release", WAIT_TIMEOUT, is_released).await;
+    assert_eq!(objects(&env).1, ["orders"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn reports_each_obstacle_and_recovers() {
+    let env = TestEnv::new(91, &[("shop", 1)]);
+    let _operator = OperatorProcess::start(&env, "operator-a", 0);
+    create(&env, USERS, "web", json!({}));
+    wait_for_reason(&env, USERS, "web", "ClusterNotFound").await;
+    with_mysql(&env, |sql| sql.is_outdated = true);
+    env.create_cluster("shop", "uid-of-shop", &json!({"replicas": 1}));
+    wait_for_reason(&env, USERS, "web", "AgentOutdated").await;
+
+    let message = "it is read-only".to_owned();
+    with_mysql(&env, |sql| {
+        (sql.is_outdated, sql.rejection) = (false, Some(Response::Postponed { message }));
+    });
+    assert_eq!(
+        wait_for_reason(&env, USERS, "web", "Postponed").await,
+        "Changes are postponed and will be retried: the primary shop-0 cannot apply them: it is \
+         read-only."
+    );
+    assert_eq!(
+        get(&env, USERS, "web")["metadata"]["finalizers"],
+        Value::Null
+    );
+    assert_idle(&env).await;
+
+    let message = "failed to create the account: ERROR 1819 (HY000): weak".to_owned();
+    with_mysql(&env, |sql| {
+        sql.rejection = Some(Response::Failed { message });
+    });
+    let message = wait_for_reason(&env, USERS, "web", "SQLError").await;
+    assert!(message.ends_with("ERROR 1819 (HY000): weak."), "{message}");
+    with_mysql(&env, |sql| sql.rejection = None);
+    wait_for_reason(&env, USERS, "web", "Reconciled").await;
+    assert_eq!(event_messages(&env, "SQLError"), [message]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn init_sql_is_read_once_per_attempt() {
+    let (env, _operator) = start(1).await;
+    let reference = json!({"configMapKeyRef": {"name": "schema", "key": "init.sql"}});
+    create(&env, DATABASES, "data", json!({"initSQL": reference}));
+    wait_for_reason(&env, DATABASES, "data", "InvalidReference").await;
+    let interrupted = InitState::Interrupted { attempt: 1 };
+    with_mysql(&env, |sql| sql.script_result = Some(interrupted));
+    let metadata = json!({"name": "schema", "namespace": NAMESPACE});
+    let schema = json!({"metadata": metadata, "data": {"init.sql": "DO 1"}});
+    env.api.put("v1", "configmaps", schema);
+    let message = wait_for_reason(&env, DATABASES, "data", "InitSQLInterrupted").await;
+    assert!(
+        message.contains("set spec.initSQL.attempt to 2"),
+        "{message}"
+    );
+
+    with_mysql(&env, |sql| sql.script_result = None);
+    env.api.change(DATABASES, "data", |data| {
+        data["spec"]["initSQL"]["attempt"] = json!(2);
+    });
+    wait_for_reason(&env, DATABASES, "data", "Reconciled").await;
+    env.api.delete("configmaps", "schema");
+    assert_idle(&env).await;
+    let runs = [1, 2].map(|attempt| (attempt, "DO 1".to_owned()));
+    assert_eq!(with_mysql(&env, |sql| sql.scripts.clone()), runs);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_clusters_shard_reconciles_its_users() {
+    let (env, _default) = start(1).await;
+    env.api.change("mysqlclusters", "shop", |shop| {
+        shop["metadata"]["labels"][manifests::labels::SHARD] = json!("a");
+    });
+    env.advance(Duration::from_secs(5)).await;
+    create(&env, USERS, "web", json!({}));
+    env.advance(Duration::from_mins(2)).await;
+    assert_eq!(get(&env, USERS, "web")["status"], Value::Null);
+    let _named = OperatorProcess::start_shard(&env, "named", 1, "a");
+    wait_for_reason(&env, USERS, "web", "Reconciled").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn missing_crds_do_not_stop_the_cluster() {
+    let env = TestEnv::new(92, &[("shop", 1)]);
+    env.api.set_faults(Some(Box::new(|call| {
+        let is_missing = [USERS, DATABASES].contains(&call.plural);
+        is_missing.then_some(Fault::Reject(404))
+    })));
+    let _operator = start_healthy_cluster(&env, "shop", 1).await;
+    env.api.set_faults(None);
+    create(&env, USERS, "web", json!({}));
+    wait_for_reason(&env, USERS, "web", "Reconciled").await;
+}

@@ -1,0 +1,154 @@
+//! The passwords and Secrets of MySQLUsers.
+
+use std::collections::BTreeMap;
+
+use fake_api::crash::CrashTiming;
+use k8s_openapi::ByteString;
+use k8s_openapi::api::core::v1::Secret;
+use manifests::user::ROTATED_AT_ANNOTATION;
+use serde_json::{Value, json};
+
+use super::{USERS, create, get, start, wait_for_reason, with_mysql};
+use crate::clusters::{WAIT_TIMEOUT, assert_idle};
+use crate::fake::log;
+use crate::fake::operator_process::OperatorProcess;
+use crate::fake::test_env::{NAMESPACE, TestEnv};
+
+fn secret_data(env: &TestEnv, name: &str) -> BTreeMap<String, String> {
+    let secret: Secret = serde_json::from_value(get(env, "secrets", name)).unwrap();
+    let data = secret.data.unwrap().into_iter();
+    data.map(|(key, value)| (key, String::from_utf8(value.0).unwrap()))
+        .collect()
+}
+
+fn published(env: &TestEnv) -> String {
+    secret_data(env, "web-connection")["password"].clone()
+}
+
+/// The primary password, and the old one if there is one.
+fn accepted(env: &TestEnv) -> Vec<String> {
+    let account = with_mysql(env, |sql| sql.accounts["orders"].clone());
+    let passwords = [Some(account.password), account.old_password];
+    passwords.into_iter().flatten().collect()
+}
+
+fn supply(env: &TestEnv, name: &str, password: &str) {
+    env.api.delete("secrets", name);
+    let metadata = json!({"name": name, "namespace": NAMESPACE});
+    let data = json!({"password": ByteString(password.into())});
+    env.api
+        .put("v1", "secrets", json!({"metadata": metadata, "data": data}));
+}
+
+fn set_password_field(env: &TestEnv, field: &str, value: Value) {
+    env.api
+        .change(USERS, "web", |web| web["spec"]["password"][field] = value);
+}
+
+/// Also asserts that MySQL accepts the published password in the meantime.
+async fn wait_safely(env: &TestEnv, what: &str, holds: impl Fn(&TestEnv) -> bool) {
+    env.wait_until(what, WAIT_TIMEOUT, |env| {
+        assert!(accepted(env).contains(&published(env)), "{what}");
+        holds(env)
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn rotates_a_supplied_password_once_per_grace_period() {
+    log::start_capture();
+    let (env, _operator) = start(3).await;
+    supply(&env, "chosen", "hunter@1\n");
+    let spec = json!({
+        "password": {"secretKeyRef": {"name": "chosen", "key": "password"}},
+        "grants": [{"database": "sales", "privileges": ["ALL"]}],
+    });
+    create(&env, USERS, "web", spec);
+    wait_for_reason(&env, USERS, "web", "Reconciled").await;
+    let mut expected = secret_data(&env, "shop-app");
+    for (key, value) in [
+        ("user", "orders"),
+        ("password", "hunter@1"),
+        ("database", "sales"),
+        (
+            "uri",
+            "mysql://orders:hunter%401@shop-primary.db.svc:3306/sales",
+        ),
+    ] {
+        expected.insert(key.to_owned(), value.to_owned());
+    }
+    assert_eq!(secret_data(&env, "web-connection"), expected);
+
+    with_mysql(&env, |sql| sql.lagging.insert("shop-2".to_owned()));
+    supply(&env, "chosen", "hunter@2");
+    wait_for_reason(&env, USERS, "web", "WaitingForReplicas").await;
+    assert_eq!(published(&env), "hunter@1");
+    with_mysql(&env, |sql| sql.lagging.clear());
+    wait_safely(&env, "publication", |env| published(env) == "hunter@2").await;
+
+    supply(&env, "chosen", "hunter@3");
+    wait_for_reason(&env, USERS, "web", "RotationPostponed").await;
+    assert_idle(&env).await;
+    assert_eq!(accepted(&env), ["hunter@2", "hunter@1"]);
+    set_password_field(&env, "gracePeriod", json!("0s"));
+    wait_safely(&env, "the end", |env| accepted(env) == ["hunter@3"]).await;
+
+    env.api.delete("secrets", "chosen");
+    wait_for_reason(&env, USERS, "web", "InvalidReference").await;
+    assert_eq!(published(&env), "hunter@3");
+    let visible = json!([env.api.all(USERS), env.api.all("events"), log::take_lines()]);
+    assert!(!visible.to_string().contains("hunter"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_crash_at_any_step_of_a_rotation_keeps_the_published_password_valid() {
+    let is_step: fn(&str) -> bool = |call| call.starts_with("SQL") || call.contains("sql-objects");
+    let (env, mut operator) = start(1).await;
+    create(
+        &env,
+        USERS,
+        "web",
+        json!({"password": {"gracePeriod": "0s"}}),
+    );
+    wait_for_reason(&env, USERS, "web", "Reconciled").await;
+    let timings = [CrashTiming::Before, CrashTiming::After];
+    let crashes = (0..7).flat_map(|call| timings.map(|timing| (call, timing)));
+    for (index, (call, timing)) in crashes.enumerate() {
+        let before = published(&env);
+        let injector = operator.crash_injector.clone();
+        injector.crash_at_matching(is_step, call, timing);
+        set_password_field(&env, "rotation", json!(index + 1));
+        wait_safely(&env, "the crash", |_| injector.is_terminated()).await;
+        operator = OperatorProcess::start(&env, &format!("operator-{index}"), 0);
+        wait_safely(&env, "the end of the rotation", |env| {
+            let annotations = &get(env, "secrets", "web-connection")["metadata"]["annotations"];
+            published(env) != before && annotations[ROTATED_AT_ANNOTATION].is_null()
+        })
+        .await;
+        wait_for_reason(&env, USERS, "web", "Reconciled").await;
+        let generated = secret_data(&env, "web-generated-password")["password"].clone();
+        assert_eq!(accepted(&env), [generated], "{call} {timing:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn restores_its_own_secret_and_leaves_a_foreign_one() {
+    let (env, _operator) = start(1).await;
+    supply(&env, "web-connection", "foreign");
+    create(&env, USERS, "web", json!({}));
+    wait_for_reason(&env, USERS, "web", "SecretConflict").await;
+    assert_eq!(published(&env), "foreign");
+    assert_eq!(with_mysql(&env, |sql| sql.accounts.len()), 0);
+    env.api.delete("secrets", "web-connection");
+    wait_for_reason(&env, USERS, "web", "Reconciled").await;
+
+    let before = secret_data(&env, "web-connection");
+    env.api.delete("secrets", "web-connection");
+    let exists = |env: &TestEnv| !get(env, "secrets", "web-connection").is_null();
+    env.wait_until("the Secret", WAIT_TIMEOUT, exists).await;
+    assert_eq!(secret_data(&env, "web-connection"), before);
+    env.api.change("secrets", "web-connection", |secret| {
+        secret["metadata"]["annotations"]["example.com/reload"] = json!("true");
+    });
+    assert_idle(&env).await;
+}
