@@ -25,6 +25,7 @@ const QUICK_AGENT_TESTS: Filters = &[
     "replica::corrupt_relay_logs_are_reported_and_refetched",
     "settings::reports_and_reverts_manual_changes",
     "switchover::sigterm_never_confirms_unacknowledged_commit",
+    "user_sql::declared::users::awkward_names_stay_data",
     "binlog_truncation::killed_primary_rejoins_with_its_data_and_new_uuid",
 ];
 
@@ -40,6 +41,7 @@ const QUICK_CLUSTER_TESTS: Filters = &[
     "real_clients::",
     "real_game_days::a_run_of_one_drill_passes",
     "storage::changes_class_and_shrinks_under_load",
+    "users::",
 ];
 
 /// The steps to run, in order. An empty `tiers` selects all tiers. A tier that has no
@@ -155,6 +157,7 @@ fn full(tier: Tier) -> Vec<Step> {
             step("status messages", 20, e2e(&["diagnostics::"], 3)),
             step("real clients", 20, e2e(&["real_clients::"], 1)),
             step("application SQL", 40, e2e(&["applications::"], 1)),
+            step("databases and users", 20, e2e(&["users::"], 1)),
             step("config and image changes", 30, e2e(&["rollout::"], 1)),
             step("restricted platforms and TLS", 30, e2e(&["platform::"], 1)),
             step("log space and storage changes", 40, e2e(&["storage::"], 1)),

@@ -8,6 +8,8 @@ use serde_json::{Value, json};
 use testbed::harness::StatusSnapshot;
 use testbed::object_store::{ACCESS_KEY_ID, BUCKET, ObjectStore, SECRET_ACCESS_KEY};
 
+use crate::users;
+
 /// The promised recovery point objective.
 const MISSING_MICROS_MAX: u64 = 10_000_000;
 
@@ -180,6 +182,33 @@ fn restores_a_deleted_namespace_from_the_bucket_alone() {
         span / 1000
     );
     assert!(span <= MISSING_MICROS_MAX);
+}
+
+#[test]
+fn restores_declared_users_and_databases() {
+    let _store = ObjectStore::start(&test_bed().cluster).unwrap();
+    let source = backed_up_cluster("backup-users", 1);
+    users::apply_example(&source);
+    let original = users::credentials(&source);
+    wait_until_archived(&source, &source.executed_gtids());
+
+    let restored = restricted_namespace("backup-users-restored");
+    apply_credentials(&restored, SECRET_ACCESS_KEY);
+    restored.apply_spec(&restore_spec(&source));
+    wait_until_restored(&restored);
+    users::assert_example_works(&restored, &users::client(&restored, &original));
+
+    // The new resources take over without adoption, and start a rotation.
+    users::apply_example(&restored);
+    let generated = users::credentials(&restored);
+    assert_ne!(generated.password, original.password);
+    for credentials in [original, generated] {
+        users::assert_example_works(&restored, &users::client(&restored, &credentials));
+    }
+
+    // The finalizers must not hold up the namespace.
+    source.delete_namespace();
+    source.wait_for_namespace_deletion(180);
 }
 
 fn has_failed_restore(snapshot: &StatusSnapshot) -> bool {

@@ -32,3 +32,4 @@ mod real_game_days;
 mod rollout;
 mod storage;
 mod upgrade;
+mod users;
