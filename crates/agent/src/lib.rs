@@ -21,6 +21,7 @@ mod schedule;
 mod semisync;
 mod sql;
 mod standby;
+mod sql_objects;
 mod terminate;
 mod volume;
 

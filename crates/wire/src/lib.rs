@@ -18,6 +18,7 @@ mod peer;
 pub mod quote;
 mod rollback_archive;
 pub mod source;
+pub mod sql_object;
 mod state;
 pub mod variables;
 

@@ -1,6 +1,7 @@
 //! The SQL of applications and administrators does not break the agent.
 
 mod accounts;
+mod declared;
 mod events;
 
 use std::time::Duration;
@@ -79,6 +80,17 @@ async fn switch_over(cluster: &Cluster, old: usize, new: usize) {
     cluster.promote(new, 1).await;
     cluster.attach(old, new).await;
     cluster.enable_writes(new, 1).await;
+}
+
+/// The former primary applies the statement while its source-side semi-sync is still enabled.
+#[tokio::test(flavor = "multi_thread")]
+async fn account_statement_right_after_a_switchover_does_not_block_the_former_primary() {
+    let cluster = Cluster::start_writable(2).await;
+    switch_over(&cluster, 0, 1).await;
+    run(&mut admin(&cluster, 1).await, "CREATE USER early").await;
+    wait_for_replica(&cluster, 0, 1).await;
+    let created = "SELECT user FROM mysql.user WHERE user = 'early'";
+    wait_for_rows(&mut admin(&cluster, 0).await, created, &["early"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

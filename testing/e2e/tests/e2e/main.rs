@@ -33,3 +33,4 @@ mod rollout;
 mod standby;
 mod storage;
 mod upgrade;
+mod users;
