@@ -20,8 +20,8 @@ mod run;
 mod schedule;
 mod semisync;
 mod sql;
-mod standby;
 mod sql_objects;
+mod standby;
 mod terminate;
 mod volume;
 

@@ -6,7 +6,8 @@ mod customization;
 use api::{
     AdoptionSpec, BackupSpec, ConfigMapRef, ContainerResources, DeletionPolicy, FailoverSpec,
     MySQLCluster, MySQLClusterSpec, PodTemplate, RebuildSpec, RestoreSpec, ServiceTemplate,
-    SettingValue, StorageSpec, StoreSpec, TlsSpec, managed_setting, parse_duration_seconds,
+    SettingValue, SourceSpec, StorageSpec, StoreSpec, TlsSpec, managed_setting,
+    parse_duration_seconds,
 };
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -91,6 +92,7 @@ pub fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, Vec<InvalidF
         adopt,
         backup,
         restore,
+        source,
         game_days,
         rebuild,
         failover,
@@ -99,11 +101,10 @@ pub fn validate(cluster: &MySQLCluster) -> Result<ValidatedCluster, Vec<InvalidF
         reads: _,
         offline: _,
         paused: _,
-        // The operator checks it together with its Secret.
-        source: _,
     } = cluster.spec.clone();
     validator.validate_image(&image);
     validator.validate_adoption(adopt.as_ref());
+    validator.validate_source(source.as_ref(), restore.as_ref());
     validator.validate_storage(&storage);
     let mut config = validator.validate_config(&config);
     config.extend(validator.validate_components(&components));
@@ -265,6 +266,27 @@ impl SpecValidator {
             adopt.is_none(),
             "spec.restore",
             "cannot be combined with spec.adopt",
+        );
+    }
+
+    fn validate_source(&mut self, source: Option<&SourceSpec>, restore: Option<&RestoreSpec>) {
+        let Some(source) = source else { return };
+        let is_host_char = |c: char| c.is_ascii_alphanumeric() || ".-_".contains(c);
+        self.check(
+            !source.host.is_empty() && source.host.chars().all(is_host_char),
+            "spec.source.host",
+            "must be a DNS name or an IPv4 address, without a port",
+        );
+        self.validate_range("spec.source.port", source.port, u16::MAX.into());
+        self.check(
+            is_object_name(&source.secret_name),
+            "spec.source.secretName",
+            "must be the name of a Secret in the same namespace",
+        );
+        self.check(
+            restore.is_none_or(|restore| restore.databases.is_empty()),
+            "spec.restore.databases",
+            "cannot be combined with spec.source, which replicates every database",
         );
     }
 

@@ -28,7 +28,7 @@ fn validation_errors(cluster: &MySQLCluster) -> Vec<String> {
 
 /// Cases that only the CRD rejects. The API server would reject invalid quantities, labels and
 /// Services later anyway, and transition rules need the previous resource.
-const CRD_ONLY: [&str; 9] = [
+const CRD_ONLY: [&str; 11] = [
     "exposure-",
     "limits-not-an-amount",
     "lowering-replicas",
@@ -38,6 +38,8 @@ const CRD_ONLY: [&str; 9] = [
     "resources-",
     "storage-class-",
     "adopt-later",
+    "source-later",
+    "source-removed-",
 ];
 
 /// Backup settings that `validate` leaves to the backup controller and its Pods. They report a bad

@@ -63,7 +63,7 @@ pub const REQUIRED_COUNTERS: [&str; 58] = [
     "Pods force-deleted",
     "volume locked by a previous agent",
     "standbys promoted",
-    "source transactions rolled back",
+    "standby failovers",
 ];
 
 /// Returns the counter name for a situation.

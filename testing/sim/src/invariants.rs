@@ -161,7 +161,6 @@ impl Simulation {
     /// Called when a command discards the transactions outside `kept`.
     pub(crate) fn check_discard(&mut self, id: usize, received: &GtidSet, kept: &GtidSet) {
         let told = self.acknowledged.union(&self.unacknowledged_commits);
-        self.count_source_rollback(&received.subtract(kept));
         let source = self.source.as_ref().filter(|_| self.api.record.standby);
         let mut elsewhere = source.map(|it| it.committed.clone()).unwrap_or_default();
         for (number, process) in self.processes.iter().enumerate() {
@@ -354,6 +353,9 @@ impl Simulation {
             (_, _) if next.ackers.len() > now.ackers.len() => "semi-sync replicas added",
             (_, _) => "other HA record changes",
         };
+        if next.standby && what == "failovers" {
+            self.counters.increment("standby failovers");
+        }
         self.counters.increment(what);
         if let (Some(from), Some(to)) = (&now.primary, &next.primary)
             && from.uuid != to.uuid

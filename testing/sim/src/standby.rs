@@ -115,13 +115,6 @@ impl Simulation {
         }
         self.counters.increment("standbys promoted");
     }
-
-    /// Counts a rollback that includes transactions of the source.
-    pub(crate) fn count_source_rollback(&mut self, discarded: &GtidSet) {
-        if !discarded.only(SOURCE_UUID).is_empty() {
-            self.counters.increment("source transactions rolled back");
-        }
-    }
 }
 
 pub(crate) fn link(state: SourceState) -> SourceLink {

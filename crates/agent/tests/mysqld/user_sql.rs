@@ -93,6 +93,23 @@ async fn account_statement_right_after_a_switchover_does_not_block_the_former_pr
     wait_for_rows(&mut admin(&cluster, 0).await, created, &["early"]).await;
 }
 
+/// A kill would leave the applier's transaction prepared, which fails the next MySQL upgrade.
+#[tokio::test(flavor = "multi_thread")]
+async fn former_primary_shuts_down_cleanly_right_after_a_switchover() {
+    let cluster = Cluster::start_writable(2).await;
+    switch_over(&cluster, 0, 1).await;
+    run(&mut admin(&cluster, 1).await, "CREATE DATABASE early").await;
+    let written = cluster.query_server(1).await.executed;
+    // The commit waits for acknowledgements, unless semi-sync has been disabled by now.
+    let is_applying =
+        |it: &ServerState| it.executed.union(&it.last_binlog_gtids).contains(&written);
+    cluster.wait_for_server(0, "the commit", is_applying).await;
+    let wire::MysqldState::Gated { last_exit } = cluster.stop(0).await.mysqld else {
+        panic!("mysqld is still running")
+    };
+    assert_eq!(last_exit.unwrap().code, Some(0));
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn system_accounts_connect_when_applications_use_all_connections() {
     let cluster = Cluster::start_writable_with(2, &["max_connections=40"]).await;

@@ -201,7 +201,7 @@ async fn restore_creates_the_manifest_of_its_dry_run() {
 
 #[tokio::test]
 async fn replacement_keeps_services_protection_and_backups() {
-    let (cluster, _) = dry_run("depot --from depot").await;
+    let (cluster, _) = Box::pin(dry_run("depot --from depot")).await;
     assert_eq!(cluster.spec, restored_depot());
     let metadata = json!({"name": "depot", "namespace": "db"});
     assert_eq!((json!(cluster.metadata), cluster.status), (metadata, None));
@@ -210,7 +210,8 @@ async fn replacement_keeps_services_protection_and_backups() {
 #[tokio::test]
 async fn second_cluster_does_not_collide_with_its_source() {
     let gtid = "3e11fa47-71ca-11e1-9e33-c80aa9429562:23";
-    let (cluster, output) = dry_run(&format!("copy --from depot --before-gtid {gtid}")).await;
+    let (cluster, output) =
+        Box::pin(dry_run(&format!("copy --from depot --before-gtid {gtid}"))).await;
     let mut expected = restored_depot();
     expected.restore.as_mut().unwrap().before_gtid = Some(gtid.to_owned());
     expected.primary_service = ServiceTemplate::default();
