@@ -46,7 +46,7 @@ pub async fn archive(
     let mut archiver = Archiver::new(options, &published);
     let interval = Duration::from_secs(options.interval_seconds);
     tokio::select! {
-        () = run_rounds(&mut archiver, interval, status) => {}
+        () = run_rounds(&mut archiver, interval, published.subscribe(), status) => {}
         () = publish_archived(published.subscribe(), status) => {}
         () = publish_catalog(options, published.subscribe(), status) => {}
         () = shutdown => {}
@@ -62,6 +62,7 @@ pub async fn archive(
 async fn run_rounds(
     archiver: &mut Archiver<'_>,
     interval: Duration,
+    end: watch::Receiver<ArchiveEnd>,
     status: &watch::Sender<ArchiverStatus>,
 ) {
     let mut backoff = QUICK_RETRY_INTERVAL;
@@ -69,7 +70,10 @@ async fn run_rounds(
         let started = Instant::now();
         match archiver.run_round().await {
             Ok(Some(time)) => {
+                let archived = end.borrow().as_ref().map(|(header, _)| header.after());
                 status.send_modify(|status| {
+                    // Together, so that no status claims the time without its transactions.
+                    status.archived = archived;
                     status.caught_up_at = Some(time.as_second());
                     if status.failure.take().is_some() {
                         tracing::info!("archiving resumed");
