@@ -47,8 +47,24 @@ async fn dump_is_imported_or_refused_before_writing() {
     }
 }
 
+/// The agent records the status of imported events in the background, which adds GTIDs.
+async fn wait_for_recorded_events(primary: &AgentClient<'_>) {
+    let live = "SELECT event_schema, event_name, FLOOR(UNIX_TIMESTAMP(last_altered)) \
+         FROM information_schema.events ORDER BY 1, 2";
+    let recorded =
+        "SELECT event_schema, event_name, altered FROM mysql.katazuke_events ORDER BY 1, 2";
+    let query = |statement| primary.query(Administrator, statement);
+    let has_table = || !query("SHOW TABLES FROM mysql LIKE 'katazuke_events'").is_empty();
+    let deadline = tokio::time::Instant::now() + crate::tier::WAIT_TIMEOUT;
+    let mut polls = tokio::time::interval(std::time::Duration::from_millis(100));
+    while !(query(live).is_empty() || has_table() && query(live) == query(recorded)) {
+        assert!(polls.tick().await < deadline, "unrecorded: {}", query(live));
+    }
+}
+
 /// Also asserts that the check writes nothing.
 async fn assert_obstacles(primary: &AgentClient<'_>, dump: &[u8], expected: &[&str]) {
+    wait_for_recorded_events(primary).await;
     let gtids = || primary.query(Administrator, "SELECT @@gtid_executed");
     let before = gtids();
     let target = Target::query(primary, None, ExistingTables::Keep)
