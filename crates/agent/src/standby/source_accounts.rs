@@ -17,6 +17,8 @@ struct Account {
     /// Contains the password hash.
     create: String,
     grants: Vec<String>,
+    /// Restores the secondary password of a rotation, which `SHOW CREATE USER` omits.
+    retain: Option<String>,
 }
 
 pub(super) struct SourceAccounts {
@@ -36,7 +38,9 @@ impl SourceAccounts {
             ADMIN_USER,
         ];
         let query = format!(
-            "SELECT user AS user, host AS host FROM mysql.user WHERE user NOT IN ({}, {}) \
+            "SELECT user AS user, host AS host, \
+             HEX(JSON_EXTRACT(user_attributes, '$.additional_password')) AS secondary \
+             FROM mysql.user WHERE user NOT IN ({}, {}) \
              AND NOT (user='root' AND host='localhost') AND NOT ({}) ORDER BY 1, 2",
             quote::literals(reserved),
             quote::literal(wire::backup::BACKUP_USER),
@@ -49,8 +53,10 @@ impl SourceAccounts {
         for row in source.query(&query).await? {
             let [user, host] = ["user", "host"].map(|it| column_text(&row, it).unwrap_or_default());
             let account = quote::account(&user, &host);
+            let secondary = column_text(&row, "secondary");
             accounts.push(Account {
                 name: format!("{user}@{host}"),
+                retain: secondary.map(|hash| retain_statement(&user, &host, &hash)),
                 create: source
                     .query_texts(&format!("SHOW CREATE USER {account}"))
                     .await?
@@ -103,8 +109,27 @@ impl SourceAccounts {
                 }
             }
         }
+        // Last, because any account statement would rewrite the row from the privilege cache.
+        for Account { name, retain, .. } in &self.accounts {
+            if let Some(statement) = retain
+                && execute(target, statement).await?.is_err()
+            {
+                self.skipped
+                    .push(format!("the secondary password of {name}"));
+            }
+        }
         Ok(self.skipped)
     }
+}
+
+/// No account statement sets a secondary password from its hash, here as hexadecimal JSON.
+fn retain_statement(user: &str, host: &str, hash: &str) -> String {
+    let [user, host, hash] = [user, host, hash].map(quote::literal);
+    format!(
+        "UPDATE mysql.user SET user_attributes = JSON_SET(IFNULL(user_attributes, '{{}}'), \
+         '$.additional_password', CAST(CONVERT(UNHEX({hash}) USING utf8mb4) AS JSON)) \
+         WHERE user={user} AND host={host}"
+    )
 }
 
 /// The inner error is the server's error number. Neither error quotes the statement.

@@ -65,10 +65,12 @@ fn application() -> AppCredentials {
 }
 
 /// Creates the application's database and its account, which has its privileges through a role.
+/// The application still uses the old password of a rotation.
 fn start_application(source: &StandaloneServer, standby: &ClusterFixture) -> Writer {
     source.sql(
         "CREATE DATABASE app CHARSET utf8mb4; CREATE ROLE writer; GRANT ALL ON app.* TO writer;
          CREATE USER legacy IDENTIFIED BY 'legacy' DEFAULT ROLE writer;
+         ALTER USER legacy IDENTIFIED BY 'rotated' RETAIN CURRENT PASSWORD;
          CREATE TABLE app.ticks (id SERIAL, name VARCHAR(9), data BLOB);
          INSERT INTO app.ticks VALUES (1, 'é''𠀋', X'00FF5C');
          CREATE DEFINER=legacy VIEW app.names AS SELECT name FROM app.ticks WHERE id=1;
