@@ -54,6 +54,10 @@ pub(crate) async fn run(
     }
     let resource = backend.get_cluster(invocation.object_ref(cluster)).await?;
     let instance = select_instance(&resource, args)?;
+    let record = resource.status.as_ref().and_then(|it| it.ha.as_ref());
+    if !args.admin && record.is_some_and(|record| record.standby) {
+        backend.warn("A standby has only its source's accounts. If the login fails, add --admin.");
+    }
     let format_flag = match (invocation.is_json(), interactive, backend.has_terminal()) {
         (true, _, _) => Some("--xml"),
         (false, false, true) => Some("--table"),

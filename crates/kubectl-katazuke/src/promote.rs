@@ -96,8 +96,8 @@ fn check(resource: &MySQLCluster, args: &PromoteArgs) -> Result<Option<Promotion
         }
         Some(SourcePhase::Following) => Err(format!(
             "{name} was not promoted, because its source {host} can still commit transactions. On \
-             the source, run SET GLOBAL super_read_only=ON and stop any replication into it. Then \
-             repeat this command."
+             the source, run SET GLOBAL super_read_only=ON and stop any replication into it. If it \
+             is a MySQLCluster, first run kubectl katazuke pause on it. Then repeat this command."
         )),
         Some(SourcePhase::Waiting | SourcePhase::Connecting) => Err(format!(
             "{name} is not replicating from its source yet. {why}"
@@ -111,7 +111,8 @@ fn check(resource: &MySQLCluster, args: &PromoteArgs) -> Result<Option<Promotion
 fn progress(resource: &MySQLCluster) -> Progress {
     match (phase(resource), &resource.spec.source) {
         (Some(SourcePhase::Promoted), _) | (_, None) => Progress::Succeeded(format!(
-            "{} is promoted and accepts writes. Remove spec.source from its manifest.",
+            "{} is promoted and accepts writes. Keep its former source read-only, and remove \
+             spec.source from the manifest.",
             resource.name_any()
         )),
         (phase, Some(source))

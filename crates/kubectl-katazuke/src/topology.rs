@@ -16,8 +16,10 @@ use crate::snapshot::{ClusterSnapshot, LineTokens};
 use crate::text::{self, format_table, or_dash};
 
 /// The snapshot keywords shown in the STATE column. Positions and versions are left to `explain`.
-const STATE_KEYWORDS: [&str; 29] = [
+const STATE_KEYWORDS: [&str; 31] = [
     "writes",
+    "source",
+    "source-lag",
     "reads",
     "opening",
     "acks",
@@ -157,7 +159,11 @@ fn format_instance_state(tokens: &LineTokens<'_>) -> String {
             let key = token.split_once('=').map_or(*token, |(key, _)| key);
             STATE_KEYWORDS.contains(&key)
         })
-        .map(str::to_owned);
+        .map(|token| match token {
+            // Only the source's transactions are written.
+            "writes" if tokens.value("source").is_some() => "standby".to_owned(),
+            other => other.to_owned(),
+        });
     let mut states: Vec<String> = states.collect();
     let open = ["writes", "reads", "opening"]
         .iter()

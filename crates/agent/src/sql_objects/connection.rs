@@ -66,6 +66,9 @@ impl Connection<'_> {
     pub(super) fn require_writable(&self) -> Result<(), Rejection> {
         match is_serving_writes(self.agent, self.running) {
             true => Ok(()),
+            false if crate::standby::is_recorded(self.agent) => Err(Rejection::postponed(
+                "the cluster is a standby, which is read-only until its promotion",
+            )),
             false => Err(Rejection::postponed(
                 "it is read-only, or its commits are stalled",
             )),

@@ -202,7 +202,9 @@ impl Render for ExternalChange {
         let primary = primary_name(observed);
         let k = observed.record.k;
         match self {
-            Self::Setting(instance, drift) => setting_drift(&observed.name(*instance), drift),
+            Self::Setting(instance, drift) => {
+                setting_drift(observed, &observed.name(*instance), drift)
+            }
             Self::SemiSyncWeakened { actual } => format!(
                 "Semi-sync was changed on {primary}: commits wait for {actual} acknowledgements \
                  instead of {k}. The operator is reverting it. {NOT_CONFIGURABLE}"
@@ -334,8 +336,11 @@ impl SettingDrift {
     }
 }
 
-fn setting_drift(name: &str, drift: &SettingDrift) -> String {
+fn setting_drift(observed: &Observed, name: &str, drift: &SettingDrift) -> String {
     let action = match drift.dynamic {
+        true if observed.spec.mode == crate::observed::OperatingMode::Paused => {
+            "The operator reverts it when the pause ends".to_owned()
+        }
         true => "The operator is reverting it".to_owned(),
         false => format!("It cannot be reverted at runtime, so delete Pod {name} to restore it"),
     };

@@ -43,7 +43,7 @@ impl Render for StandbyReason {
             ),
             Self::PromotionAwaitsReadOnlySource => "The promotion is postponed because the source \
                  can still commit transactions. On the source, run `SET GLOBAL super_read_only=ON` \
-                 and stop any replication into it."
+                 and stop any replication into it. If it is a MySQLCluster, pause it first."
                 .to_owned(),
             Self::PromotionAwaitsTransactions => {
                 "The promotion is waiting for the source's last transactions.".to_owned()

@@ -49,8 +49,9 @@ pub(super) enum ReconcileError {
     InvalidServerCertificate { secret: String, problem: String },
     /// The Secret in `spec.source.secretName` cannot be used.
     #[error(
-        "Secret {secret} in spec.source.secretName {problem}. The standby keeps its previous \
-         connection settings, and cannot connect without any. Correct the Secret"
+        "Secret {secret} in spec.source.secretName {problem}. The standby cannot connect to its \
+         source, unless it still has earlier settings. Provide the keys user and password, and \
+         ca.crt for tls: VerifyIdentity"
     )]
     InvalidSourceSecret { secret: String, problem: String },
     /// The certificate in `spec.tls.secretName` is valid but not in use yet.
