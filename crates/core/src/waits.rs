@@ -220,20 +220,29 @@ pub fn timed_conditions(observed: &Observed) -> TimedConditions {
     {
         return conditions;
     }
+    conditions.too_few_ackers = has_too_few_ackers(observed);
+    conditions.unwritable = server.access != ClientAccess::Writes && server.replication.is_none();
+    conditions
+}
+
+/// Must not classify replicas, because their classification depends on it.
+fn has_too_few_ackers(observed: &Observed) -> bool {
+    let (Some(primary), Some(server)) = (&observed.record.primary, observed.primary_server())
+    else {
+        return false;
+    };
     let open = server.access == ClientAccess::Writes;
     let ackers = active_ackers(observed)
         .into_iter()
-        .filter(|ordinal| open || has_received_all(observed, *ordinal, server))
-        .count();
-    conditions.too_few_ackers = ackers < required_acks(observed) as usize;
-    conditions.unwritable = !open && server.replication.is_none();
-    conditions
+        .filter(|ordinal| open || has_received_all(observed, *ordinal, server));
+    !observed.record.is_replacing_primary()
+        && classify_primary(observed, primary) == PrimaryState::Responding
+        && ackers.count() < required_acks(observed) as usize
 }
 
 /// Whether the primary has had too few semi-sync replicas for the given time, and still does.
 pub(crate) fn lacks_ackers_for(observed: &Observed, milliseconds: u64) -> bool {
-    observed.waits.too_few_ackers_milliseconds >= milliseconds
-        && timed_conditions(observed).too_few_ackers
+    observed.waits.too_few_ackers_milliseconds >= milliseconds && has_too_few_ackers(observed)
 }
 
 /// Whether `whenShort: Continue` applies now. A new cluster first waits for its initial k.
