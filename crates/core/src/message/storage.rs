@@ -76,10 +76,16 @@ fn replacement_message(
              Each step waits until all replicas are healthy, unfenced and caught up.",
             observed.spec.replicas
         ),
-        Some(ReplacementBlocker::TooSmall) => format!(
-            "The PVCs are not replaced, because the used space must be known to fit in \
-             {USED_PERCENT_MAX}% of spec.storage.size. Increase the size, or delete data or binary \
-             logs."
+        Some(ReplacementBlocker::TooSmall { required_gib: None }) => {
+            "The PVCs are not replaced, because the primary has not reported its used space. Check \
+             its agent."
+                .to_owned()
+        }
+        Some(ReplacementBlocker::TooSmall {
+            required_gib: Some(size),
+        }) => format!(
+            "The PVCs are not replaced, because the used space exceeds {USED_PERCENT_MAX}% of \
+             spec.storage.size. Set the size to {size}Gi or more, or delete data or binary logs."
         ),
         Some(ReplacementBlocker::TooFewInstances) => format!(
             "The PVCs are not replaced, because no replica could acknowledge writes meanwhile. Set \

@@ -110,7 +110,9 @@ pub(super) fn parse_pvc(ordinal: crate::record::Ordinal, tokens: &Tokens) -> Res
         replacement: match tokens.get("replace") {
             None => Replacement::NotNeeded,
             Some("needed") => Replacement::Needed,
-            Some("too-small") => Replacement::TooSmall,
+            Some("too-small") => Replacement::TooSmall {
+                required_gib: Some(tokens.number("required-gib", 0)?).filter(|size| *size > 0),
+            },
             Some(other) => return Err(format!("unknown value replace={other}")),
         },
     })

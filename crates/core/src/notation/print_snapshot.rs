@@ -329,7 +329,12 @@ fn write_pvc(line: &mut LineBuilder, pvc: &Pvc) {
     match pvc.replacement {
         Replacement::NotNeeded => {}
         Replacement::Needed => line.value("replace", "needed"),
-        Replacement::TooSmall => line.value("replace", "too-small"),
+        Replacement::TooSmall { required_gib } => {
+            line.value("replace", "too-small");
+            if let Some(size) = required_gib {
+                line.value("required-gib", size);
+            }
+        }
     }
 }
 

@@ -37,7 +37,7 @@ pub enum StorageReason {
 /// Why PVCs are not replaced although `spec.storage.replaceVolumes` asks for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReplacementBlocker {
-    TooSmall,
+    TooSmall { required_gib: Option<u64> },
     TooFewInstances,
 }
 

@@ -26,7 +26,10 @@ pub enum Replacement {
     /// The PVC has another class or is too large.
     Needed,
     /// The new PVC would be smaller, and the data is not known to fit.
-    TooSmall,
+    TooSmall {
+        /// The smallest size that fits, if known. Rounded up, so that the status rarely changes.
+        required_gib: Option<u64>,
+    },
 }
 
 fn outdated_pvcs(observed: &Observed) -> impl Iterator<Item = (Ordinal, &Pvc)> {
@@ -44,8 +47,10 @@ pub(crate) fn is_pending(observed: &Observed) -> bool {
 }
 
 fn blocker(observed: &Observed) -> Option<ReplacementBlocker> {
-    if outdated_pvcs(observed).any(|(_, pvc)| pvc.replacement == Replacement::TooSmall) {
-        return Some(ReplacementBlocker::TooSmall);
+    for (_, pvc) in outdated_pvcs(observed) {
+        if let Replacement::TooSmall { required_gib } = pvc.replacement {
+            return Some(ReplacementBlocker::TooSmall { required_gib });
+        }
     }
     (observed.spec.replicas < INSTANCES_MIN).then_some(ReplacementBlocker::TooFewInstances)
 }

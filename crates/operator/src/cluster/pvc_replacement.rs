@@ -8,6 +8,7 @@ use manifests::labels::CREATED_FOR;
 use manifests::quantity::to_nano_units;
 
 const NANO_UNITS_PER_BYTE: i128 = 1_000_000_000;
+const GIB: u64 = 1 << 30;
 
 /// `used_bytes` is the used space that a new volume must hold, if known.
 pub(crate) fn classify(
@@ -26,7 +27,9 @@ pub(crate) fn classify(
     });
     match current > requested {
         true if fits => Replacement::Needed,
-        true => Replacement::TooSmall,
+        true => Replacement::TooSmall {
+            required_gib: used_bytes.map(|used| used.div_ceil(GIB * USED_PERCENT_MAX / 100)),
+        },
         false if has_other_class(storage, pvc) => Replacement::Needed,
         false => Replacement::NotNeeded,
     }
@@ -80,13 +83,14 @@ mod tests {
     #[test]
     fn replaces_other_classes_and_shrinks_only_if_the_data_fits() {
         let limit = 768 << 20;
+        let too_small = |required_gib| Replacement::TooSmall { required_gib };
         for (class, size, used, expected) in [
             (None, "2048Mi", None, Replacement::NotNeeded),
             (Some("slow"), "3Gi", None, Replacement::NotNeeded),
             (Some("fast"), "2Gi", None, Replacement::Needed),
             (None, "1Gi", Some(limit), Replacement::Needed),
-            (None, "1Gi", Some(limit + 1), Replacement::TooSmall),
-            (Some("fast"), "1Gi", None, Replacement::TooSmall),
+            (None, "1Gi", Some(limit + 1), too_small(Some(2))),
+            (Some("fast"), "1Gi", None, too_small(None)),
         ] {
             let actual = classify(&storage(class, size), &slow_pvc_of_2_gib(), used);
             assert_eq!(actual, expected, "{class:?} {size} {used:?}");
