@@ -80,6 +80,14 @@ fn primary_name(observed: &Observed) -> String {
     observed.names(observed.record.primary_ordinal())
 }
 
+/// What the primary does once it is open. A standby never accepts writes.
+fn primary_activity(observed: &Observed) -> &'static str {
+    match observed.record.standby {
+        true => "replicates from the source",
+        false => "accepts writes",
+    }
+}
+
 fn semi_sync_replicas(count: impl Display) -> String {
     match count.to_string().as_str() {
         "1" => "1 semi-sync replica".to_owned(),

@@ -113,3 +113,24 @@ fn status_quotes_ignored_annotations_verbatim() {
         }
     }
 }
+
+#[test]
+fn standby_status_does_not_announce_writes() {
+    let phrases = [
+        "Writes resume",
+        "Writes are paused",
+        "accepts writes once",
+        "before it accepts writes",
+        "is enabling writes",
+    ];
+    let announces_writes = |observed: &Observed| {
+        let message = judge(observed).why;
+        phrases.iter().any(|phrase| message.contains(phrase))
+    };
+    let affected: Vec<Observed> = scenarios().filter(announces_writes).collect();
+    assert!(!affected.is_empty());
+    for mut observed in affected.into_iter().filter(|it| it.spec.source.is_none()) {
+        observed.record.standby = true;
+        assert!(!announces_writes(&observed), "{}", judge(&observed).why);
+    }
+}

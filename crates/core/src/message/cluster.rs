@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::command::rebuild_offer;
 use super::instance::missing_rows;
-use super::{Render, primary_name, semi_sync_replicas};
+use super::{Render, primary_activity, primary_name, semi_sync_replicas};
 use crate::observed::{Observed, SettingDrift};
 use crate::reason::{
     ConditionDetail, ExternalChange, LifecycleReason, OpeningReason, PendingChange,
@@ -42,23 +42,27 @@ impl Render for LifecycleReason {
 impl Render for OpeningReason {
     fn render(&self, observed: &Observed) -> String {
         let primary = primary_name(observed);
+        let activity = primary_activity(observed);
         let k = observed.record.k;
         match self {
             Self::SemiSyncPending { desired, connected } => format!(
-                "The primary {primary} accepts writes once semi-sync is enabled, which requires \
+                "The primary {primary} {activity} once semi-sync is enabled, which requires \
                  {} ({connected} connected).",
                 semi_sync_replicas(desired)
             ),
             Self::TooFewReplicas { connected } => format!(
-                "The primary {primary} needs {} before it accepts writes ({connected} \
+                "The primary {primary} needs {} before it {activity} ({connected} \
                  connected).",
                 semi_sync_replicas(k)
             ),
             Self::ReplicasCatchingUp => format!(
-                "The primary {primary} accepts writes once all its transactions have reached \
+                "The primary {primary} {activity} once all its transactions have reached \
                  {}.",
                 semi_sync_replicas(k)
             ),
+            Self::EnablingWrites if observed.record.standby => {
+                format!("The operator is starting replication from the source on {primary}.")
+            }
             Self::EnablingWrites => {
                 format!("The operator is enabling writes on the primary {primary}.")
             }

@@ -225,8 +225,12 @@ impl Render for FailoverReason {
                  writes. This prevents it from reusing the GTIDs of missing transactions."
             ),
             Self::Promoting { connected } => format!(
-                "{primary} is being promoted to primary (epoch {epoch}). Writes resume with {} \
-                 connected (now {connected}).",
+                "{primary} is being promoted to primary (epoch {epoch}). {} with {} connected (now \
+                 {connected}).",
+                match observed.record.standby {
+                    true => "Replication from the source resumes",
+                    false => "Writes resume",
+                },
                 semi_sync_replicas(k)
             ),
         }

@@ -87,6 +87,10 @@ impl Render for SwitchoverWait {
 
 impl Render for SwitchoverReason {
     fn render(&self, observed: &Observed) -> String {
+        let paused = match observed.record.standby {
+            true => "Replication from the source is paused",
+            false => "Writes are paused",
+        };
         match self {
             Self::Blocked { id, blocker } => format!(
                 "Switchover {id} is waiting because {}",
@@ -97,12 +101,9 @@ impl Render for SwitchoverReason {
                 from.map_or("the primary".to_owned(), |from| observed.name(from)),
                 to.map_or("a replica".to_owned(), |to| observed.name(to))
             ),
-            Self::Waiting(wait) => format!(
-                "Writes are paused while waiting for {}",
-                wait.render(observed)
-            ),
+            Self::Waiting(wait) => format!("{paused} while waiting for {}", wait.render(observed)),
             Self::WaitingUpTo { seconds, wait } => format!(
-                "Writes are paused for up to {seconds} s while waiting for {}",
+                "{paused} for up to {seconds} s while waiting for {}",
                 wait.render(observed)
             ),
             Self::TimedOut { seconds, wait } => format!(
