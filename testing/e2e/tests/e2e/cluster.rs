@@ -141,9 +141,7 @@ fn operator_crash_during_failover_loses_no_writes() {
     let cluster = ClusterFixture::create("failover", &json!({"replicas": 3}));
     let before = cluster.wait_until_healthy();
     let mut writer = cluster.writer(4);
-    cluster.wait_until("a thousand writes", |_| {
-        writer.history().unwrap().attempts.len() > 1000
-    });
+    cluster.wait_for_writes(&mut writer);
     let primary = before.primary().unwrap().to_owned();
     let leader = test_bed().leader().unwrap().metadata.name.unwrap();
     test_bed()

@@ -266,9 +266,7 @@ fn c9_adopts_only_pvcs_named_in_spec() {
         spec
     };
     let cluster = healthy_cluster("c9-adopt", &spec(json!({})));
-    let mut writer = cluster.writer(1);
-    cluster.wait_until("writes", |_| writer.history().unwrap().attempts.len() > 500);
-    let history = writer.stop().unwrap();
+    let history = write_test_data(&cluster);
     let former = cluster.uid();
     let gone = |uid: &str| {
         cluster.delete();
@@ -325,7 +323,7 @@ fn pvc_uids(cluster: &ClusterFixture) -> Vec<(String, Value)> {
 /// Runs a writer briefly and returns its history.
 fn write_test_data(cluster: &ClusterFixture) -> WriteHistory {
     let mut writer = cluster.writer(1);
-    cluster.wait_until("writes", |_| writer.history().unwrap().attempts.len() > 500);
+    cluster.wait_for_writes(&mut writer);
     writer.stop().unwrap()
 }
 
