@@ -275,10 +275,14 @@ groups:
         must be renewed manually.
       runbook: docs/runbooks/KatazukeCertificateEnding.md
 
+  # While all connections are in use, the agent adds 16 and sets max_user_connections to 1.
   - alert: KatazukeConnectionsExhausted
     expr: |
       max by (namespace, cluster, instance) (mysql_global_status_threads_connected)
-      / max by (namespace, cluster, instance) (mysql_global_variables_max_connections) > 0.9
+      / max by (namespace, cluster, instance) (
+        (mysql_global_variables_max_connections - 16 and mysql_global_variables_max_user_connections == 1)
+        or mysql_global_variables_max_connections
+      ) > 0.9
     for: 5m
     labels:
       severity: warning
@@ -286,9 +290,8 @@ groups:
       summary: >-
         {{ $labels.instance }} of MySQL cluster {{ $labels.namespace }}/{{ $labels.cluster }} is using {{ $value | humanizePercentage }} of max_connections
       description: >-
-        New application connections may soon be rejected. The agent uses a reserved connection, so
-        cluster status does not show this. Find the clients that hold the connections, or raise
-        max_connections in spec.config.
+        New application connections fail at 100%. Find the clients that hold the connections, or
+        raise max_connections in spec.config.
       runbook: docs/runbooks/KatazukeConnectionsExhausted.md
 
   # A failure counts until its drills pass again. See docs/metrics.md.

@@ -263,6 +263,21 @@ tests:
     - {labels: '{alertname="KatazukeGameDayFailed",namespace="db",cluster="shop"}', value: 1}
   - {expr: *firing, eval_time: 15m}
 
+- name: the connection reserve does not hide exhausted connections
+  interval: 1m
+  input_series:
+  - {series: 'mysql_global_status_threads_connected{namespace="db",cluster="shop",instance="shop-0"}', values: '100x9'}
+  - {series: 'mysql_global_variables_max_connections{namespace="db",cluster="shop",instance="shop-0"}', values: '116x9'}
+  - {series: 'mysql_global_variables_max_user_connections{namespace="db",cluster="shop",instance="shop-0"}', values: '1x9'}
+  - {series: 'mysql_global_status_threads_connected{namespace="db",cluster="shop",instance="shop-1"}', values: '100x9'}
+  - {series: 'mysql_global_variables_max_connections{namespace="db",cluster="shop",instance="shop-1"}', values: '116x9'}
+  - {series: 'mysql_global_variables_max_user_connections{namespace="db",cluster="shop",instance="shop-1"}', values: '100x9'}
+  - {series: 'katazuke_leading', values: '1x9'}
+  promql_expr_test:
+  - expr: *firing
+    eval_time: 5m
+    exp_samples: [{labels: '{alertname="KatazukeConnectionsExhausted",namespace="db",cluster="shop",instance="shop-0"}', value: 1}]
+
 - name: nearly exhausted connections warn per instance
   interval: 1m
   input_series:

@@ -299,12 +299,15 @@ spec:
         severity: warning
     - alert: KatazukeConnectionsExhausted
       annotations:
-        description: New application connections may soon be rejected. The agent uses a reserved connection, so cluster status does not show this. Find the clients that hold the connections, or raise max_connections in spec.config.
+        description: New application connections fail at 100%. Find the clients that hold the connections, or raise max_connections in spec.config.
         runbook: docs/runbooks/KatazukeConnectionsExhausted.md
         summary: '{{ "{{" }} $labels.instance }} of MySQL cluster {{ "{{" }} $labels.namespace }}/{{ "{{" }} $labels.cluster }} is using {{ "{{" }} $value | humanizePercentage }} of max_connections'
       expr: |
         max by (namespace, cluster, instance) (mysql_global_status_threads_connected)
-        / max by (namespace, cluster, instance) (mysql_global_variables_max_connections) > 0.9
+        / max by (namespace, cluster, instance) (
+          (mysql_global_variables_max_connections - 16 and mysql_global_variables_max_user_connections == 1)
+          or mysql_global_variables_max_connections
+        ) > 0.9
       for: 5m
       labels:
         severity: warning

@@ -14,6 +14,7 @@ use crate::lock;
 const WARNING: &str = "ConnectionsExhausted";
 /// Keeps a load near the limit from toggling the warning.
 const WARNING_DURATION: Duration = Duration::from_mins(1);
+/// The alert `KatazukeConnectionsExhausted` subtracts this number.
 const EXTRA_CONNECTIONS: u64 = 16;
 
 /// `max_connections` and `max_user_connections`.

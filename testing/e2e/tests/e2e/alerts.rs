@@ -69,7 +69,7 @@ impl AlertScenario {
         let secret = json!({"podTemplate": {"imagePullSecrets": [{"name": "registry"}]}});
         self.small.apply_spec(&secret);
         let namespace = &self.shop.name.namespace;
-        // They are there before the bound is lowered, and stay.
+        // Lowering the limit does not close existing sessions.
         let session = |_| {
             test_bed()
                 .admin_session(namespace, &one, &self.passwords)
@@ -85,13 +85,13 @@ impl AlertScenario {
             snapshot.is_condition_true("ReconcileUnstable")
         });
         let fought = cluster_alert(shop, "KatazukeObjectFoughtOver");
+        self.watcher.wait_until_firing(&[fought]);
         let others = [
             cluster_alert(shop, "KatazukeConnectionsExhausted"),
             cluster_alert(&self.small, "KatazukeNotReconciled"),
             "KatazukeInstancesNotScraped".to_owned(),
         ];
-        self.watcher
-            .wait_until_firing(&[&others[..], &[fought]].concat());
+        self.watcher.wait_until_firing(&others);
 
         shop.apply_as("argocd", service, &json!({}));
         sessions[0].run("SET GLOBAL max_connections=151").unwrap();
