@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use testbed::cluster::ClusterError;
 
 const GUIDE: &str = include_str!("../../../../../docs/applications.md");
+const TLS_GUIDE: &str = include_str!("../../../../../docs/guide/tls.md");
 
 #[test]
 fn account_follows_the_generated_secret() {
@@ -61,7 +62,7 @@ fn tls_example_works_with_an_immutable_secret() {
     });
     test_bed().apply_text(&secret.to_string()).unwrap();
     let before = cluster.json("secret/shop-app");
-    let spec = &example("MySQLCluster")["spec"];
+    let spec = &example(TLS_GUIDE, "MySQLCluster")["spec"];
     cluster
         .apply_spec(&json!({"config": spec["config"], "primaryService": spec["primaryService"]}));
     cluster.wait_until_healthy();
@@ -84,7 +85,7 @@ fn tls_example_works_with_an_immutable_secret() {
 
 /// Starts the guide's Pod `web`, with an image that has the `mysql` client.
 pub(super) fn start_application_pod(cluster: &ClusterFixture) {
-    let mut pod = example("Pod");
+    let mut pod = example(GUIDE, "Pod");
     pod["metadata"]["namespace"] = json!(cluster.name.namespace);
     pod["spec"]["terminationGracePeriodSeconds"] = json!(1);
     pod["spec"]["containers"][0]["image"] = json!(mysql_image().reference());
@@ -116,9 +117,9 @@ pub(super) fn assert_error(result: Result<impl Debug, impl Display>, code: u16) 
     assert!(error.contains(&format!("ERROR {code}")), "{error}");
 }
 
-/// The guide's manifest of this kind.
-fn example(kind: &str) -> Value {
-    let blocks = GUIDE
+/// The guide's first manifest of this kind.
+fn example(guide: &str, kind: &str) -> Value {
+    let blocks = guide
         .split("```")
         .filter_map(|block| block.strip_prefix("yaml"));
     let mut objects = blocks.map(|block| serde_yaml_ng::from_str::<Value>(block).unwrap());
