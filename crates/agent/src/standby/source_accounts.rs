@@ -17,8 +17,8 @@ struct Account {
     /// Contains the password hash.
     create: String,
     grants: Vec<String>,
-    /// Restores the secondary password of a rotation, which `SHOW CREATE USER` omits.
-    retain: Option<String>,
+    /// What no account statement can copy: a description, and the change to a grant table.
+    table_changes: Vec<(&'static str, String)>,
 }
 
 pub(super) struct SourceAccounts {
@@ -53,17 +53,25 @@ impl SourceAccounts {
         for row in source.query(&query).await? {
             let [user, host] = ["user", "host"].map(|it| column_text(&row, it).unwrap_or_default());
             let account = quote::account(&user, &host);
-            let secondary = column_text(&row, "secondary");
+            let mut table_changes = proxy_changes(source, &user, &host).await?;
+            table_changes.extend(column_text(&row, "secondary").map(|hash| {
+                (
+                    "the secondary password",
+                    retain_statement(&user, &host, &hash),
+                )
+            }));
+            let mut grants = source
+                .query_texts(&format!("SHOW GRANTS FOR {account}"))
+                .await?;
+            grants.retain(|grant| !grant.starts_with("GRANT PROXY ON "));
             accounts.push(Account {
                 name: format!("{user}@{host}"),
-                retain: secondary.map(|hash| retain_statement(&user, &host, &hash)),
                 create: source
                     .query_texts(&format!("SHOW CREATE USER {account}"))
                     .await?
                     .concat(),
-                grants: source
-                    .query_texts(&format!("SHOW GRANTS FOR {account}"))
-                    .await?,
+                grants,
+                table_changes,
             });
         }
         let skipped = Vec::new();
@@ -110,16 +118,42 @@ impl SourceAccounts {
             }
         }
         // Last, because any account statement would rewrite the row from the privilege cache.
-        for Account { name, retain, .. } in &self.accounts {
-            if let Some(statement) = retain
-                && execute(target, statement).await?.is_err()
-            {
-                self.skipped
-                    .push(format!("the secondary password of {name}"));
+        for account in &self.accounts {
+            for (description, statement) in &account.table_changes {
+                if execute(target, statement).await?.is_err() {
+                    self.skipped
+                        .push(format!("{description} of {}", account.name));
+                }
             }
         }
         Ok(self.skipped)
     }
+}
+
+/// `GRANT PROXY` would fail, because the agent's account is not a proxy for other accounts.
+async fn proxy_changes(
+    source: &mut SourceSession,
+    user: &str,
+    host: &str,
+) -> Result<Vec<(&'static str, String)>, CommandError> {
+    let columns = ["user", "host", "proxied_user", "proxied_host", "with_grant"];
+    let query = format!(
+        "SELECT {} FROM mysql.proxies_priv WHERE user={} AND host={}",
+        columns.map(|it| format!("{it} AS {it}")).join(", "),
+        quote::literal(user),
+        quote::literal(host)
+    );
+    let rows = source.query(&query).await?;
+    let changes = rows.iter().map(|row| {
+        let values = columns.map(|it| quote::literal(&column_text(row, it).unwrap_or_default()));
+        let statement = format!(
+            "REPLACE INTO mysql.proxies_priv ({}) VALUES ({})",
+            columns.join(", "),
+            values.join(", ")
+        );
+        ("PROXY", statement)
+    });
+    Ok(changes.collect())
 }
 
 /// No account statement sets a secondary password from its hash, here as hexadecimal JSON.
