@@ -11,6 +11,7 @@ use testbed::host::{project_root, run};
 use testbed::image::MYSQL_8_4;
 use testbed::workload::{AppCredentials, RunArguments, WorkloadTarget, Writer};
 
+const MOCO_GUIDE: &str = include_str!("../../../../docs/guide/moco.md");
 /// The longest password that replication supports, with characters that need quoting.
 const PASSWORD: &str = r#"a'b"c\d#e f-é-0123456789012345"#;
 const REPLICATION: &str = "SELECT, REPLICATION SLAVE, REPLICATION CLIENT";
@@ -142,7 +143,8 @@ fn complete_migration(source: &StandaloneServer, standby: &ClusterFixture, mut w
     standby.wait_for_rows(&client, "SELECT COUNT(DISTINCT server) FROM runs", "2");
 
     let pods = standby.pods();
-    standby.apply_spec(&json!({"replicas": 3, "image": MYSQL_8_4}));
+    let patch = r#"{"spec":{"source":null}}"#;
+    standby.kubectl(&["patch", "mysqlcluster/shop", "--type=merge", "-p", patch]);
     standby.wait_until_healthy();
     assert_eq!(standby.pods(), pods);
     assert!(!has_credentials());
@@ -199,6 +201,45 @@ fn moves_8_0_in_by_logical_copy_after_listing_all_obstacles() {
         it.primary().is_some_and(|it| it != primary)
     });
     complete_migration(&source, &standby, writer);
+}
+
+/// The source has the plugins and the settings of a MOCO primary that affect a migration.
+#[test]
+fn moves_a_server_configured_like_moco_in_with_the_guides_settings() {
+    let standby = ClusterFixture::namespace_only("move-from-moco");
+    let source = StandaloneServer::start("8.4.2", &standby);
+    source.sql(
+        "INSTALL PLUGIN rpl_semi_sync_master SONAME 'semisync_master.so';
+         INSTALL PLUGIN rpl_semi_sync_slave SONAME 'semisync_slave.so';
+         INSTALL PLUGIN clone SONAME 'mysql_clone.so';
+         SET GLOBAL rpl_semi_sync_master_timeout=1, rpl_semi_sync_master_enabled=ON,
+             binlog_transaction_compression=ON, partial_revokes=ON,
+             print_identified_with_as_hex=ON, transaction_isolation='READ-COMMITTED',
+             collation_server=utf8mb4_unicode_ci, time_zone='+00:00';
+         CREATE USER `moco-admin` IDENTIFIED BY 'admin', `moco-writable` IDENTIFIED BY 'writable';
+         GRANT ALL ON *.* TO `moco-admin` WITH GRANT OPTION;
+         GRANT PROXY ON ''@'' TO `moco-admin` WITH GRANT OPTION;
+         GRANT SELECT, INSERT, DELETE ON *.* TO `moco-writable` WITH GRANT OPTION;
+         REVOKE INSERT, DELETE ON mysql.* FROM `moco-writable`",
+    );
+    source.sql(&create_account(", RELOAD, SHOW VIEW, TRIGGER, EVENT"));
+    let writer = start_application(&source, &standby);
+    let block = MOCO_GUIDE.split("```yaml\n").nth(1).unwrap();
+    let example: Value = serde_yaml_ng::from_str(block.split_once("```").unwrap().0).unwrap();
+    let mut spec = standby_spec(&source, example["spec"]["source"]["tls"].as_str().unwrap());
+    spec["source"]["seed"] = example["spec"]["source"]["seed"].clone();
+    spec["config"] = example["spec"]["config"].clone();
+    apply_secret(&standby, "");
+    standby.apply_spec(&spec);
+    standby.wait_until_healthy();
+    // MOCO would count an acknowledgement from the standby, but cannot fail over to it.
+    let clients = "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_master_clients'";
+    assert_eq!(source.sql(clients), "Rpl_semi_sync_master_clients\t0");
+
+    complete_migration(&source, &standby, writer);
+    let grants = "SHOW GRANTS FOR `moco-writable`; SHOW GRANTS FOR `moco-admin`";
+    assert_eq!(standby.admin_sql(grants), source.sql(grants));
+    standby.admin_sql("DROP USER `moco-admin`, `moco-writable`");
 }
 
 fn wait_for_ids(standby: &ClusterFixture, ids: &str) {
