@@ -112,7 +112,18 @@ impl StatusSnapshot {
 
     /// Whether the status is current, Ready and Healthy.
     pub fn is_ready_and_healthy(&self) -> bool {
-        self.is_current() && self.is_condition_true("Ready") && self.is_condition_true("Healthy")
+        self.is_current()
+            && self.describes_recorded_primary()
+            && self.is_condition_true("Ready")
+            && self.is_condition_true("Healthy")
+    }
+
+    /// During a change of primary, the operator updates `status.ha` before the other fields.
+    fn describes_recorded_primary(&self) -> bool {
+        let recorded = self.ha().and_then(|ha| ha.primary.as_ref());
+        self.primary()
+            .zip(recorded)
+            .is_some_and(|(name, recorded)| name.ends_with(&format!("-{}", recorded.ordinal)))
     }
 
     /// When a condition last changed, in microseconds since 1970. Kubernetes
