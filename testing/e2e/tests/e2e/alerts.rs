@@ -146,15 +146,7 @@ impl AlertScenario {
         };
         let mut lock = admin(&slow);
         lock.run("FLUSH TABLES WITH READ LOCK").unwrap();
-        let mut by_hand = admin(&errant);
-        for statement in [
-            "SET GLOBAL super_read_only=0",
-            "CREATE DATABASE errant_by_hand",
-            "SET GLOBAL super_read_only=1",
-        ] {
-            by_hand.run(statement).unwrap();
-        }
-        drop(by_hand);
+        admin(&errant).commit_errant_transaction().unwrap();
         let all = [
             cluster_alert(small, "KatazukeDiskFilling"),
             cluster_alert(small, "KatazukeDiskNearlyFull"),

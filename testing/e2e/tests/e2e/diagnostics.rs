@@ -194,9 +194,7 @@ fn an_errant_transaction() {
         let replica = &three.replicas[0];
         let mut admin = three.admin(replica);
         let before = admin.query_value("SELECT @@gtid_executed").unwrap();
-        admin.run("SET GLOBAL super_read_only=0").unwrap();
-        admin.run("CREATE DATABASE errant_by_hand").unwrap();
-        admin.run("SET GLOBAL super_read_only=1").unwrap();
+        admin.commit_errant_transaction().unwrap();
         let errant = format!("SELECT GTID_SUBTRACT(@@gtid_executed, '{before}')");
         let errant = admin.query_value(&errant).unwrap();
         let command = "kubectl -n e2e-why annotate mysqlcluster shop --overwrite mysql.katazuke.dev/discard='";

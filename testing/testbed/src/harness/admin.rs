@@ -8,13 +8,14 @@ use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, OptsBuilder};
 
 use super::passwords::AgentPasswordWatcher;
-use super::{HarnessError, MysqlClusterName, TestHarness};
+use super::{HarnessError, MysqlClusterName, Signal, TestHarness};
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// An open session. Its locks are held until it is dropped.
 pub struct AdminSession<'a> {
     harness: &'a TestHarness,
+    namespace: String,
     pod: String,
     connection: Option<Conn>,
 }
@@ -86,6 +87,7 @@ impl TestHarness {
         let connection = self.with_query_timeout(format!("log in on {pod}"), Conn::new(options))?;
         Ok(AdminSession {
             harness: self,
+            namespace: namespace.to_owned(),
             pod: pod.to_owned(),
             connection: Some(connection),
         })
@@ -112,6 +114,21 @@ impl TestHarness {
 }
 
 impl AdminSession<'_> {
+    /// Commits a transaction on a replica. The agent is suspended meanwhile, because it would
+    /// disconnect a session that disables `super_read_only`.
+    pub fn commit_errant_transaction(&mut self) -> Result<(), HarnessError> {
+        let processes = self.harness.processes(&self.namespace, &self.pod)?;
+        processes.signal_agent(Signal::SIGSTOP)?;
+        let statements = [
+            "SET GLOBAL super_read_only=0",
+            "CREATE DATABASE errant_by_hand",
+            "SET GLOBAL super_read_only=1",
+        ];
+        let result = statements.iter().try_for_each(|it| self.run(it));
+        processes.signal_agent(Signal::SIGCONT)?;
+        result
+    }
+
     /// Runs a statement.
     pub fn run(&mut self, statement: &str) -> Result<(), HarnessError> {
         let doing = format!("{}: {statement}", self.pod);

@@ -166,9 +166,7 @@ pub(crate) fn errant_write(drill: &mut DrillContext<'_>) -> ScriptResult {
     let replica = drill.replica()?;
     let mut admin = drill.admin(&replica)?;
     let uuid = admin.query_value("SELECT @@server_uuid")?;
-    admin.run("SET GLOBAL super_read_only=0")?;
-    admin.run("CREATE DATABASE errant_by_hand")?;
-    admin.run("SET GLOBAL super_read_only=1")?;
+    admin.commit_errant_transaction()?;
     drop(admin);
     drill.wait_for_status("the errant transaction to be reported", |snapshot| {
         let status = snapshot.resource.status.clone().unwrap_or_default();
