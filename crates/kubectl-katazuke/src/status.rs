@@ -97,6 +97,7 @@ fn format_status(
     }
     if let Some((spec, source)) = resource.spec.source.as_ref().zip(status.source.as_ref()) {
         let lag = source.lag_seconds.map(|seconds| match seconds {
+            0 if source.phase == api::SourcePhase::CaughtUp => String::new(),
             0 => ", less than 10 s behind".to_owned(),
             _ => format!(", at least {seconds} s behind"),
         });

@@ -211,13 +211,20 @@ impl SourceFacts {
         let machine = self.variable("version_compile_machine");
         let has_plugin = |name: &str| self.plugins.iter().any(|plugin| plugin == name);
         let is_same_series = (source.0, source.1) == (ours.0, ours.1);
+        let same_series = format!(
+            "needs the same MySQL series on both sides, not {}.{} and {}.{}",
+            source.0, source.1, ours.0, ours.1
+        );
         [
-            (is_same_series, "needs the same MySQL series on both sides"),
+            (is_same_series, same_series.as_str()),
             (
                 machine == std::env::consts::ARCH,
                 "needs the same CPU architecture on both sides",
             ),
-            (has_plugin("clone"), "needs the clone plugin on the source"),
+            (
+                has_plugin("clone"),
+                "needs INSTALL PLUGIN clone SONAME 'mysql_clone.so' on the source",
+            ),
             (
                 !OLD_SEMI_SYNC_PLUGINS.into_iter().any(has_plugin),
                 "needs a source without the plugins rpl_semi_sync_master and rpl_semi_sync_slave",

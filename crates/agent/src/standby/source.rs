@@ -87,8 +87,16 @@ impl Source {
     async fn open(&self, options: OptsBuilder) -> Result<SourceSession, CommandError> {
         let options = options.init(vec![SESSION_SETTINGS]);
         let name = format!("{:?}", self.config);
-        let conn = with_timeout("connect to", &name, QUERY_TIMEOUT, Conn::new(options)).await?;
-        Ok(SourceSession { conn, name })
+        match with_timeout("connect to", &name, QUERY_TIMEOUT, Conn::new(options)).await {
+            Ok(conn) => Ok(SourceSession { conn, name }),
+            // The driver passes on rustls's error only as text.
+            Err(error) if error.to_string().contains("certificate not valid for name") => {
+                Err(CommandError::Failed(format!(
+                    "{error}. Use a host name that the certificate lists, or the TLS mode VerifyCA"
+                )))
+            }
+            Err(error) => Err(error),
+        }
     }
 }
 

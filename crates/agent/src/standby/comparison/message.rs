@@ -59,7 +59,7 @@ fn paragraphs(report: &Report, list: impl Fn(&[String]) -> String) -> Vec<String
             count(report.tables, "table"),
             count(report.rows, "row")
         ),
-        differences => format!("On the standby at {time}:{}", list(differences)),
+        differences => format!("Compared with the source at {time}:{}", list(differences)),
     }];
     if report.is_full() {
         paragraphs.push("The comparison stopped early, so more differences may exist.".to_owned());

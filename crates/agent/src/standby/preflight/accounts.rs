@@ -304,7 +304,7 @@ impl Accounts {
             self.select(|it| is_taken(it) && !is_shared(it)),
             "It cannot have both its own login and the Secret's, because it is locked, requires \
              a certificate or does not have exactly one password. Set another user in the \
-             cluster's application Secret.",
+             Secret <cluster>-app.",
         ));
         report.warnings.extend(Finding::naming(
             "SourceAppAccountShared",
@@ -312,7 +312,7 @@ impl Accounts {
             self.select(|it| is_taken(it) && is_shared(it)),
             "Its password keeps working. After the promotion, it also gets the Secret's password \
              and all privileges on the Secret's database. To avoid that, set another user in the \
-             Secret.",
+             Secret <cluster>-app.",
         ));
         report.warnings.extend(Finding::naming(
             "SourceAppAccountReplaced",

@@ -51,7 +51,11 @@ impl Defect {
     /// The reason, the problem and the advice.
     const fn text(self) -> [&'static str; 3] {
         match self {
-            Self::Engine => ["NonInnodbTables", "Convert these tables to InnoDB", ""],
+            Self::Engine => [
+                "NonInnodbTables",
+                "Tables do not use InnoDB",
+                "They cannot be copied consistently. Convert them with ALTER TABLE ... ENGINE=InnoDB.",
+            ],
             Self::Encryption => [
                 "EncryptedTables",
                 "Tables or databases are encrypted",

@@ -66,7 +66,7 @@ pub(super) async fn assert_equal(standby: &Cluster) -> String {
 
 async fn differences(standby: &Cluster) -> Vec<String> {
     let message = compare(standby).await;
-    assert!(message.starts_with("On the standby"), "{message}");
+    assert!(message.starts_with("Compared with the source"), "{message}");
     let lines = message.lines().skip(1);
     lines.map(|it| it.trim().to_owned()).collect()
 }

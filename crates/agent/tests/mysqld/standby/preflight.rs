@@ -117,7 +117,8 @@ async fn the_command_lists_everything_at_once() {
     let run = |input: &str, tls| preflight(&source, input, &format!("--mysql-version=8.4 {tls}"));
     let ready = "The source is ready for a logical copy. Its tables need 0 MiB.\n";
     assert_eq!(run(&input, "--tls=VerifyCA"), (0, ready.to_owned()));
-    assert_eq!(run(&input, "--tls=VerifyIdentity").0, 2);
+    let (code, error) = run(&input, "--tls=VerifyIdentity");
+    assert!(code == 2 && error.contains("VerifyCA"), "{error}");
     assert_eq!(run(COPIER_PASSWORD, "--tls=VerifyCA").0, 2);
 
     source.run(DEFECTS).await;
